@@ -20,7 +20,7 @@ COPY control-api/package.json control-api/
 COPY experiments/package.json experiments/
 COPY dashboard/package.json dashboard/
 COPY server/package.json server/
-# Keep the packages that scripts/build.ts does not bundle. Remove their files that are not needed at run time:
+# Keep the packages that tools/build.ts does not bundle. Remove their files that are not needed at run time:
 # TypeScript, source maps and docs (three quarters of the size), and code for other runtimes and for bundlers.
 RUN npm ci --omit=dev --omit=optional --workspace server \
   && mkdir /skep && mv node_modules /skep && cd /skep/node_modules \
@@ -28,7 +28,7 @@ RUN npm ci --omit=dev --omit=optional --workspace server \
   && find . -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete
 RUN npm ci --omit=dev --workspace server --workspace node-agent --workspace dashboard
 COPY . .
-RUN node scripts/build.ts /skep
+RUN node tools/build.ts /skep
 # Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
 # the programs as user 10001. They exit immediately because they have no configuration.
 WORKDIR /skep

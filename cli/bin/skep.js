@@ -20,7 +20,7 @@ function keepCompiledCode() {
 async function buildFolder() {
   const installed = dirname(import.meta.dirname);
   if (existsSync(join(installed, 'skep.mjs'))) return installed;
-  const { currentBuild } = await import('../../scripts/current-build.ts');
+  const { currentBuild } = await import('../../tools/current-build.ts');
   return currentBuild().catch((error) => {
     console.error(
       `skep: Cannot build Skep. Check that you ran npm ci and can write to the clone.\n${error.message}`,

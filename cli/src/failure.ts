@@ -2,7 +2,7 @@
  * Converts any error to a one-line message, a stable code and an exit status. All commands use it, so users
  * see no stack traces by default.
  */
-import { ApiError } from '@skep/contract/api-error';
+import { ApiError } from '@skep/contract/api/api-error';
 import {
   BencodeError,
   HostError,

@@ -1,4 +1,4 @@
-/** The build that this command runs from. scripts/build.ts puts all programs and pages in one folder. */
+/** The build that this command runs from. tools/build.ts puts all programs and pages in one folder. */
 import { utimesSync } from 'node:fs';
 import { join, sep } from 'node:path';
 

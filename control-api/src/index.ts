@@ -2,7 +2,8 @@
  * Exports for embedding the control API. Persistent stores and real launchers have their own entry points.
  */
 
-export { Clusters } from './clusters.ts';
+export { Clusters } from './clusters/clusters.ts';
+export { Orders } from './clusters/orders.ts';
 export {
   type ControlApi,
   type ControlApiComponents,
@@ -10,10 +11,9 @@ export {
 } from './control-api.ts';
 export { formatActor } from './decisions/actor.ts';
 export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/rows.ts';
-export type { FileComponents } from './file-handlers.ts';
-export { Heartbeat } from './heartbeat.ts';
-export { EngineError } from './launchers/docker-engine-error.ts';
-export { Orders } from './orders.ts';
+export { Heartbeat } from './healing/heartbeat.ts';
+export type { FileComponents } from './http/file-handlers.ts';
+export { EngineError } from './launchers/docker/engine-error.ts';
 export { createPages } from './page/pages.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';

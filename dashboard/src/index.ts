@@ -1,7 +1,7 @@
 /** Builds the dashboard as one HTML file. Only the build step and tests run this. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { endpoints } from '@skep/contract/endpoints';
+import { endpoints } from '@skep/contract/api/endpoints';
 import * as esbuild from 'esbuild';
 
 const pathOf = (relative: string) => join(import.meta.dirname, relative);

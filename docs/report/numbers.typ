@@ -1,4 +1,4 @@
-// The functions through which the report's text reads its data. scripts/report/build.ts provides the data.
+// The functions through which the report's text reads its data. tools/report/build.ts provides the data.
 #let data = json(bytes(sys.inputs.data))
 #let studies = data.studies
 

@@ -264,10 +264,10 @@ In a swarm of all five, the medians
 #value("clients", "mixed", "skepUpload") there, and a Transmission leech #value("clients", "mixed", "transmissionUpload").
 So choking hardly rewards uploading in such a short download.
 
-Without limits on the links, the processor decides. Copying #given("bench/transfer.ts", "1 GiB", found: "}, 1024)")
+Without limits on the links, the processor decides. Copying #given("tools/bench/transfer.ts", "1 GiB", found: "}, 1024)")
 between two processes takes Skep #interval(..copy("skep")), libtorrent #interval(..copy("libtorrent")) and aria2
 #interval(..copy("aria2")).
-This benchmark is sensitive to other work on the computer. Earlier runs, in `bench/RESULTS.md`, range from a tie to a
+This benchmark is sensitive to other work on the computer. Earlier runs, in `tools/bench/RESULTS.md`, range from a tie to a
 clear lead for libtorrent.
 
 == Scale

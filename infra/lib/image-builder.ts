@@ -38,7 +38,7 @@ export interface ImageBuilderProps {
 
 /** A mirror of Docker Hub's `node` image, which avoids Docker Hub's rate limits. */
 const defaultBaseImage = 'public.ecr.aws/docker/library/node:24-slim';
-/** The repository, or in an installed package the copy that scripts/pack.ts adds. */
+/** The repository, or in an installed package the copy that tools/pack.ts adds. */
 const defaultSource = join(
   import.meta.dirname,
   import.meta.url.endsWith('.js') ? '../image-source' : '../..',

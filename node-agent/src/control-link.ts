@@ -4,11 +4,11 @@
  * access is denied, or the API does not respond for `orphanMs`.
  */
 import type { Command, Fetch, MachineId, Report, ReportAnswer } from '@skep/contract';
-import { type AgentClient, agentEndpoints } from '@skep/contract/agent-endpoints';
-import { ApiError } from '@skep/contract/api-error';
-import { createClient } from '@skep/contract/client';
-import { lamportHeader, lamportOf } from '@skep/contract/lamport';
-import { Problem } from '@skep/contract/problem';
+import { type AgentClient, agentEndpoints } from '@skep/contract/api/agent-endpoints';
+import { ApiError } from '@skep/contract/api/api-error';
+import { createClient } from '@skep/contract/api/client';
+import { Problem } from '@skep/contract/api/problem';
+import { lamportHeader, lamportOf } from '@skep/contract/events/lamport';
 import { toHex as hex } from '@skep/p2p-core/bytes';
 import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';

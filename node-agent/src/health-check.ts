@@ -6,7 +6,7 @@
  * HTTP at SKEP_LOCAL_LISTEN, SKEP_LISTEN or 127.0.0.1:7700, in that order of preference.
  */
 import { readFileSync } from 'node:fs';
-import { AgentConfig } from '@skep/contract/agent';
+import { AgentConfig } from '@skep/contract/cluster/agent';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 
 const timeoutMs = 4_000;

@@ -1,7 +1,7 @@
 /** Serves health and Prometheus metrics on loopback. Works without the control API. */
 
 import type { Report } from '@skep/contract';
-import { MetricsText, metricsContentType } from '@skep/contract/metrics-text';
+import { MetricsText, metricsContentType } from '@skep/contract/api/metrics-text';
 import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
 
 export interface HealthSource {

@@ -15,7 +15,7 @@ import { readFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pid } from 'node:process';
-import { AgentConfig } from '@skep/contract/agent';
+import { AgentConfig } from '@skep/contract/cluster/agent';
 import { type Files, HostError } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { identifyProcess } from '@skep/p2p-core/process-identity';

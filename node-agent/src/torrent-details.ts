@@ -1,7 +1,7 @@
 import type { TorrentDetail } from '@skep/contract';
-import { Address } from '@skep/contract/identity';
-import { encodePieceMap } from '@skep/contract/piece-map';
-import { maxSourcesPerNode } from '@skep/contract/swarm-detail';
+import { Address } from '@skep/contract/cluster/identity';
+import { encodePieceMap } from '@skep/contract/cluster/piece-map';
+import { maxSourcesPerNode } from '@skep/contract/cluster/swarm-detail';
 import type { Node } from '@skep/p2p-core';
 
 /** The pieces and fastest senders of these torrents. Skips the torrents that the node does not have. */

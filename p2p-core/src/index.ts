@@ -5,7 +5,6 @@ export * from './host/transport.ts';
 export * from './node.ts';
 export type { TransportPolicy } from './peer-port.ts';
 export type { PortMappingState, PortMappingStatus } from './port-mapping/index.ts';
-export * from './torrent/choke-policy.ts';
 export type * from './torrent/extensions/extension.ts';
 export {
   type FileFilter,
@@ -16,3 +15,4 @@ export {
   type TrackerStatus,
   type WebSeedStatus,
 } from './torrent/index.ts';
+export * from './torrent/upload/choke-policy.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { memoryBudget } from './memory-budget.ts';
-import { PieceBudget } from './torrent/piece-budget.ts';
+import { PieceBudget } from './torrent/download/piece-budget.ts';
 
 const MiB = 2 ** 20;
 

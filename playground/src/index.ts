@@ -20,7 +20,7 @@ const withoutNode: esbuild.Plugin = {
 const UNUSED = [
   /\/(utp\/socket|port-mapping\/index|web-seed-source|tracker\/server|local\/index)\.ts$/,
   /^\.\/(aria2|custom|libtorrent|qbittorrent|transmission)\.ts$/,
-  /^(@skep\/contract\/openapi|@noble\/ed25519)$/,
+  /^(@skep\/contract\/openapi\/document|@noble\/ed25519)$/,
 ];
 
 const withoutUnused: esbuild.Plugin = {

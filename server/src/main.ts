@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * Runs the control API as a process, configured by environment variables. It runs only from a build
- * (scripts/build.ts), because it needs the agent and the pages next to it.
+ * (tools/build.ts), because it needs the agent and the pages next to it.
  *
  * State:
  * - SKEP_STORE: `sqlite` (default) or `dynamodb`. With `dynamodb` it uses the table and secrets of an AWS

@@ -18,7 +18,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Matches tests and their helpers, which may import anything. */
-export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures|scripts)/';
+export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/';
 
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
@@ -28,8 +28,8 @@ export const directIo = [
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
   '^experiments/src/node/',
-  '^control-api/src/launchers/(process|docker-engine|traffic-control)',
-  '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
+  '^control-api/src/launchers/(process/|docker/engine|docker/traffic-control)',
+  '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
   '^(infra|cli|server|dashboard/src|playground/src)/',
 ].join('|');
@@ -42,7 +42,7 @@ const forbidden: IForbiddenRuleType[] = [
   ...Object.entries(allowedImports).map(([name, allowed]) => ({
     name: `layer-${name}`,
     from: { ...product, path: inAnyOf([name]) },
-    to: { path: inAnyOf([...workspaces, 'test', 'bench']), pathNot: inAnyOf([name, ...allowed]) },
+    to: { path: inAnyOf([...workspaces, 'test', 'tools']), pathNot: inAnyOf([name, ...allowed]) },
   })),
   {
     name: 'import-workspaces-by-name',

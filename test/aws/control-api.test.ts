@@ -26,7 +26,7 @@ import { identityOf } from '@skep/control-api/identity';
 import { DynamoDbStore } from '@skep/control-api/stores';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { currentBuild } from '../../scripts/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 import { until } from '../chaos/waiting.ts';
 import { type Emulator, freePort } from './emulator.ts';
 import type { Instance } from './front/instances.ts';

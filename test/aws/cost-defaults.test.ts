@@ -1,7 +1,7 @@
 /** The cost estimate must use the same defaults as the CDK constructs. */
 
 import { containerHost } from '@skep/infra/container-host';
-import { deploymentDefaults } from 'skep/aws/deployment-size';
+import { deploymentDefaults } from 'skep/aws/cost/deployment-size';
 import { expect, it } from 'vitest';
 
 it.each(['arm64', 'x86_64'] as const)(

@@ -10,7 +10,7 @@ import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import type { StackOutputs } from 'skep/aws/stack-outputs';
 import { type ControlApiProcess, startControlApi } from 'skep/daemon/control-api-process';
-import { currentBuild } from '../../scripts/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 import { type Emulator, emulatorRegion } from './emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack, ownTags, type Value } from './outputs-stack.ts';

@@ -34,7 +34,7 @@ import {
   signalProcess,
 } from '@skep/p2p-core/process-identity';
 import type * as z from 'zod';
-import { currentBuild } from '../../scripts/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 import { type MachineProcess, machinesBelow } from './processes.ts';
 import { until } from './waiting.ts';
 

@@ -24,7 +24,7 @@ import { fileURLToPath } from 'node:url';
 import { type EncodableValue, encodeBencode } from '@skep/p2p-core/wire';
 import { type Running, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { currentBuild } from '../../scripts/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 
 const controlApiProgram = join(await currentBuild(), 'control-api.mjs');
 const local = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];

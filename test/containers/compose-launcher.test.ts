@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ComposeLauncher } from '../../control-api/src/launchers/compose.ts';
-import { DockerEngine } from '../../control-api/src/launchers/docker-engine.ts';
+import { ComposeLauncher } from '../../control-api/src/launchers/compose/launcher.ts';
+import { DockerEngine } from '../../control-api/src/launchers/docker/engine.ts';
 import {
   behaviours,
   fixtureWorld,

@@ -8,9 +8,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { DockerLauncher, type DockerLauncherOptions } from '../../control-api/src/launchers/docker.ts';
-import { DockerEngine } from '../../control-api/src/launchers/docker-engine.ts';
-import { containerName } from '../../control-api/src/launchers/docker-naming.ts';
+import { DockerEngine } from '../../control-api/src/launchers/docker/engine.ts';
+import {
+  DockerLauncher,
+  type DockerLauncherOptions,
+} from '../../control-api/src/launchers/docker/launcher.ts';
+import { containerName } from '../../control-api/src/launchers/docker/naming.ts';
 import { fixtureWorld, requestFor } from '../../control-api/src/launchers/testing/fixture-machine.ts';
 import type { MachineExit, MachineRef } from '../../control-api/src/ports/launcher.ts';
 import {

@@ -40,7 +40,7 @@ const unneededPaths = [
 ];
 
 /** The files and workspaces that determine the image's content. */
-const sources = ['package.json', 'package-lock.json', '.dockerignore', 'Dockerfile', 'scripts/build.ts'];
+const sources = ['package.json', 'package-lock.json', '.dockerignore', 'Dockerfile', 'tools/build.ts'];
 const workspaces = [
   'p2p-core',
   'contract',

@@ -1,7 +1,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { renderReference } from '../../scripts/docs.ts';
+import { renderReference } from '../../tools/docs.ts';
 
 const root = join(import.meta.dirname, '../..');
 const readProse = (path: string) => readFileSync(path, 'utf8').replace(/```.*?```/gs, '');

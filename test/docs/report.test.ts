@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { planStudy } from '@skep/experiments';
 import { beforeAll, expect, it, vi } from 'vitest';
-import { buildReport, type Report } from '../../scripts/report/build.ts';
-import { readOrigins, readTable, reportFolder, root } from '../../scripts/report/data.ts';
-import { commandOf, studies } from '../../scripts/report/studies.ts';
+import { buildReport, type Report } from '../../tools/report/build.ts';
+import { readOrigins, readTable, reportFolder, root } from '../../tools/report/data.ts';
+import { commandOf, studies } from '../../tools/report/studies.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 

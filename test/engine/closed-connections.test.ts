@@ -8,7 +8,7 @@ import { toHex } from '../../p2p-core/src/bytes.ts';
 import type { Node } from '../../p2p-core/src/node.ts';
 import { LocalSwarm } from '../../p2p-core/src/testing/local-swarm.ts';
 import { encodeMetadataMessage } from '../../p2p-core/src/torrent/extensions/ut-metadata.ts';
-import { Peer } from '../../p2p-core/src/torrent/peer.ts';
+import { Peer } from '../../p2p-core/src/torrent/peers/peer.ts';
 import { encodeBencode } from '../../p2p-core/src/wire/bencode.ts';
 import { encodeHandshake, encodeMessage, encodePieceHeader } from '../../p2p-core/src/wire/peer-messages.ts';
 

@@ -24,8 +24,8 @@ import { createMetainfo, type Metainfo } from '../../p2p-core/src/metainfo/index
 import type { AddOptions, Node } from '../../p2p-core/src/node.ts';
 import { copyLiveFolder } from '../../p2p-core/src/testing/copy-live-folder.ts';
 import { digests, isDone, LocalSwarm } from '../../p2p-core/src/testing/local-swarm.ts';
-import { ResumeFiles } from '../../p2p-core/src/torrent/resume.ts';
 import type { TorrentStatus } from '../../p2p-core/src/torrent/status.ts';
+import { ResumeFiles } from '../../p2p-core/src/torrent/storage/resume.ts';
 
 const swarm = new LocalSwarm();
 const original = (path: string) => join(swarm.scratch, 'seed', path);

@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { concatBytes } from '@skep/p2p-core/bytes';
 import type { Address, Host, HttpHandler, UdpHandler } from '@skep/p2p-core/host';
 import { createDht } from '../../p2p-core/src/discovery/dht/index.ts';
-import { readItem } from '../../p2p-core/src/discovery/dht/item.ts';
 import { decodeKrpc, encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
+import { readItem } from '../../p2p-core/src/discovery/dht/storage/item.ts';
 import {
   formatMutableLink,
   parseMutableLink,
   readTorrentPointer,
-} from '../../p2p-core/src/discovery/dht/mutable-torrent.ts';
-import { Tokens } from '../../p2p-core/src/discovery/dht/tokens.ts';
+} from '../../p2p-core/src/discovery/dht/storage/mutable-torrent.ts';
+import { Tokens } from '../../p2p-core/src/discovery/dht/storage/tokens.ts';
 import { decodeLocalAnnounce, encodeLocalAnnounce } from '../../p2p-core/src/discovery/local/announce.ts';
 import {
   announce,

@@ -7,7 +7,7 @@ import { Reputation } from '../../p2p-core/src/reputation/reputation.ts';
 import { createDatagramCodec } from '../../p2p-core/src/ring/messages.ts';
 import { IndexError } from '../../p2p-core/src/search/errors.ts';
 import * as index from '../../p2p-core/src/search/messages.ts';
-import { ResumeFiles } from '../../p2p-core/src/torrent/resume.ts';
+import { ResumeFiles } from '../../p2p-core/src/torrent/storage/resume.ts';
 import type { Decoder } from './judge.ts';
 import { assertAddresses, bencoded, filled, host, roundTrip } from './tools.ts';
 

@@ -8,8 +8,8 @@ import { createNode, type Torrent } from '@skep/p2p-core';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { parseMetainfo } from '@skep/p2p-core/metainfo';
 import { HeldMemory } from '../../p2p-core/src/host/held-memory.ts';
-import { PieceBudget } from '../../p2p-core/src/torrent/piece-budget.ts';
-import { LongQueues } from '../../p2p-core/src/torrent/request-queue.ts';
+import { PieceBudget } from '../../p2p-core/src/torrent/download/piece-budget.ts';
+import { LongQueues } from '../../p2p-core/src/torrent/upload/request-queue.ts';
 import { downloads, magnets, seeds } from './torrents.ts';
 
 export interface Measurement {

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient } from '@skep/contract';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { currentBuild } from '../../scripts/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 
 // Each test starts several processes, on a machine that may be busy.
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { describe, expect, it } from 'vitest';
-import { ProcessLauncher } from '../../control-api/src/launchers/process.ts';
-import { rotateLog } from '../../control-api/src/launchers/process-logs.ts';
+import { ProcessLauncher } from '../../control-api/src/launchers/process/launcher.ts';
+import { rotateLog } from '../../control-api/src/launchers/process/logs.ts';
 import { fixtureWorld } from '../../control-api/src/launchers/testing/fixture-machine.ts';
 import { machineRef } from '../../control-api/src/ports/launcher.ts';
 import {

@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { type ApiClient, createApiClient, studyEndpoints } from '@skep/contract';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { currentBuild } from '../../scripts/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { createDht, type Dht } from '../../p2p-core/src/discovery/dht/dht.ts';
+import { WalkResults } from '../../p2p-core/src/discovery/dht/lookups/walk-results.ts';
 import { World } from '../../p2p-core/src/discovery/dht/testing/world.ts';
-import { WalkResults } from '../../p2p-core/src/discovery/dht/walk-results.ts';
 
 /** An honest DHT that is large enough for the checks, and one key per node. */
 async function honestNetwork() {

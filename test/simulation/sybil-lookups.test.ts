@@ -1,6 +1,6 @@
 /** A small version of `npm run bench -- sybil`. */
 import { expect, it } from 'vitest';
-import { runSybilAttack } from '../../bench/sim/sybils.ts';
+import { runSybilAttack } from '../../tools/bench/sim/sybils.ts';
 
 const small = { nodes: 700, hostilePerKey: 32, lookups: 60, seed: 1 };
 

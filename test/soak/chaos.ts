@@ -1,6 +1,11 @@
 /** `npm run soak -- chaos` injects faults into real processes and measures each phase of healing. */
 import { parseArgs } from 'node:util';
-import { describePhases, type KindResult, type Phases, phasesTable } from '../../bench/healing/processes.ts';
+import {
+  describePhases,
+  type KindResult,
+  type Phases,
+  phasesTable,
+} from '../../tools/bench/healing/processes.ts';
 import { seededRandom } from '../chaos/random.ts';
 import { ChaosRounds, type RoundKind, roundKinds } from '../chaos/rounds.ts';
 import { withOptions } from './options.ts';

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import type { Architecture } from './deployment-size.ts';
+import type { Architecture } from './cost/deployment-size.ts';
 
 export type AppContext = Readonly<Record<string, string>>;
 

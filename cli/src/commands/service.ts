@@ -20,8 +20,8 @@ import {
   serviceOf,
 } from '../service/settings.ts';
 import { unitName, unitPath, unitText } from '../service/unit.ts';
-import { parseIpLiteral } from './torrent-options.ts';
-import { seedboxChoice } from './ui.ts';
+import { parseIpLiteral } from './torrent/torrent-options.ts';
+import { seedboxChoice } from './torrent/ui.ts';
 
 interface UnitFlags {
   readonly user?: boolean;

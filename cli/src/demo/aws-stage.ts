@@ -1,8 +1,8 @@
 import { costSettings } from '../aws/app-context.ts';
 import { AwsSession, temporaryStackHours } from '../aws/aws-session.ts';
-import { printCost } from '../aws/cost-table.ts';
+import { printCost } from '../aws/cost/cost-table.ts';
+import { deploymentSize } from '../aws/cost/deployment-size.ts';
 import { resolveDeployment } from '../aws/deployment.ts';
-import { deploymentSize } from '../aws/deployment-size.ts';
 import type { Context } from '../context.ts';
 import { readSpec } from '../spec-file.ts';
 import { confirm } from '../terminal/confirm.ts';

@@ -12,7 +12,7 @@ import {
   type NodeView,
   parseMachineId,
 } from '@skep/contract';
-import { inOrderOfTime, storyOf } from '@skep/contract/story';
+import { inOrderOfTime, storyOf } from '@skep/contract/events/story';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';

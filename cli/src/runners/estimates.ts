@@ -48,10 +48,10 @@ export async function priceOnAws(
   timeMs: number,
   flags: RegionFlags,
 ): Promise<number> {
-  const { costOf } = await import('../aws/cost.ts');
-  const { deploymentSize } = await import('../aws/deployment-size.ts');
+  const { costOf } = await import('../aws/cost/cost.ts');
+  const { deploymentSize } = await import('../aws/cost/deployment-size.ts');
   const { priceRegion } = await import('../aws/flags.ts');
-  const { priceTable } = await import('../aws/price-table.ts');
+  const { priceTable } = await import('../aws/cost/price-table.ts');
   const spec = { ...plan.cluster, name: plan.name, ephemeral: false, peers };
   const region = priceRegion(context, flags);
   const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes });

@@ -1,6 +1,6 @@
 /** The examples of each endpoint. The types require one for every parameter, body and response. */
 import type * as z from 'zod';
-import type { EndpointName, Endpoints } from '../endpoints.ts';
+import type { EndpointName, Endpoints } from '../api/endpoints.ts';
 import * as the from './schema-examples.ts';
 
 type FieldsOf<E, Part extends string> = E extends Record<Part, z.ZodObject> ? keyof E[Part]['shape'] : never;

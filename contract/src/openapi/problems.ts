@@ -1,8 +1,8 @@
 /** The errors of each endpoint. `test/api/` checks that the control API responds with no others. */
-import type { Endpoint } from '../endpoint.ts';
-import { type EndpointName, endpoints } from '../endpoints.ts';
-import type { ProblemCode } from '../problem.ts';
-import { problemType } from '../problem-types.ts';
+import type { Endpoint } from '../api/endpoint.ts';
+import { type EndpointName, endpoints } from '../api/endpoints.ts';
+import type { ProblemCode } from '../api/problem.ts';
+import { problemType } from '../api/problem-types.ts';
 
 const newTorrent = ['bad-metainfo', 'torrent-exists', 'cluster-deleting', 'node-not-found'] as const;
 const newStudy = ['runs-not-possible', 'study-exists', 'too-many-requests'] as const;

@@ -1,20 +1,21 @@
 /** One example for each schema that several endpoints share, or that is long. */
+
+import type { DownloadView, FileList, SeedboxSettings, TorrentSource } from '../api/file-endpoints.ts';
+import type { RunView, StudyView } from '../api/study-endpoints.ts';
 import {
   ClusterSpec,
   type ClusterView,
   type LeaseView,
   type NodeView,
   type TorrentView,
-} from '../cluster.ts';
-import type { ClusterEvent } from '../events.ts';
-import type { FaultView } from '../fault.ts';
-import type { DownloadView, FileList, SeedboxSettings, TorrentSource } from '../file-endpoints.ts';
-import type { RedeploymentView } from '../redeployment.ts';
-import type { ReputationView } from '../reputation.ts';
-import type { SelfTestRun } from '../self-test.ts';
-import type { StudyAnswer } from '../study-answer.ts';
-import type { RunView, StudyView } from '../study-endpoints.ts';
-import type { TorrentHolding } from '../torrent-holding.ts';
+} from '../cluster/cluster.ts';
+import type { RedeploymentView } from '../cluster/redeployment.ts';
+import type { ReputationView } from '../cluster/reputation.ts';
+import type { SelfTestRun } from '../cluster/self-test.ts';
+import type { TorrentHolding } from '../cluster/torrent-holding.ts';
+import type { ClusterEvent } from '../events/events.ts';
+import type { FaultView } from '../faults/fault.ts';
+import type { StudyAnswer } from '../study/study-answer.ts';
 
 export const atMs = 1_767_225_600_000;
 export const secret = '5ec2e7a1'.repeat(8);

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import type { ClusterRecord } from '../cluster-record.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, silentFollower as ask, networkContext, serving, t0 } from '../testing/serving-cluster.ts';
 import { machineActor } from './actor.ts';
 import { commandsFor, revisionOf } from './commands.ts';
 import { currentMachine, put } from './decision.ts';
 import { decideDelete, isEnded } from './deletion.ts';
-import { decideLease } from './lease.ts';
+import { decideLease } from './healing/lease.ts';
+import { decideRedeployNode } from './healing/operator.ts';
+import { decideRedeployment } from './healing/redeployment.ts';
+import { decideWatchdog } from './healing/watchdog.ts';
 import { decideExit, decideNextAttempt, decideStopped } from './machine-life.ts';
-import { decideRedeployNode } from './operator.ts';
-import { decideRedeployment } from './redeployment.ts';
 import type { Attempt, EffectRow } from './rows.ts';
-import { decideWatchdog } from './watchdog.ts';
 
 describe('decideLease', () => {
   it.each([

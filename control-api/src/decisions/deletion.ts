@@ -1,6 +1,6 @@
 /** Cluster deletion: cancels launches and stops all machines before the rows are removed. */
 import { type ClusterState, type Decided, maxChanges, put, remove } from './decision.ts';
-import { cancelled, isFinished } from './redeployment-progress.ts';
+import { cancelled, isFinished } from './healing/redeployment-progress.ts';
 import { effectKey } from './rows.ts';
 
 /**

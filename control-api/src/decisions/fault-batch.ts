@@ -11,7 +11,7 @@ import {
   put,
   remove,
 } from './decision.ts';
-import { replace } from './redeployment.ts';
+import { replace } from './healing/redeployment.ts';
 import {
   type Attempt,
   type EffectRow,

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { Fault } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
-import type { ClusterRecord } from '../cluster-record.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, serving, t0 } from '../testing/serving-cluster.ts';
 import { commandsFor, revisionOf } from './commands.ts';
 import { currentMachine, maxChanges } from './decision.ts';
@@ -13,8 +13,8 @@ import {
   decideInjectFault,
   nextFaultDueMs,
 } from './faults.ts';
+import { decideRedeployment } from './healing/redeployment.ts';
 import { decideExit, decideNextAttempt, decideStopped } from './machine-life.ts';
-import { decideRedeployment } from './redeployment.ts';
 import type { EffectRow } from './rows.ts';
 
 const shaped = { network: { latencyMs: 0 } };

@@ -2,7 +2,7 @@
 import { type Address, formatMachineId, maxBlocked, type ServeIndex, type UseIndex } from '@skep/contract';
 import { ringAddress } from './cluster-creation.ts';
 import { type ClusterState, currentMachine, type Decision, put, refuse } from './decision.ts';
-import { takeOrdinal } from './ring-change.ts';
+import { takeOrdinal } from './healing/ring-change.ts';
 import type { MachineRow, SlotRow } from './rows.ts';
 
 export interface IndexNode {

@@ -1,18 +1,18 @@
 /** Index slots are placed, numbered, healed and removed like peers, but receive no torrents. */
 import { maxBlocked, ServeIndex } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
-import type { ClusterRecord } from '../cluster-record.ts';
-import { Liveness } from '../liveness.ts';
-import { Silence } from '../silence.ts';
+import { Liveness } from '../agents/liveness.ts';
+import { Silence } from '../agents/silence.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, networkContext, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
 import { commandsFor } from './commands.ts';
 import { currentMachine } from './decision.ts';
+import { decideRedeployment } from './healing/redeployment.ts';
+import { decideAddNode, decideRemoveNode } from './healing/ring-change.ts';
+import { decideWatchdog } from './healing/watchdog.ts';
 import { decideBlock } from './index-nodes.ts';
 import { decideExit } from './machine-life.ts';
-import { decideRedeployment } from './redeployment.ts';
-import { decideAddNode, decideRemoveNode } from './ring-change.ts';
 import { decideAddTorrent } from './torrents.ts';
-import { decideWatchdog } from './watchdog.ts';
 
 const addressesOf = (ordinal: number) => ({
   listen: { host: `127.88.0.${ordinal}`, port: 100 },

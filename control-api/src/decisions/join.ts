@@ -4,8 +4,8 @@
  */
 import { formatMachineId, type JoinRequest, type Role } from '@skep/contract';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
-import { reached } from './redeployment-progress.ts';
-import { takeOrdinal } from './ring-change.ts';
+import { reached } from './healing/redeployment-progress.ts';
+import { takeOrdinal } from './healing/ring-change.ts';
 import { machineKey } from './rows.ts';
 
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */

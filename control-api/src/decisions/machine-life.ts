@@ -5,8 +5,8 @@
  * joining is a death, and the leader or the watchdog must request the replacement.
  */
 import { type Change, type ClusterState, type Decided, pendingLaunches, put, remove } from './decision.ts';
+import { reached, resetForRetry } from './healing/redeployment-progress.ts';
 import { describePlacement, placementFor } from './placement.ts';
-import { reached, resetForRetry } from './redeployment-progress.ts';
 import { type Attempt, type EffectRow, effectKey, type MachineRow, machineKey } from './rows.ts';
 
 const nothing: Decided<undefined> = { answer: undefined };

@@ -5,7 +5,7 @@
 import { isNodeEvent, type Report } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
-import { reached } from './redeployment-progress.ts';
+import { reached } from './healing/redeployment-progress.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
 /** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */

@@ -1,11 +1,11 @@
 import { parseMachineId, type SelfTestCheck } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
-import type { ClusterRecord } from '../cluster-record.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
 import { currentMachine } from './decision.ts';
 import { decideDelete } from './deletion.ts';
+import { decideRedeployment } from './healing/redeployment.ts';
 import { decideExit } from './machine-life.ts';
-import { decideRedeployment } from './redeployment.ts';
 import {
   decideRunTests,
   decideTestReported,

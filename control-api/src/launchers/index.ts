@@ -1,5 +1,5 @@
 /** Launchers that run real machines rather than simulated ones. */
 
-export { ProcessLauncher } from './process.ts';
-export { ProcessDirectories } from './process-directories.ts';
-export { findFreePorts } from './process-ports.ts';
+export { ProcessDirectories } from './process/directories.ts';
+export { ProcessLauncher } from './process/launcher.ts';
+export { findFreePorts } from './process/ports.ts';

@@ -5,7 +5,7 @@
  * The SVG is self-contained and follows the viewer's light or dark theme. All text from machines is escaped.
  */
 import { type ClusterEvent, causesOf, controlApiNode, mergedOrder, originOf } from '@skep/contract';
-import { type Change, type Life, storyOf } from '@skep/contract/story';
+import { type Change, type Life, storyOf } from '@skep/contract/events/story';
 
 type Subject = 'membership' | 'death' | 'leadership' | 'redeployment' | 'other';
 

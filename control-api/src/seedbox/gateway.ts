@@ -6,12 +6,12 @@ import type { NodeView } from '@skep/contract';
 import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
-import type { ClusterRecord } from '../cluster-record.ts';
-import type { Clusters } from '../clusters.ts';
+import type { Liveness } from '../agents/liveness.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Clusters } from '../clusters/clusters.ts';
 import { metainfoOf } from '../decisions/metainfo-parts.ts';
 import type { TorrentRow } from '../decisions/rows.ts';
-import type { Liveness } from '../liveness.ts';
-import { nodeViews } from '../views.ts';
+import { nodeViews } from '../http/views.ts';
 import { Seedbox } from './seedbox.ts';
 import { type ResolvedSource, readMetainfo } from './sources.ts';
 

@@ -24,7 +24,7 @@ import {
 } from '@skep/p2p-core/metainfo';
 import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
-import { ProblemError } from '../problems.ts';
+import { ProblemError } from '../http/problems.ts';
 import { copyContent, type StoredContent } from './content.ts';
 import {
   absolutePath,

@@ -12,7 +12,7 @@ import {
   parseMetainfo,
   sizeOf,
 } from '@skep/p2p-core/metainfo';
-import { ProblemError } from '../problems.ts';
+import { ProblemError } from '../http/problems.ts';
 
 export interface ResolvedSource {
   readonly infoHash: string;

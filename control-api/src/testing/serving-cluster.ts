@@ -1,12 +1,12 @@
 /** A healthy cluster's rows, as the starting point for decision tests. */
 import { ClusterSpec, type Report } from '@skep/contract';
-import { ClusterRecord } from '../cluster-record.ts';
+import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineActor } from '../decisions/actor.ts';
 import { decideCreateCluster, slotCount } from '../decisions/cluster-creation.ts';
 import type { Decision } from '../decisions/decision.ts';
-import { decideLease } from '../decisions/lease.ts';
+import { decideLease } from '../decisions/healing/lease.ts';
+import type { RedeploymentInput } from '../decisions/healing/redeployment.ts';
 import { decideLaunched } from '../decisions/machine-life.ts';
-import type { RedeploymentInput } from '../decisions/redeployment.ts';
 
 export const t0 = 1_000_000;
 

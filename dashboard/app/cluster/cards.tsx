@@ -1,6 +1,6 @@
 /** The right column: where the healing time went, the active faults, and the events in words. */
 
-import { type Healing, type Step, stepNames } from '@skep/contract/story';
+import { type Healing, type Step, stepNames } from '@skep/contract/events/story';
 import { useMemo, useState } from 'preact/hooks';
 import { formatClock, formatDuration } from '../model/format.ts';
 import { fateOf } from '../model/headline.ts';

@@ -1,6 +1,6 @@
 /** The dialogs that inject faults. Each names the node and the consequences before anything happens. */
 import type { Fault } from '@skep/contract';
-import { ApiError } from '@skep/contract/api-error';
+import { ApiError } from '@skep/contract/api/api-error';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatDuration } from '../model/format.ts';

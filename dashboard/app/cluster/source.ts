@@ -1,7 +1,7 @@
 /** Fills a `Recording` from a live cluster or from a finished run. */
 import { signal } from '@preact/signals';
 import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
-import { EventStreamParser } from '@skep/contract/server-sent-events';
+import { EventStreamParser } from '@skep/contract/api/server-sent-events';
 import { Recording } from '../model/recording.ts';
 import { pause } from '../shell/hooks.ts';
 import { api, hasStatus } from '../shell/session.ts';

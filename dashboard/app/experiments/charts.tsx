@@ -1,6 +1,6 @@
 /** The charts of a study: completion curves with bands, and one dot per run. */
 import type { RunMetricName, StudyAnswer } from '@skep/contract';
-import { formatMetric, runMetrics } from '@skep/contract/metrics';
+import { formatMetric, runMetrics } from '@skep/contract/study/metrics';
 import { formatDuration, roundStep } from '../model/format.ts';
 import { useSize } from '../shell/hooks.ts';
 import { linkTo } from '../shell/route.ts';

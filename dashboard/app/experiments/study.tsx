@@ -1,6 +1,6 @@
 /** One study: its question, its answer, and its progress while it runs. */
 import type { StudyAnswer, StudyView } from '@skep/contract';
-import { hasEnded } from '@skep/contract/run-state';
+import { hasEnded } from '@skep/contract/study/run-state';
 import { useState } from 'preact/hooks';
 import { pagesOf } from '../cluster/source.ts';
 import { countOf } from '../model/format.ts';

@@ -1,6 +1,6 @@
 /** The box that adds a torrent: by magnet link, by path, or by a dropped or chosen file. */
 import type { TorrentSource } from '@skep/contract';
-import { maxUploadPartBytes } from '@skep/contract/upload-parts';
+import { maxUploadPartBytes } from '@skep/contract/api/upload-parts';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { formatShare } from '../model/format.ts';
 import { Action, Problem, randomId } from '../shell/dialog.tsx';

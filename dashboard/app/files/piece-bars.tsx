@@ -1,5 +1,5 @@
 import type { NodePieces, PieceMap } from '@skep/contract';
-import { decodePieceMap } from '@skep/contract/piece-map';
+import { decodePieceMap } from '@skep/contract/cluster/piece-map';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { useSize } from '../shell/hooks.ts';
 import { freshContext, palette } from '../shell/theme.ts';

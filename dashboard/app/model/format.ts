@@ -1,5 +1,5 @@
 /** Formats numbers for people. A no-break space keeps each number with its unit. */
-import { formatMetric } from '@skep/contract/metrics';
+import { formatMetric } from '@skep/contract/study/metrics';
 
 const unbroken = (text: string) => text.replaceAll(' ', '\u00a0');
 

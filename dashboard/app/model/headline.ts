@@ -1,6 +1,6 @@
 /** The sentence that says what matters now, and a second one with the background. */
 
-import type { Healing } from '@skep/contract/story';
+import type { Healing } from '@skep/contract/events/story';
 import { countOf, formatDuration, formatShare } from './format.ts';
 import { faultWords } from './lines.ts';
 import { isOpen, type Moment, type NodeMoment, type State, states } from './moment.ts';

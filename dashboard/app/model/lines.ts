@@ -1,6 +1,6 @@
 /** Puts events into words. */
 
-import { faultNodesOf, machineOf, type Story, type StoryEvent } from '@skep/contract/story';
+import { faultNodesOf, machineOf, type Story, type StoryEvent } from '@skep/contract/events/story';
 import { countOf, formatDuration } from './format.ts';
 
 /** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */

@@ -1,6 +1,6 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
 import type { NodeView } from '@skep/contract';
-import type { Change, FaultSpan, Healing, Life } from '@skep/contract/story';
+import type { Change, FaultSpan, Healing, Life } from '@skep/contract/events/story';
 import type { SignName } from './lines.ts';
 import { type RecordedTorrent, type Recording, roleOf } from './recording.ts';
 import type { Series } from './series.ts';

@@ -1,6 +1,6 @@
 /** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
 import type { ClusterSpec, Link, NodePieces, NodeView, Role, Sample, TorrentView } from '@skep/contract';
-import { type Story, type StoryEvent, storyOf } from '@skep/contract/story';
+import { type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { type Line, linesOf } from './lines.ts';
 import { countWhile, Series } from './series.ts';
 

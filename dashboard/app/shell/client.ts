@@ -3,7 +3,7 @@
  * page comes from the control API itself, so both always have the same version.
  */
 import type { ApiClient, Endpoints, Fetch, Problem } from '@skep/contract';
-import { createClient, type Parser, type Route } from '@skep/contract/client';
+import { createClient, type Parser, type Route } from '@skep/contract/api/client';
 
 /** The bundler derives this from the endpoint table. It leaves out the `response` of JSON endpoints. */
 declare const SKEP_ROUTES: Record<keyof Endpoints, Omit<Route, 'response'> & { response?: string }>;

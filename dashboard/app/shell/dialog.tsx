@@ -1,6 +1,6 @@
 /** Dialogs, form fields and short notices. The page shows one dialog at a time. */
 import { signal } from '@preact/signals';
-import { rates, times, type Units } from '@skep/contract/units';
+import { rates, times, type Units } from '@skep/contract/scenario/units';
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from './session.ts';

@@ -1,7 +1,7 @@
 /** The typed client, and the tokens that it uses. */
 import { computed, effect, signal } from '@preact/signals';
 import type { Fetch, Session } from '@skep/contract';
-import { ApiError } from '@skep/contract/api-error';
+import { ApiError } from '@skep/contract/api/api-error';
 import { clientOver } from './client.ts';
 import { linkSecrets } from './route.ts';
 

@@ -60,7 +60,7 @@ export function measurementsOf(observer: Observer): Measurements {
   });
 }
 
-/** Computes the run metrics of the catalogue in contract/src/metrics.ts. Omits those without a value. */
+/** Computes the run metrics of the catalogue in contract/src/study/metrics.ts. Omits those without a value. */
 export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
   const { downloads, traffic, population } = observer;
   const times = downloads.flatMap(({ leeches }) => leeches.map(({ finished }) => finished?.tookMs));

@@ -13,7 +13,7 @@ import {
   reporterOf,
   type ScenarioPlan,
 } from '@skep/contract';
-import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/story';
+import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';

@@ -1,4 +1,4 @@
-/** Computes the sampled metrics of the catalogue in contract/src/metrics.ts. */
+/** Computes the sampled metrics of the catalogue in contract/src/study/metrics.ts. */
 import {
   type ClusterView,
   type Condition,

@@ -1,5 +1,5 @@
 /** Drives libtorrent through a Python script that gives it a small HTTP API. */
-import { clientPrograms } from '@skep/contract/clients';
+import { clientPrograms } from '@skep/contract/cluster/clients';
 import type { ClientAdapter } from './client.ts';
 import { bodyOf, chooseApi, startDaemon } from './daemon.ts';
 

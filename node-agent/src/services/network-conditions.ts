@@ -3,8 +3,8 @@
  * local monotonic clock, because a fault may disconnect the machine from the control API.
  */
 import type { Command, Conditions } from '@skep/contract';
-import { combineConditions } from '@skep/contract/combine-conditions';
-import { maxFaults } from '@skep/contract/fault-id';
+import { combineConditions } from '@skep/contract/faults/combine-conditions';
+import { maxFaults } from '@skep/contract/faults/fault-id';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import type { Service, ServiceContext } from './service.ts';
 

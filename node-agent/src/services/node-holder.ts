@@ -1,6 +1,6 @@
 /** Holds torrents in the agent's own BitTorrent node, and hashes completed content. */
 import type { TorrentHolding } from '@skep/contract';
-import { rateLimitsOf } from '@skep/contract/cluster';
+import { rateLimitsOf } from '@skep/contract/cluster/cluster';
 import type { Node, Torrent } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';

@@ -1,6 +1,6 @@
 /** Chooses the node's reputation policy, and reports its bans, its tally and its table. */
 import type { AgentConfig, ReputationView } from '@skep/contract';
-import { reputationLimits } from '@skep/contract/reputation';
+import { reputationLimits } from '@skep/contract/cluster/reputation';
 import type { Node } from '@skep/p2p-core';
 import type { Clock } from '@skep/p2p-core/host';
 import type { ReputationPolicy } from '@skep/p2p-core/reputation';

@@ -1,8 +1,8 @@
 /** Runs a bootstrap node's ring member, and sends its lease and redeployment requests to the control API. */
 import type { Command, MachineId, NodeEvent, Report, RingConfiguration } from '@skep/contract';
-import type { AgentClient } from '@skep/contract/agent-endpoints';
-import { ApiError } from '@skep/contract/api-error';
-import { formatMachineId } from '@skep/contract/identity';
+import type { AgentClient } from '@skep/contract/api/agent-endpoints';
+import { ApiError } from '@skep/contract/api/api-error';
+import { formatMachineId } from '@skep/contract/cluster/identity';
 import { fromHex } from '@skep/p2p-core/bytes';
 import type { Address, Host, TcpListener } from '@skep/p2p-core/host';
 import {

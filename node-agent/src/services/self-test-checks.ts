@@ -2,7 +2,7 @@
  * The ring, DHT, disk and clock checks of a self-test. Each resolves with a description of its measurement,
  * or rejects with a description of the failure.
  */
-import { formatMachineId } from '@skep/contract/identity';
+import { formatMachineId } from '@skep/contract/cluster/identity';
 import { equalBytes } from '@skep/p2p-core/bytes';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { type Address, formatAddress, type Host } from '@skep/p2p-core/host';

@@ -1,6 +1,6 @@
 /** Runs the scripts of self-test runs in the background. Each run's script starts at most once. */
 import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
-import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/script';
+import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
 import { HostError } from '@skep/p2p-core/host';
 import type { Program } from '../programs/programs.ts';
 import { maxDetailLength } from './self-test.ts';
@@ -76,7 +76,7 @@ export class ScriptService implements Service {
   /** Never rejects. A script that cannot start is inconclusive, because it has not tested anything. */
   async #execute(command: ScriptCommand, signal: AbortSignal): Promise<Ending> {
     const { host, config } = this.#context;
-    const directory = `${config.dataDirectory}/scripts/${command.id}`;
+    const directory = `${config.dataDirectory}/tools/${command.id}`;
     try {
       const program = await this.#launch(command, directory);
       const ending = await this.#awaitExit(program, command.script.limitMs, signal);

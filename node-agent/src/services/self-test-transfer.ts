@@ -4,7 +4,7 @@
  * Both nodes derive both torrents from the test id and the machine names, so they exchange no metadata. The
  * torrents are private (BEP 27), which disables the DHT and peer exchange for them.
  */
-import { formatMachineId, type MachineId } from '@skep/contract/identity';
+import { formatMachineId, type MachineId } from '@skep/contract/cluster/identity';
 import type { Node, Torrent } from '@skep/p2p-core';
 import { concatBytes, equalBytes } from '@skep/p2p-core/bytes';
 import type { Address, Host } from '@skep/p2p-core/host';

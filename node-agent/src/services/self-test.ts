@@ -3,7 +3,7 @@
  * test's files and torrents when its command is withdrawn.
  */
 import type { Command, MachineId, SelfTestCheck } from '@skep/contract';
-import { formatMachineId } from '@skep/contract/identity';
+import { formatMachineId } from '@skep/contract/cluster/identity';
 import type { Node } from '@skep/p2p-core';
 import type { Address, Host } from '@skep/p2p-core/host';
 import type { DhtBootstrapService } from './dht-bootstrap.ts';

@@ -1,6 +1,6 @@
 /** The interface between the agent and its services. `index.ts` lists the services. */
 import type { AgentConfig, Command, NodeEvent, Report } from '@skep/contract';
-import type { AgentClient } from '@skep/contract/agent-endpoints';
+import type { AgentClient } from '@skep/contract/api/agent-endpoints';
 import type { Node } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
 import type { ShapedHost } from '@skep/p2p-core/host/shaped';

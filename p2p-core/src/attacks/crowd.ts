@@ -4,7 +4,7 @@
  */
 import { formatAddress } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
-import { PeerConnection, type PeerSession } from '../torrent/peer-connection.ts';
+import { PeerConnection, type PeerSession } from '../torrent/peers/peer-connection.ts';
 import { type AttackContext, victimsOf } from './attack.ts';
 import { repeat } from './repeat.ts';
 

@@ -1,5 +1,5 @@
 import { pieceLengthAt } from '../metainfo/index.ts';
-import type { PeerConnection, SessionMessage } from '../torrent/peer-connection.ts';
+import type { PeerConnection, SessionMessage } from '../torrent/peers/peer-connection.ts';
 import type { Torrent } from '../torrent/torrent.ts';
 import { type Block, encodeBlocks } from '../wire/peer-messages.ts';
 import type { Puppet } from './crowd.ts';

@@ -2,7 +2,7 @@
  * A hog fills the connections of every honest peer with its identities, so that nobody else fits.
  * Source: Dhungel et al., "A Measurement Study of Attacks on BitTorrent Seeds" (connection attack), ICC 2011.
  */
-import type { PeerConnection } from '../torrent/peer-connection.ts';
+import type { PeerConnection } from '../torrent/peers/peer-connection.ts';
 import type { Attack } from './attack.ts';
 import { Crowd, type Puppet } from './crowd.ts';
 import { pieceOffered } from './greedy-puppet.ts';

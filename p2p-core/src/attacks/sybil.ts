@@ -7,7 +7,7 @@
 import { toHex } from '../bytes.ts';
 import type { Address } from '../host/host.ts';
 import { SK_CREDIT } from '../reputation/index.ts';
-import type { PeerConnection } from '../torrent/peer-connection.ts';
+import type { PeerConnection } from '../torrent/peers/peer-connection.ts';
 import { decodeExtensionHandshake, encodeExtensionHandshake } from '../wire/extension-messages.ts';
 import type { Attack } from './attack.ts';
 import { Crowd, type Puppet } from './crowd.ts';

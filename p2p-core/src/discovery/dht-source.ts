@@ -1,5 +1,5 @@
 /** Uses the DHT as a peer source for a torrent: announces our peer and searches for others. */
-import type { PeerSourceKind } from '../torrent/peer-source.ts';
+import type { PeerSourceKind } from '../torrent/peers/peer-source.ts';
 import type { Dht } from './dht/index.ts';
 
 /** A search that finds fewer peers than this is repeated sooner. */

@@ -10,7 +10,7 @@ import type { Route } from '../host/uplink.ts';
 import { type Backoff, backoffMs } from '../timing/backoff.ts';
 import { SerialQueue } from '../timing/serial-queue.ts';
 import { sleep } from '../timing/sleep.ts';
-import type { PeerSourceKind } from '../torrent/peer-source.ts';
+import type { PeerSourceKind } from '../torrent/peers/peer-source.ts';
 import type { Grant, Mapper, MapperHost, Protocol } from './mapper.ts';
 import { natPmpMapper, pcpMapper } from './pcp.ts';
 import { upnpMapper } from './upnp.ts';

@@ -3,7 +3,7 @@
  * the control API reports. Also stores the evidence of death that this node observed.
  */
 import { memberInSlot, type RingConfiguration } from './configuration.ts';
-import type { Death } from './detector.ts';
+import type { Death } from './detection/detector.ts';
 import type { SlotDeath } from './healer.ts';
 import { formatMember, type MemberId, sameMember } from './member.ts';
 

@@ -1,5 +1,5 @@
 /** Events that the ring emits for the journal. Their Lamport timestamps order them across nodes. */
-import type { StandingChange } from './detector.ts';
+import type { StandingChange } from './detection/detector.ts';
 import type { DeathCause, MemberId } from './member.ts';
 
 export type RingFact =

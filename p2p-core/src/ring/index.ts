@@ -8,10 +8,10 @@ export {
   type RingErrorCode,
   type RingMember,
 } from './configuration.ts';
+export type { LeaseAnswer } from './election/leadership.ts';
 export type { RingEvent, RingFact } from './events.ts';
 export type { RedeploymentAnswer, RedeploymentRequest, SlotDeath } from './healer.ts';
 export { LamportClock } from './lamport.ts';
-export type { LeaseAnswer } from './leadership.ts';
 export type { DeathCause, MemberId, MemberState } from './member.ts';
 export type { RingKeys } from './messages.ts';
 export { type Authority, createRing, type Ring, type RingComponents, type RingOptions } from './ring.ts';

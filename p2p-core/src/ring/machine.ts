@@ -10,7 +10,6 @@
  */
 import type { Random } from '../host/index.ts';
 import { maxIncarnationAtAge, maxLamportTimeAtAge } from './age-limits.ts';
-import type { VoteRecord } from './ballot.ts';
 import {
   checkConfiguration,
   findMember,
@@ -21,17 +20,18 @@ import {
 } from './configuration.ts';
 import { DatagramFilter } from './datagram-filter.ts';
 import { Deaths } from './deaths.ts';
-import { Detector, type DetectorOutput, type StandingChange } from './detector.ts';
-import { Election, type ElectionOutput } from './election.ts';
+import { Detector, type DetectorOutput, type StandingChange } from './detection/detector.ts';
+import type { VoteRecord } from './election/ballot.ts';
+import { Election, type ElectionOutput } from './election/election.ts';
+import { Leadership, type LeadershipOutput } from './election/leadership.ts';
+import { chooseSuccessor, Transfer } from './election/transfer.ts';
 import { factOf, type RingFact } from './events.ts';
 import { Healer, type RedeploymentAnswer } from './healer.ts';
 import { LamportClock } from './lamport.ts';
-import { Leadership, type LeadershipOutput } from './leadership.ts';
 import { type Claim, type MemberId, sameMember, stateOf } from './member.ts';
 import type { Envelope, LeaderInfo, RingMessage } from './messages.ts';
 import type { DropCause, RingInput, RingOutput, RingStatus } from './step.ts';
 import type { RingTiming } from './timing.ts';
-import { chooseSuccessor, Transfer } from './transfer.ts';
 
 export interface RingMachineOptions {
   readonly self: MemberId;

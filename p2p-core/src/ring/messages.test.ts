@@ -2,7 +2,7 @@ import { createHash, createHmac } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Compute } from '../host/index.ts';
-import { Detector } from './detector.ts';
+import { Detector } from './detection/detector.ts';
 import type { Claim } from './member.ts';
 import { createDatagramCodec, type Envelope, MAX_DATAGRAM_BYTES, type RingMessage } from './messages.ts';
 import { mulberry32 } from './testing/world.ts';

@@ -9,16 +9,16 @@ import {
   RingError,
   replacesConfiguration,
 } from './configuration.ts';
+import type { LeaseAnswer } from './election/leadership.ts';
+import { VoteStore } from './election/vote-store.ts';
 import type { RingEvent } from './events.ts';
 import type { RedeploymentAnswer, RedeploymentRequest, SlotDeath } from './healer.ts';
 import type { LamportClock } from './lamport.ts';
-import type { LeaseAnswer } from './leadership.ts';
 import { RingMachine } from './machine.ts';
 import type { MemberId } from './member.ts';
 import { createDatagramCodec, type DatagramCodec, RING_KEY_BYTES, type RingKeys } from './messages.ts';
 import type { RingInput, RingOutput, RingStatus } from './step.ts';
 import { DEFAULT_TIMING, type RingTiming } from './timing.ts';
-import { VoteStore } from './vote-store.ts';
 
 /**
  * The control API calls that the ring makes on behalf of this node. A rejected promise means that the control

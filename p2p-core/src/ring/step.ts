@@ -1,11 +1,11 @@
 /** The inputs, outputs and status of `RingMachine`. */
 import type { Address } from '../host/index.ts';
-import type { PersistOutput } from './ballot.ts';
 import type { RingConfiguration } from './configuration.ts';
-import type { ElectionRole } from './election.ts';
+import type { PersistOutput } from './election/ballot.ts';
+import type { ElectionRole } from './election/election.ts';
+import type { LeadershipOutput, LeaseAnswer } from './election/leadership.ts';
 import type { RingEvent } from './events.ts';
 import type { RedeploymentAnswer, RedeploymentRequest, SlotDeath } from './healer.ts';
-import type { LeadershipOutput, LeaseAnswer } from './leadership.ts';
 import type { MemberId, MemberState } from './member.ts';
 import type { DropReason, Envelope } from './messages.ts';
 

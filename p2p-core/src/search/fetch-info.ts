@@ -5,7 +5,7 @@ import type { Address, Host } from '../host/host.ts';
 import type { ExtensionPeer } from '../torrent/extensions/extension.ts';
 import { ExtensionRouter } from '../torrent/extensions/router.ts';
 import { utMetadata } from '../torrent/extensions/ut-metadata.ts';
-import { PeerConnection, type PeerSession } from '../torrent/peer-connection.ts';
+import { PeerConnection, type PeerSession } from '../torrent/peers/peer-connection.ts';
 import {
   decodeExtensionHandshake,
   encodeExtensionHandshake,

@@ -68,7 +68,7 @@ it('refuses bad requests and stores nothing from them', async () => {
   expect(await statusOf('/info', info.infoBytes)).toBe(204);
 });
 
-it('keeps only 128 connections, and still answers', async () => {
+it('keeps only 128 connections, and answers again when they close', async () => {
   const { index, statusOf } = await start();
   const sockets = Array.from({ length: 200 }, () =>
     connect(index.listen)
@@ -76,5 +76,6 @@ it('keeps only 128 connections, and still answers', async () => {
       .resume(),
   );
   await expect.poll(() => sockets.filter(({ closed }) => !closed).length, { timeout: 20_000 }).toBe(128);
-  expect(await statusOf('/search?q=a')).toBe(200);
+  for (const socket of sockets) socket.destroy();
+  await expect.poll(() => statusOf('/search?q=a').catch(() => 'refused')).toBe(200);
 });

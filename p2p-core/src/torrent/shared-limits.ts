@@ -1,10 +1,10 @@
 /** The limits that all torrents of a node share. Limits per torrent are not enough, because peers can fill each. */
 import { HeldMemory } from '../host/held-memory.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
-import { createClaimMemory } from './early-claims.ts';
-import { PeerQuota } from './peer-quota.ts';
-import { PieceBudget } from './piece-budget.ts';
-import { LongQueues } from './request-queue.ts';
+import { createClaimMemory } from './download/early-claims.ts';
+import { PieceBudget } from './download/piece-budget.ts';
+import { PeerQuota } from './peers/peer-quota.ts';
+import { LongQueues } from './upload/request-queue.ts';
 
 export type SharedLimits = ReturnType<typeof createSharedLimits>;
 

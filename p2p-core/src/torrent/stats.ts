@@ -1,14 +1,14 @@
 /** Collects a torrent's statistics for its status, its peer sources and its resume state. */
 import { toHex } from '../bytes.ts';
 import type { Address, Clock } from '../host/host.ts';
-import type { LocalContent } from './local-content.ts';
-import type { Peer } from './peer.ts';
-import type { PeerSource, SourceTotals } from './peer-source.ts';
-import type { SnapshotExtras } from './piece-store-types.ts';
+import type { Peer } from './peers/peer.ts';
+import type { PeerSource, SourceTotals } from './peers/peer-source.ts';
+import type { Swarm } from './peers/swarm.ts';
+import type { Transfer } from './peers/transfer.ts';
 import type { TorrentState, TorrentStatus } from './status.ts';
-import type { Swarm } from './swarm.ts';
+import type { LocalContent } from './storage/local-content.ts';
+import type { SnapshotExtras } from './storage/piece-store-types.ts';
 import type { TorrentOptions } from './torrent-options.ts';
-import type { Transfer } from './transfer.ts';
 
 const MAX_SAVED_PEERS = 200;
 

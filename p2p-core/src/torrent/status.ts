@@ -1,12 +1,20 @@
 /** A torrent's status and errors. */
 import { HostError, type HostErrorCode } from '../host/host.ts';
-import type { ForeignFile } from './known-pieces.ts';
-import type { StoredPieces } from './stored-pieces.ts';
+import type { StoredPieces } from './storage/stored-pieces.ts';
 
 export type TorrentState = 'checking' | 'metadata' | 'downloading' | 'seeding' | 'stopped' | 'error';
 
 /** Why a connection failed. `protocol` means that the peer broke the protocol or has a different torrent. */
 export type PeerFailure = HostErrorCode | 'protocol';
+
+/** A file that exists, differs from the torrent, and must not be written to. */
+export interface ForeignFile {
+  readonly path: string;
+  readonly length: number;
+  readonly sizeBytes: number;
+  /** Bytes of the file that are in valid pieces. */
+  readonly matchingBytes: number;
+}
 
 export interface TrackerStatus {
   /** Scheme, host and port. The rest of a tracker's URL may hold a password. */

@@ -5,11 +5,11 @@ import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
 import type { TokenBucket } from '../timing/token-bucket.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
-import type { ChokePolicy } from './choke-policy.ts';
 import type { Extension } from './extensions/extension.ts';
-import type { PeerSourceKind } from './peer-source.ts';
-import type { FileFilter } from './selection.ts';
+import type { PeerSourceKind } from './peers/peer-source.ts';
 import type { SharedLimits } from './shared-limits.ts';
+import type { FileFilter } from './storage/selection.ts';
+import type { ChokePolicy } from './upload/choke-policy.ts';
 
 /** Dependencies that the node provides. */
 export interface TorrentComponents extends SharedLimits {

@@ -1,11 +1,11 @@
 export { RandomStream } from '@skep/p2p-core/host';
-export type { Hashing } from './digests.ts';
-export type { DiskOptions, SimDisk } from './disk.ts';
-export { HARD_DISK, SOLID_STATE_DISK } from './disk.ts';
+export type { Hashing } from './disk/digests.ts';
+export type { DiskOptions, SimDisk } from './disk/disk.ts';
+export { HARD_DISK, SOLID_STATE_DISK } from './disk/disk.ts';
 export type { RunOptions, RunResult } from './driver.ts';
-export type { FabricOptions } from './fabric.ts';
-export type { NatKind, NatOptions } from './nat.ts';
-export type { Latency } from './paths.ts';
+export type { FabricOptions } from './net/fabric.ts';
+export type { NatKind, NatOptions } from './net/nat.ts';
+export type { Latency } from './net/paths.ts';
 export { RealWorldAccess } from './real-world-trap.ts';
 export type { CrashOptions, SimHost } from './sim-host.ts';
 export type { SimHostOptions, SimWorldOptions } from './sim-world.ts';

@@ -16,16 +16,16 @@ import type {
   RandomStream,
   Timer,
 } from '@skep/p2p-core/host';
-import { SimDatabases } from './databases.ts';
-import type { SimDisk } from './disk.ts';
-import type { Fabric } from './fabric.ts';
-import { SimFiles } from './files.ts';
-import { SimHttp } from './http.ts';
-import type { Machine } from './machine.ts';
-import { SimPayload } from './payload.ts';
+import { SimDatabases } from './disk/databases.ts';
+import type { SimDisk } from './disk/disk.ts';
+import { SimFiles } from './disk/files.ts';
+import { SimPayload } from './disk/payload.ts';
+import { SimHttp } from './http/http.ts';
+import type { Fabric } from './net/fabric.ts';
+import type { Machine } from './net/machine.ts';
+import type { NetworkWorld } from './net/sockets.ts';
+import { SimNetwork } from './net/sockets.ts';
 import type { SimProcess } from './sim-process.ts';
-import type { NetworkWorld } from './sockets.ts';
-import { SimNetwork } from './sockets.ts';
 import type { Trace } from './trace.ts';
 
 export interface CrashOptions {

@@ -3,26 +3,26 @@
  * and the network. The same seed always produces the same run. Compare `traceHash` values to verify this.
  */
 import { addressFamily, HostError, RandomStream } from '@skep/p2p-core/host';
-import { Datagrams } from './datagrams.ts';
-import type { Hashing } from './digests.ts';
-import { Digests } from './digests.ts';
-import type { DiskOptions, DiskWorld } from './disk.ts';
-import { SimDisk } from './disk.ts';
+import type { Hashing } from './disk/digests.ts';
+import { Digests } from './disk/digests.ts';
+import type { DiskOptions, DiskWorld } from './disk/disk.ts';
+import { SimDisk } from './disk/disk.ts';
+import { SyntheticSources } from './disk/extent.ts';
 import type { RunOptions, RunResult } from './driver.ts';
 import { drive } from './driver.ts';
 import { EventQueue } from './event-queue.ts';
-import { SyntheticSources } from './extent.ts';
-import type { FabricOptions } from './fabric.ts';
-import { Fabric } from './fabric.ts';
-import type { LinkClock } from './links.ts';
-import { isLoopback, Machine } from './machine.ts';
-import type { NatKind, NatOptions } from './nat.ts';
-import { natOf } from './nat.ts';
+import { Datagrams } from './net/datagrams.ts';
+import type { FabricOptions } from './net/fabric.ts';
+import { Fabric } from './net/fabric.ts';
+import type { LinkClock } from './net/links.ts';
+import { isLoopback, Machine } from './net/machine.ts';
+import type { NatKind, NatOptions } from './net/nat.ts';
+import { natOf } from './net/nat.ts';
+import type { NetworkWorld } from './net/sockets.ts';
 import type { HostWorld } from './sim-host.ts';
 import { SimHost } from './sim-host.ts';
 import type { ProcessWorld } from './sim-process.ts';
 import { SimProcess } from './sim-process.ts';
-import type { NetworkWorld } from './sockets.ts';
 import type { TraceEntry } from './trace.ts';
 import { Trace } from './trace.ts';
 

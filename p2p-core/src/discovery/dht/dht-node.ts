@@ -7,19 +7,19 @@ import type { Address, Clock, Host, UdpSocket } from '../../host/host.ts';
 import { AddressVote, bindId, isBound, isBoundTo } from './bound-id.ts';
 import { BUCKET_SIZE } from './contact.ts';
 import { type Family, familyOf, hostKeyOf, isSameAddress, NO_HOST } from './endpoint.ts';
-import type { ItemStore } from './item-store.ts';
 import { decodeKrpc, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
-import { Lookup } from './lookup.ts';
+import { Lookup } from './lookups/lookup.ts';
+import { type LookupTask, RunningLookup } from './lookups/running-lookup.ts';
+import { WalkResults } from './lookups/walk-results.ts';
 import { type NodeId, randomNodeId, readId } from './node-id.ts';
-import { PeerStore, type PeerStoreOptions } from './peer-store.ts';
 import { RateLimiter, type RateLimits } from './rate-limiter.ts';
 import { removeUnordered } from './remove-unordered.ts';
 import { Responder } from './responder.ts';
 import { RoutingTable } from './routing-table.ts';
 import { type ResponseHandler, Rpc, type RpcOwner } from './rpc.ts';
-import { type LookupTask, RunningLookup } from './running-lookup.ts';
-import { Tokens } from './tokens.ts';
-import { WalkResults } from './walk-results.ts';
+import type { ItemStore } from './storage/item-store.ts';
+import { PeerStore, type PeerStoreOptions } from './storage/peer-store.ts';
+import { Tokens } from './storage/tokens.ts';
 
 export interface DhtTraffic {
   messagesIn: number;

@@ -7,21 +7,21 @@ import { formatIp, parseIp } from '../../host/address.ts';
 import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
 import type { DhtNode, DhtTraffic } from './dht-node.ts';
 import { familyOf, unpackEndpoint } from './endpoint.ts';
-import { checkItem, type DhtItem, type ItemKey, targetOf } from './item.ts';
-import { Networks, type StoreResult } from './networks.ts';
-import { ID_LENGTH } from './node-id.ts';
-import { Announcement, PeerSearch, type RepeatOptions, type SearchComponents } from './peer-search.ts';
-import type { PeerStoreOptions } from './peer-store.ts';
-import type { RateLimits } from './rate-limiter.ts';
-import type { LookupTask } from './running-lookup.ts';
-import { SwarmCount, type SwarmSize } from './scrape.ts';
+import type { LookupTask } from './lookups/running-lookup.ts';
 import {
   type DhtContact,
   readSurveyAnswer,
   type SurveyAnswer,
   type SurveyQuery,
   toDhtContact,
-} from './survey.ts';
+} from './lookups/survey.ts';
+import { Networks, type StoreResult } from './networks.ts';
+import { ID_LENGTH } from './node-id.ts';
+import { Announcement, PeerSearch, type RepeatOptions, type SearchComponents } from './peer-search.ts';
+import type { RateLimits } from './rate-limiter.ts';
+import { checkItem, type DhtItem, type ItemKey, targetOf } from './storage/item.ts';
+import type { PeerStoreOptions } from './storage/peer-store.ts';
+import { SwarmCount, type SwarmSize } from './storage/scrape.ts';
 
 export interface DhtOptions {
   /** The address to bind. `::` serves IPv4 and IPv6, with a routing table for each (BEP 32). Port 0 selects a free port. */

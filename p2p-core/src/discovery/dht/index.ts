@@ -1,5 +1,9 @@
 export { bindId, isBoundTo } from './bound-id.ts';
 export { createDht, type Dht, type DhtOptions, type DhtStats, type Pong } from './dht.ts';
+export type { DhtContact, SurveyAnswer, SurveyQuery } from './lookups/survey.ts';
+export type { StoreResult } from './networks.ts';
+export type { RepeatOptions } from './peer-search.ts';
+export type { RateLimits } from './rate-limiter.ts';
 export {
   type DhtItem,
   type ItemKey,
@@ -9,11 +13,7 @@ export {
   publicKeyOf,
   signItem,
   targetOf,
-} from './item.ts';
-export * from './mutable-torrent.ts';
-export type { StoreResult } from './networks.ts';
-export type { RepeatOptions } from './peer-search.ts';
-export type { PeerStoreOptions } from './peer-store.ts';
-export type { RateLimits } from './rate-limiter.ts';
-export type { SwarmSize } from './scrape.ts';
-export type { DhtContact, SurveyAnswer, SurveyQuery } from './survey.ts';
+} from './storage/item.ts';
+export * from './storage/mutable-torrent.ts';
+export type { PeerStoreOptions } from './storage/peer-store.ts';
+export type { SwarmSize } from './storage/scrape.ts';

@@ -5,12 +5,12 @@
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
 import { type Backoff, backoffMs } from '../../timing/backoff.ts';
-import { findNeighbours } from './checked-lookup.ts';
 import { BUCKET_SIZE } from './contact.ts';
 import type { DhtNode } from './dht-node.ts';
 import { hostKeyOf } from './endpoint.ts';
 import { isHostFull } from './host-limit.ts';
 import type { KrpcResponse } from './krpc.ts';
+import { findNeighbours } from './lookups/checked-lookup.ts';
 import { randomIdSharingPrefix } from './node-id.ts';
 
 const RETRY: Backoff = { firstMs: 100, maxMs: 30_000 };

@@ -12,18 +12,18 @@ import {
   encodeBencode,
 } from '../../wire/bencode.ts';
 import { bindId, isBoundTo } from './bound-id.ts';
-import { checkedLookup } from './checked-lookup.ts';
 import { BUCKET_SIZE, type Contact, readContacts, writeContacts } from './contact.ts';
 import type { DhtOptions } from './dht.ts';
 import { DhtNode, type Question } from './dht-node.ts';
 import { type Family, familyOf } from './endpoint.ts';
-import { ItemStore } from './item-store.ts';
 import { Joining } from './joining.ts';
 import { type KrpcResponse, listedContacts } from './krpc.ts';
-import type { Candidate } from './lookup.ts';
+import { checkedLookup } from './lookups/checked-lookup.ts';
+import type { Candidate } from './lookups/lookup.ts';
+import type { LookupTask } from './lookups/running-lookup.ts';
 import { ID_LENGTH, randomIdSharingPrefix, randomNodeId } from './node-id.ts';
 import type { RateLimits } from './rate-limiter.ts';
-import type { LookupTask } from './running-lookup.ts';
+import { ItemStore } from './storage/item-store.ts';
 
 export interface StoreResult {
   /** Number of nodes that stored the entry. */

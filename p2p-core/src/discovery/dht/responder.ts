@@ -5,8 +5,6 @@
 import type { Address, Compute } from '../../host/host.ts';
 import { BUCKET_SIZE, nodeInfoLength, writeContacts } from './contact.ts';
 import { compactEndpoint, type Family, hostKeyOf, isLocal } from './endpoint.ts';
-import type { Refusal } from './item.ts';
-import type { ItemStore } from './item-store.ts';
 import {
   encodeKrpc,
   KRPC_PROTOCOL_ERROR,
@@ -15,9 +13,11 @@ import {
   type RejectedQuery,
 } from './krpc.ts';
 import { readId } from './node-id.ts';
-import type { PeerStore } from './peer-store.ts';
 import type { RoutingTable } from './routing-table.ts';
-import type { Tokens } from './tokens.ts';
+import type { Refusal } from './storage/item.ts';
+import type { ItemStore } from './storage/item-store.ts';
+import type { PeerStore } from './storage/peer-store.ts';
+import type { Tokens } from './storage/tokens.ts';
 
 export interface ResponderComponents {
   readonly compute: Compute;

@@ -2,7 +2,7 @@
 import { toHex } from '../../bytes.ts';
 import { addressFamily, formatAddress } from '../../host/address.ts';
 import type { Address, Host, Timer, UdpSocket } from '../../host/host.ts';
-import type { PeerSource, PeerSourceKind, SourceFeed } from '../../torrent/peer-source.ts';
+import type { PeerSource, PeerSourceKind, SourceFeed } from '../../torrent/peers/peer-source.ts';
 import { decodeLocalAnnounce, encodeLocalAnnounce } from './announce.ts';
 
 const GROUPS = {

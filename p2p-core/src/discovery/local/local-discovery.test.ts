@@ -8,7 +8,7 @@ import type { Address, Host, UdpSocket } from '../../host/host.ts';
 import { createNodeHost, type NodeHost } from '../../host/node/index.ts';
 import { createMetainfo, formatMagnet } from '../../metainfo/index.ts';
 import { createNode, type Node } from '../../node.ts';
-import type { SourceFeed } from '../../torrent/peer-source.ts';
+import type { SourceFeed } from '../../torrent/peers/peer-source.ts';
 import { decodeLocalAnnounce, encodeLocalAnnounce } from './announce.ts';
 import { LocalDiscovery } from './index.ts';
 

@@ -1,6 +1,6 @@
 /** Buffer pools for the data path, where allocation would otherwise be the main cost. */
 import type { PieceBuffer } from '../host.ts';
-import { ReadQueue } from './read-queue.ts';
+import { ReadQueue } from './disk/read-queue.ts';
 
 const MIN_BUFFER_BYTES = 2 ** 14;
 

@@ -13,21 +13,21 @@ import type {
   HttpServerOptions,
   Payload,
 } from '../host.ts';
-import { BlockingIo } from './blocking-io.ts';
 import { PiecePool, PooledPiece, ReadBuffers } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
-import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
-import { NodeDatabases } from './databases.ts';
-import { NodeFiles } from './files.ts';
-import { fetchUrl } from './http-client.ts';
-import { serveHttp } from './http-server.ts';
-import { NodeNetwork } from './network.ts';
-import { isOffline, publicAddresses } from './offline.ts';
-import { OpenFiles } from './open-files.ts';
-import { ReadTurns } from './read-turns.ts';
-import type { TcpContext } from './tcp.ts';
+import { BlockingIo } from './disk/blocking-io.ts';
+import { type ContentContext, FILE_TASKS, NodeContent } from './disk/content.ts';
+import { NodeDatabases } from './disk/databases.ts';
+import { NodeFiles } from './disk/files.ts';
+import { OpenFiles } from './disk/open-files.ts';
+import { fetchUrl } from './http/client.ts';
+import { serveHttp } from './http/server.ts';
+import { NodeNetwork } from './net/network.ts';
+import { isOffline, publicAddresses } from './net/offline.ts';
+import { ReadTurns } from './net/read-turns.ts';
+import type { TcpContext } from './net/tcp.ts';
 
-export { isOffline } from './offline.ts';
+export { isOffline } from './net/offline.ts';
 
 export interface NodeHostOptions {
   /**

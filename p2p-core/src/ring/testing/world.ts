@@ -3,11 +3,11 @@
  * duplicates datagrams, and disks can lose unfinished writes. A fake control API grants the lease.
  */
 
-import type { VoteRecord } from '../ballot.ts';
 import type { RingConfiguration, RingMember } from '../configuration.ts';
+import type { VoteRecord } from '../election/ballot.ts';
+import type { LeaseAnswer } from '../election/leadership.ts';
 import type { RingEvent } from '../events.ts';
 import type { RedeploymentRequest } from '../healer.ts';
-import type { LeaseAnswer } from '../leadership.ts';
 import { RingMachine } from '../machine.ts';
 import { formatMember, type MemberId } from '../member.ts';
 import type { Envelope } from '../messages.ts';

@@ -15,8 +15,8 @@ import {
   encodePieceHeader,
 } from '../../wire/peer-messages.ts';
 import { Bitfield } from '../bitfield.ts';
-import { type FilePlace, placeFiles } from '../file-places.ts';
-import { MAX_DEPTH } from '../request-pipeline.ts';
+import { MAX_DEPTH } from '../download/request-pipeline.ts';
+import { type FilePlace, placeFiles } from '../storage/file-places.ts';
 import { readRange } from './http-range.ts';
 
 const MAX_REQUESTS = 4;

@@ -1,0 +1,17 @@
+import { Command } from 'commander';
+import type { Perform } from '../../context.ts';
+import { buildCommand } from './build.ts';
+import { connectCommand } from './connect.ts';
+import { costCommand } from './cost.ts';
+import { deployCommand } from './deploy.ts';
+import { destroyCommand } from './destroy.ts';
+
+export function awsCommand(perform: Perform): Command {
+  return new Command('aws')
+    .description('Price, deploy, reach and destroy a cluster on AWS')
+    .addCommand(costCommand(perform))
+    .addCommand(deployCommand(perform))
+    .addCommand(connectCommand(perform))
+    .addCommand(buildCommand(perform))
+    .addCommand(destroyCommand(perform));
+}

@@ -1,0 +1,76 @@
+import { BuildAnswer, type BuildRequest } from '@skep/contract';
+import { sleep } from '@skep/p2p-core/timing';
+import { Command } from 'commander';
+import { parseInteger } from '../../arguments.ts';
+import { BuildLog } from '../../aws/build-log.ts';
+import { resolveDeployment } from '../../aws/deployment.ts';
+import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
+import type { Context, Perform } from '../../context.ts';
+import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { CliError } from '../../failure.ts';
+import { printable } from '../../terminal/format.ts';
+import { within } from '../../timing.ts';
+
+interface BuildFlags extends StackFlags {
+  readonly wait?: boolean;
+  readonly timeout: number;
+}
+
+const everyMs = 2_000;
+const invocationMs = 60_000;
+
+export function buildCommand(perform: Perform): Command {
+  return withStackOptions(new Command('build'))
+    .description('Build the container image of an AWS deployment, unless it already exists')
+    .option('--wait', 'follow the build log until the build finishes')
+    .option('--timeout <seconds>', 'maximum time to wait for the build', parseInteger(1, 86_400), 1_800)
+    .addHelpText('after', exitCodeHelp)
+    .action((flags: BuildFlags) => perform(flags, (context) => build(context, flags)));
+}
+
+async function build(context: Context, flags: BuildFlags): Promise<undefined> {
+  const { host, output, interrupts } = context;
+  const { account, stack } = await resolveDeployment(context, flags);
+  const { BuildFunction, SourceHash } = await account.outputs(stack);
+  const ask = () => {
+    const request: BuildRequest = { sourceHash: SourceHash, waitMs: 0 };
+    return account.invoke(BuildFunction, request, { answer: BuildAnswer, timeoutMs: invocationMs });
+  };
+  let answer = await ask();
+  if (flags.wait && answer.state === 'building') {
+    output.note(`Building ${SourceHash}${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}`);
+    const timing = {
+      clock: host.clock,
+      signal: interrupts.signal,
+      timeoutMs: flags.timeout * 1000,
+      awaited: () => 'the build, which is still running. Check it with `skep aws build`',
+    };
+    answer = await within(timing, async (signal) => {
+      let log: BuildLog | undefined;
+      for (let latest = answer; ; latest = await ask()) {
+        const { logGroup: group, logStream: stream } = latest;
+        if (log === undefined && group !== undefined && stream !== undefined) {
+          log = new BuildLog(account, { group, stream });
+        }
+        for (const line of (await log?.read()) ?? []) output.note(printable(line));
+        if (latest.state !== 'building') return latest;
+        await sleep(host.clock, everyMs, signal);
+      }
+    });
+  }
+  const { state, message } = answer;
+  if (state === 'failed') {
+    throw new CliError(
+      'build-failed',
+      exitCodes.failed,
+      `The build failed: ${message ?? 'see the build log'}.`,
+    );
+  }
+  output.result({ stack, sourceHash: SourceHash, ...answer });
+  output.line(
+    state === 'built'
+      ? `The image is ${answer.image}`
+      : `The build is running${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}. Use --wait to follow its log.`,
+  );
+  return undefined;
+}

@@ -1,0 +1,71 @@
+/**
+ * `skep aws connect` keeps a tunnel open to the control API of an AWS deployment. Other commands use the tunnel,
+ * and read the admin token from a file that only the user can read.
+ */
+import { Command } from 'commander';
+import { parseInteger, parsePort } from '../../arguments.ts';
+import { resolveDeployment } from '../../aws/deployment.ts';
+import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
+import { RemoteApi } from '../../aws/remote-api.ts';
+import { requireSessionManager } from '../../aws/session-manager.ts';
+import type { Context, Perform } from '../../context.ts';
+import { pageAddress, readOnlyAddress } from '../../daemon/connect.ts';
+import { shareApi, sharedTokenFile, unshareApi } from '../../daemon/shared-apis.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { stateDirectory } from '../../state-directory.ts';
+
+interface ConnectFlags extends StackFlags {
+  readonly port: number;
+  readonly timeout: number;
+}
+
+export function connectCommand(perform: Perform): Command {
+  return withStackOptions(new Command('connect'))
+    .description('Open a tunnel to an AWS deployment, for other commands and your browser')
+    .option('--port <port>', 'local port; 0 picks a free one', parsePort, 0)
+    .option('--timeout <seconds>', 'maximum time to wait for the control API', parseInteger(1, 86_400), 120)
+    .addHelpText(
+      'after',
+      `\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.\n${exitCodeHelp}`,
+    )
+    .action((flags: ConnectFlags) => perform(flags, (context) => runTunnel(context, flags)));
+}
+
+async function runTunnel(context: Context, flags: ConnectFlags): Promise<undefined> {
+  const { env, output, interrupts } = context;
+  requireSessionManager(env.PATH ?? '');
+  const deployment = await resolveDeployment(context, flags);
+  const { account, stack, region } = deployment;
+  const outputs = await account.outputs(stack);
+  const directory = stateDirectory(env);
+  const remote = await RemoteApi.prepare(
+    { context, deployment },
+    { port: flags.port, outputs, note: (text) => output.note(text) },
+  );
+  try {
+    const instanceId = await remote.open(flags.timeout * 1000);
+    const { url, api, token } = remote;
+    shareApi(directory, 'connect', { url, token });
+    const [first] = await api.listClusters({});
+    const page = await pageAddress({ api, url }, first?.name);
+    output.result({
+      stack,
+      region,
+      instanceId,
+      api: url,
+      page: readOnlyAddress(page),
+      tokenFile: sharedTokenFile(directory, 'connect'),
+    });
+    output.line(`control API  ${url} (stack ${stack} in ${region}, instance ${instanceId})`);
+    output.line(`dashboard    ${page}`);
+    output.line(
+      'Other skep commands can now use this API. Press Ctrl-C to disconnect; the cluster keeps running.',
+    );
+    await remote.hold(interrupts.signal);
+    return undefined;
+  } finally {
+    unshareApi(directory, 'connect', remote.url);
+    await remote.close();
+    if (interrupts.signal.aborted && !output.json) output.note('Disconnected.');
+  }
+}

@@ -1,0 +1,53 @@
+import { Command } from 'commander';
+import { absolutePath, parseSize, parseTimeToLive } from '../../arguments.ts';
+import { costOf } from '../../aws/cost/cost.ts';
+import { costLines } from '../../aws/cost/cost-table.ts';
+import { deploymentSize } from '../../aws/cost/deployment-size.ts';
+import { priceTable } from '../../aws/cost/price-table.ts';
+import { priceRegion, type RegionFlags, withRegionOption } from '../../aws/flags.ts';
+import type { Perform } from '../../context.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { readSpec } from '../../spec-file.ts';
+
+interface CostFlags extends RegionFlags {
+  readonly ttl?: number;
+  readonly controlInstanceType?: string;
+  readonly content?: number;
+  readonly loadBalancer?: boolean;
+}
+
+export function costCommand(perform: Perform): Command {
+  return withRegionOption(new Command('cost'))
+    .description('Estimate the hourly, daily and total cost of a cluster on AWS')
+    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
+    .option('--ttl <time>', 'time to live, such as 30m, 8h or 2d (default: 8h)', parseTimeToLive)
+    .option('--control-instance-type <type>', 'EC2 instance type of the control API')
+    .option(
+      '--content <size>',
+      'download size per peer, such as 4G, to estimate cross-zone traffic',
+      parseSize,
+    )
+    .option('--load-balancer', 'include a load balancer for the control API')
+    .addHelpText(
+      'after',
+      `\nThe estimate uses a built-in price table and does not contact AWS.\n${exitCodeHelp}`,
+    )
+    .action((specPath: string | undefined, flags: CostFlags) =>
+      perform(flags, async (context) => {
+        const spec = await readSpec(context.host, specPath, {});
+        const size = deploymentSize(spec, {
+          region: priceRegion(context, flags),
+          hours: flags.ttl,
+          controlInstanceType: flags.controlInstanceType,
+          contentBytes: flags.content,
+          loadBalancer: flags.loadBalancer,
+        });
+        const cost = costOf(priceTable, size);
+        const { compiled, source, currency } = priceTable;
+        context.output.result({ region: size.region, currency, prices: { compiled, source }, ...cost });
+        context.output.line(`${spec.name} in ${size.region}`);
+        for (const line of costLines(cost, priceTable)) context.output.line(line);
+        return undefined;
+      }),
+    );
+}

@@ -1,0 +1,108 @@
+import { Command, Option } from 'commander';
+import { absolutePath, parseTimeToLive } from '../../arguments.ts';
+import { type AppContext, costSettings, parseContext } from '../../aws/app-context.ts';
+import { findCdk } from '../../aws/cdk.ts';
+import type { Cost } from '../../aws/cost/cost.ts';
+import { printCost } from '../../aws/cost/cost-table.ts';
+import { deploymentDefaults, deploymentSize } from '../../aws/cost/deployment-size.ts';
+import { resolveDeployment } from '../../aws/deployment.ts';
+import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
+import { deployStack } from '../../aws/stack-lifecycle.ts';
+import type { StackOutputs } from '../../aws/stack-outputs.ts';
+import type { Context, Perform } from '../../context.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { readSpec } from '../../spec-file.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { formatDuration } from '../../terminal/format.ts';
+
+interface DeployFlags extends StackFlags {
+  readonly ttl: number;
+  readonly controlInstanceType?: string;
+  readonly context?: AppContext;
+  readonly yes?: boolean;
+}
+
+const hourMs = 3_600_000;
+
+export function deployCommand(perform: Perform): Command {
+  return withStackOptions(new Command('deploy'))
+    .description('Deploy a cluster to AWS, after you confirm the estimated cost')
+    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
+    .addOption(
+      new Option('--ttl <time>', 'time to live, such as 30m, 8h or 2d; then all instances are terminated')
+        .argParser(parseTimeToLive)
+        .default(deploymentDefaults.hours, `${deploymentDefaults.hours}h`),
+    )
+    .option('--control-instance-type <type>', 'EC2 instance type of the control API')
+    .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
+    .option('-y, --yes', 'do not ask for confirmation')
+    .addHelpText('after', exitCodeHelp)
+    .action((specPath: string | undefined, flags: DeployFlags) =>
+      perform(flags, (context) => deploy(context, specPath, flags)),
+    );
+}
+
+async function deploy(
+  context: Context,
+  specPath: string | undefined,
+  flags: DeployFlags,
+): Promise<undefined> {
+  const { host, output } = context;
+  // Report a missing CDK before asking for credentials or confirmation.
+  findCdk();
+  const spec = await readSpec(host, specPath, {});
+  const deployment = await resolveDeployment(context, flags);
+  const { account, stack, region } = deployment;
+  const { controlInstanceType, context: appContext = {} } = flags;
+  const { architecture, loadBalancer, hasCluster } = costSettings(appContext);
+  const size = deploymentSize(spec, {
+    region,
+    hours: flags.ttl,
+    architecture,
+    controlInstanceType,
+    loadBalancer,
+  });
+  const cost = printCost(output, hasCluster ? size : { ...size, nodes: [] });
+  const identity = await account.identity();
+  output.note(`Signed in as ${identity.caller}`);
+  await confirm(context, {
+    text: `Deploy the stack ${stack} to ${region} in account ${identity.account}?`,
+    yes: flags.yes === true,
+  });
+  const startedMs = host.clock.now();
+  const expiresAt = new Date(host.clock.wallTime() + flags.ttl * hourMs).toISOString();
+  const outputs = await deployStack(context, {
+    deployment,
+    account: identity.account,
+    expiresAt,
+    context: { ...appContext, ...defined({ spec: specPath, controlInstanceType }) },
+  });
+  const tookMs = Math.round(host.clock.now() - startedMs);
+  report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost });
+  return undefined;
+}
+
+interface Report {
+  readonly stack: string;
+  readonly region: string;
+  readonly account: string;
+  readonly expiresAt: string;
+  readonly tookMs: number;
+  readonly outputs: StackOutputs;
+  /** Undefined if a price is missing from the price table. */
+  readonly cost: Cost | undefined;
+}
+
+function report({ output }: Context, deployed: Report): void {
+  const { stack, region, expiresAt, tookMs } = deployed;
+  output.result(deployed);
+  output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
+  output.line(`  To use it:     skep aws connect --stack ${stack}`);
+  output.line(`  To remove it:  skep aws destroy --stack ${stack}`);
+}
+
+function defined(values: Readonly<Record<string, string | undefined>>): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(values).filter((entry): entry is [string, string] => entry[1] !== undefined),
+  );
+}

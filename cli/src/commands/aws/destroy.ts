@@ -1,0 +1,72 @@
+import { Command } from 'commander';
+import { parseInteger } from '../../arguments.ts';
+import { resolveDeployment } from '../../aws/deployment.ts';
+import { forgetDeployment } from '../../aws/deployments.ts';
+import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
+import { destroyStack } from '../../aws/stack-lifecycle.ts';
+import type { Context, Perform } from '../../context.ts';
+import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { CliError } from '../../failure.ts';
+import { stateDirectory } from '../../state-directory.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { formatDuration } from '../../terminal/format.ts';
+
+interface DestroyFlags extends StackFlags {
+  readonly yes?: boolean;
+  readonly timeout: number;
+}
+
+export function destroyCommand(perform: Perform): Command {
+  return withStackOptions(new Command('destroy'))
+    .description('Destroy an AWS deployment and check that no resources remain')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .option(
+      '--timeout <seconds>',
+      'maximum time to wait for leftover resources to disappear',
+      parseInteger(1, 86_400),
+      600,
+    )
+    .addHelpText('after', exitCodeHelp)
+    .action((flags: DestroyFlags) => perform(flags, (context) => destroy(context, flags)));
+}
+
+async function destroy(context: Context, flags: DestroyFlags): Promise<undefined> {
+  const { host, env, output } = context;
+  const deployment = await resolveDeployment(context, flags);
+  const { account, stack, region } = deployment;
+  const identity = await account.identity();
+  const found = await account.stack(stack);
+  if (found === undefined) {
+    forgetDeployment(stateDirectory(env), stack);
+    throw new CliError(
+      'not-found',
+      exitCodes.notFound,
+      `There is no stack ${stack} in ${region} (account ${identity.account}). Check --stack, --region and --profile.`,
+    );
+  }
+  await confirm(context, {
+    text: `Destroy the stack ${stack} in ${region} (account ${identity.account}), including all machines and data?`,
+    yes: flags.yes === true,
+  });
+  const startedMs = host.clock.now();
+  const { machines, others } = await destroyStack(context, {
+    deployment,
+    account: identity.account,
+    stackArn: found.id,
+    timeoutMs: flags.timeout * 1000,
+  });
+  const left = [...machines, ...others];
+  const tookMs = Math.round(host.clock.now() - startedMs);
+  if (left.length > 0) {
+    throw new CliError(
+      'left-over',
+      exitCodes.failed,
+      `The stack ${stack} was destroyed, but AWS still lists ${left.join(', ')}. Delete these resources manually if they still exist.`,
+    );
+  }
+  output.result({ stack, region, account: identity.account, tookMs, left });
+  output.line(
+    `Destroyed ${stack} in ${formatDuration(tookMs)}. No resources with its tag remain in ${region}.`,
+  );
+  return undefined;
+}

@@ -1,0 +1,112 @@
+/** `skep demo`, which `npm start` also runs. The steps are in ../../demo/demo.ts. */
+
+import { Command } from 'commander';
+import { absolutePath, parseInteger } from '../../arguments.ts';
+import { parseContext } from '../../aws/app-context.ts';
+import { withOptionalStack } from '../../aws/flags.ts';
+import type { Context, Perform } from '../../context.ts';
+import { pageAddress } from '../../daemon/connect.ts';
+import { requireContent } from '../../demo/content.ts';
+import { Demo } from '../../demo/demo.ts';
+import type { Staged, StageFlags } from '../../demo/stages.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { describeFailure } from '../../failure.ts';
+import { servePlayground } from '../../playground-server.ts';
+import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
+import { createBoard } from '../../terminal/board.ts';
+import { Interrupted } from '../../terminal/interrupts.ts';
+import { aborted } from '../../timing.ts';
+
+interface DemoFlags extends RunnerFlags, StageFlags {
+  readonly content?: string;
+  readonly exit?: boolean;
+}
+
+export function demoCommand(perform: Perform): Command {
+  return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo'))
+    .description('Start a cluster, share a file, kill the leader and watch the cluster heal')
+    .option('--content <path>', 'file or folder to share (default: the Node executable)', absolutePath)
+    .option(
+      '--bootstrap <n>',
+      'number of bootstrap nodes; electing a new leader needs at least 3',
+      parseInteger(1, 99),
+      3,
+    )
+    .option('--index <n>', 'number of index nodes; 0 skips the search', parseInteger(0, 100), 2)
+    .option('--peers <n>', 'number of peers, including one seed', parseInteger(2, 1_000), 5)
+    .option('--exit', 'stop the cluster after the demo instead of waiting for Ctrl-C')
+    .option('--keep', 'keep the logs on disk')
+    .option(
+      '--context <key=value>',
+      'AWS only: CDK context value, as for skep aws deploy; repeatable',
+      parseContext,
+    )
+    .option('-y, --yes', 'AWS only: accept the cost without confirmation')
+    .option('--json', 'print the result as JSON; progress goes to standard error')
+    .addHelpText('after', awsHelp + exitCodeHelp)
+    .action((flags: DemoFlags) => perform(flags, (context) => demonstrate(context, flags)));
+}
+
+const awsHelp = `
+With --runner aws, the demo deploys a temporary stack and destroys it afterwards.
+Add --stack to run it as a separate cluster in an existing deployment.
+`;
+
+async function demonstrate(context: Context, flags: DemoFlags): Promise<undefined> {
+  const { host, output, interrupts } = context;
+  const contentPath = requireContent(flags.content ?? process.execPath);
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const note = (text: string) => board.print(text);
+  const stage = await chosenRunner('demo', flags).demo(context, { flags, contentPath, note });
+  const { session } = stage;
+  const signal = AbortSignal.any([interrupts.signal, session.failure]);
+  const demo = new Demo(
+    { host, stage, board, signal },
+    {
+      contentPath,
+      bootstrap: flags.bootstrap,
+      index: flags.index,
+      peers: flags.peers,
+    },
+  );
+  let failure: { readonly code: string; readonly message: string } | undefined;
+  try {
+    await demo.run();
+    output.note('');
+    output.note(
+      'The demo succeeded: every download was verified, and the cluster replaced its failed nodes.',
+    );
+    if (!flags.exit) await stayUp(context, stage, signal);
+    return undefined;
+  } catch (error) {
+    board.settle();
+    failure = describeFailure(error);
+    if (!(error instanceof Interrupted) && !flags.keep)
+      output.note(`The logs are in ${await session.saveLogs()}`);
+    throw error;
+  } finally {
+    if (interrupts.signal.aborted)
+      output.note('Stopping the cluster. Press Ctrl-C again to skip the graceful shutdown.');
+    const kept = flags.keep ? await session.saveLogs() : undefined;
+    await session.end(interrupts.hurry);
+    if (kept !== undefined) output.note(`The logs are in ${kept}`);
+    if (failure === undefined) output.result(demo.result);
+    else
+      output.result({ ...demo.result, ok: false, error: { code: failure.code, message: failure.message } });
+  }
+}
+
+/** Waits for Ctrl-C, which counts as success. Rejects if the control API cannot be restarted. */
+async function stayUp(
+  { host, output, interrupts }: Context,
+  { session, cluster }: Staged,
+  signal: AbortSignal,
+): Promise<void> {
+  output.note('The cluster keeps running until you press Ctrl-C:');
+  output.note(`  dashboard   ${await pageAddress(session, cluster)}`);
+  output.note(`  API         ${session.url}`);
+  output.note(`  API docs    ${session.url}/docs`);
+  output.note(`  playground  ${await servePlayground(host)}`);
+  await aborted(signal);
+  if (!interrupts.signal.aborted) throw signal.reason;
+}

@@ -1,0 +1,65 @@
+/** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
+import { type ApiClient, hasEnded } from '@skep/contract';
+import { Command } from 'commander';
+import { parseInteger } from '../../arguments.ts';
+import type { Perform } from '../../context.ts';
+import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../daemon/connect.ts';
+import { readDaemonRecord, stopDaemon } from '../../daemon/daemon.ts';
+import { deleteCluster } from '../../daemon/delete-cluster.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { stateDirectory } from '../../state-directory.ts';
+
+interface DownFlags extends ApiFlags {
+  readonly json?: boolean;
+  readonly timeout: number;
+}
+
+export function downCommand(perform: Perform): Command {
+  return withApiOptions(new Command('down'))
+    .description('Delete a cluster: stop its nodes and remove their data')
+    .argument('[name]', 'cluster name; optional if there is only one cluster')
+    .option('--timeout <seconds>', 'maximum time to wait for the deletion', parseInteger(1, 86_400), 120)
+    .addHelpText('after', exitCodeHelp)
+    .action((named: string | undefined, flags: DownFlags) =>
+      perform(flags, async (context) => {
+        const { host, interrupts, output, env } = context;
+        const connection = await connect(context, flags);
+        const { api } = connection;
+        const directory = stateDirectory(env);
+        const own = readDaemonRecord(directory);
+        const isOwn = own?.url === connection.url;
+        // The dashboard or the API may have deleted the daemon's last cluster.
+        const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
+        const name = isIdle ? undefined : (await chooseCluster(connection, named)).name;
+        const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout * 1000 };
+        if (name !== undefined) await deleteCluster(api, name, limits);
+        const clusters = await api.listClusters({});
+        const stopsDaemon = isOwn && clusters.length === 0;
+        const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
+        if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.hurry);
+        output.result({
+          cluster: name,
+          controlApiStopped: stopsDaemon,
+          ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
+        });
+        const stopped = stopsDaemon && 'Stopped the control API, because no clusters remain.';
+        output.line([name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' '));
+        if (unfinishedStudies.length > 0) {
+          const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
+          const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;
+          output.line(
+            stopsDaemon
+              ? `Paused ${studies}. The finished runs are saved, and the next \`skep up\` continues the others.`
+              : `The control API keeps running and continues ${studies}.`,
+          );
+        }
+        return undefined;
+      }),
+    );
+}
+
+async function listUnfinishedStudies(api: ApiClient, cursor = 0): Promise<string[]> {
+  const { items, next } = await api.listStudies({ query: { cursor } });
+  const ids = items.filter((study) => !hasEnded(study)).map(({ id }) => id);
+  return next === undefined ? ids : [...ids, ...(await listUnfinishedStudies(api, next))];
+}

@@ -1,0 +1,142 @@
+import { writeFileSync } from 'node:fs';
+import { type ApiClient, type ClusterEvent, causesOf, mergedOrder, originOf } from '@skep/contract';
+import { Command, Option } from 'commander';
+import { absolutePath, parseInteger } from '../../arguments.ts';
+import type { Context, Perform } from '../../context.ts';
+import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
+import { followEvents } from '../../daemon/event-stream.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { printable } from '../../terminal/format.ts';
+import type { Output } from '../../terminal/output.ts';
+
+interface EventsFlags extends ClusterFlags {
+  readonly json?: boolean;
+  readonly follow?: boolean;
+  readonly merged?: boolean;
+  readonly svg?: string;
+  readonly after?: number;
+}
+
+const pageSize = 1_000;
+const maxDrawn = 2_000;
+
+export function eventsCommand(perform: Perform): Command {
+  return withClusterOptions(new Command('events'))
+    .description("Show a cluster's events (with --json, one object per line)")
+    .option('-f, --follow', 'keep printing new events until Ctrl-C')
+    .option(
+      '--after <sequence>',
+      'show only events after this sequence number',
+      parseInteger(0, Number.MAX_SAFE_INTEGER),
+    )
+    .addOption(
+      new Option(
+        '--merged',
+        'sort events in causal order (by Lamport timestamp) instead of by arrival',
+      ).conflicts('follow'),
+    )
+    .addOption(
+      new Option('--svg <file>', 'write a space-time diagram of up to 2000 events to this file')
+        .argParser(absolutePath)
+        .conflicts('follow'),
+    )
+    .addHelpText('after', exitCodeHelp)
+    .action((flags: EventsFlags) => perform(flags, (context) => showEvents(context, flags)));
+}
+
+async function showEvents(context: Context, flags: EventsFlags): Promise<undefined> {
+  const { output, host, interrupts } = context;
+  const connection = await connect(context, flags);
+  const { api } = connection;
+  const { name: cluster } = await chooseCluster(connection, flags.cluster);
+  const after = flags.after ?? 0;
+  if (flags.follow) {
+    const { clock } = host;
+    const onEvent = (event: ClusterEvent) => show(output, event);
+    await followEvents({ api, cluster, clock, signal: interrupts.signal, after, onEvent });
+    return undefined;
+  }
+  if (flags.svg !== undefined) {
+    await drawEvents(api, cluster, flags.after, flags.svg);
+    output.note(`Wrote the diagram to ${flags.svg}`);
+  }
+  if (flags.merged) {
+    const events: ClusterEvent[] = [];
+    for await (const event of eventsAfter(api, cluster, after)) events.push(event);
+    for (const merged of mergedLog(events)) {
+      output.result(merged);
+      output.line(describeMerged(merged));
+    }
+  } else if (flags.svg !== undefined) {
+    output.result({ ok: true, svg: flags.svg });
+  } else {
+    for await (const event of eventsAfter(api, cluster, after)) show(output, event);
+  }
+  return undefined;
+}
+
+function show(output: Output, event: ClusterEvent): void {
+  output.result(event);
+  output.line(describeEvent(event));
+}
+
+async function* eventsAfter(api: ApiClient, cluster: string, first: number): AsyncGenerator<ClusterEvent> {
+  for (let after = first; ; ) {
+    const events = await api.listEvents({ params: { cluster }, query: { after, limit: pageSize } });
+    yield* events;
+    const last = events.at(-1);
+    if (last === undefined || events.length < pageSize) return;
+    after = last.sequence;
+  }
+}
+
+async function drawEvents(
+  api: ApiClient,
+  cluster: string,
+  after: number | undefined,
+  file: string,
+): Promise<void> {
+  const query = { limit: maxDrawn, ...(after === undefined ? {} : { after }) };
+  const answer = await api.drawEvents({ params: { cluster }, query });
+  writeFileSync(file, await answer.text());
+}
+
+/** An event with the machine or service that recorded it, and the sequence numbers of its known causes. */
+export type MergedEvent = ClusterEvent & {
+  readonly origin: string;
+  readonly causes: readonly number[];
+};
+
+/** Sorts events into a total order that does not depend on their order of arrival. */
+function mergedLog(events: readonly ClusterEvent[]): readonly MergedEvent[] {
+  const ordered = mergedOrder(events);
+  const causes = ordered.map((): number[] => []);
+  for (const { from, to } of causesOf(ordered)) causes[to]!.push(ordered[from]!.sequence);
+  return ordered.map((event, place) => ({ ...event, origin: originOf(event), causes: causes[place]! }));
+}
+
+function describeEvent(event: ClusterEvent): string {
+  return printable(`${timeOf(event.atMs)}  ${machineOf(event).padEnd(15)}  ${what(event)}`);
+}
+
+/** Formats the Lamport timestamp, the time on the control API's clock, the origin and the event. */
+function describeMerged(event: MergedEvent): string {
+  const { lamport, origin, happenedAtMs, atMs } = event;
+  const machine = machineOf(event);
+  const about = machine === '' || machine === origin ? '' : `${machine} `;
+  const time = timeOf(happenedAtMs ?? atMs);
+  return printable(`${String(lamport).padStart(7)}  ${time}  ${origin.padEnd(15)}  ${about}${what(event)}`);
+}
+
+function timeOf(atMs: number): string {
+  return new Date(atMs).toISOString().slice(11, 23);
+}
+
+function machineOf({ slot, generation }: ClusterEvent): string {
+  return slot === undefined ? '' : `${slot}@${generation}`;
+}
+
+function what({ kind, data }: ClusterEvent): string {
+  const facts = Object.entries(data).map(([key, value]) => `${key}=${value}`);
+  return facts.length === 0 ? kind : `${kind}  ${facts.join(' ')}`;
+}

@@ -1,0 +1,48 @@
+import { Command, Option } from 'commander';
+import { parseInteger, parseSize } from '../../arguments.ts';
+import type { Perform } from '../../context.ts';
+import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { printable } from '../../terminal/format.ts';
+
+interface LogsFlags extends ClusterFlags {
+  readonly json?: boolean;
+  readonly tail: number;
+  readonly generation?: number;
+}
+
+const maxTailBytes = 4_194_304;
+
+export function logsCommand(perform: Perform): Command {
+  return withClusterOptions(new Command('logs'))
+    .description("Show the end of a node's log")
+    .argument('<node>', 'node name, such as peer-1')
+    .addOption(
+      new Option('--tail <bytes>', 'number of bytes to show')
+        .argParser((text) => parseInteger(1, maxTailBytes)(String(parseSize(text))))
+        .default(65_536, '64K'),
+    )
+    .option(
+      '--generation <n>',
+      'show the log of an earlier generation of this node',
+      parseInteger(1, 1_000_000_000),
+    )
+    .addHelpText('after', exitCodeHelp)
+    .action((slot: string, flags: LogsFlags) =>
+      perform(flags, async (context) => {
+        const connection = await connect(context, flags);
+        const cluster = await chooseCluster(connection, flags.cluster);
+        const response = await connection.api.nodeLogs({
+          params: { cluster: cluster.name, slot },
+          query: {
+            tailBytes: flags.tail,
+            ...(flags.generation === undefined ? {} : { generation: flags.generation }),
+          },
+        });
+        const log = await response.text();
+        context.output.result({ node: slot, log });
+        for (const line of log.replace(/\n$/, '').split('\n')) context.output.line(printable(line));
+        return undefined;
+      }),
+    );
+}

@@ -1,0 +1,60 @@
+import { Command, Option } from 'commander';
+import { collected, parseHostAndPort, parseInteger } from '../../arguments.ts';
+import type { Context, Perform } from '../../context.ts';
+import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { printable } from '../../terminal/format.ts';
+import type { DhtSearchFlags } from './search-dht.ts';
+import { printResults } from './search-results.ts';
+
+interface SearchFlags extends ClusterFlags, DhtSearchFlags {
+  readonly dht?: boolean;
+  readonly json?: boolean;
+  readonly node?: string;
+  readonly page?: string;
+}
+
+export function searchCommand(perform: Perform): Command {
+  return withClusterOptions(new Command('search'))
+    .description('Find torrents by words in their names and file names')
+    .argument('<words...>', 'up to 8 words that must all match; the last may be the start of a word')
+    .option('--node <node>', 'ask only this index node, such as index-2')
+    .option('--page <page>', 'continue an earlier search, which printed this value')
+    .addOption(
+      new Option('--dht', 'search the DHT instead of a cluster; slower, and sees less').conflicts([
+        'api',
+        'cluster',
+        'node',
+        'page',
+      ]),
+    )
+    .addOption(
+      new Option(
+        '--dht-bootstrap <host:port>',
+        'search the DHT of this node instead of the public one; repeatable',
+      )
+        .argParser(collected(parseHostAndPort))
+        .implies({ dht: true }),
+    )
+    .option('--timeout <seconds>', 'with --dht, stop searching after this time', parseInteger(1, 86_400), 30)
+    .addHelpText('after', exitCodeHelp)
+    .action((words: string[], flags: SearchFlags) =>
+      perform(flags, async (context) => {
+        const search = flags.dht ? (await import('./search-dht.ts')).searchDht : searchCluster;
+        return search(context, words, flags);
+      }),
+    );
+}
+
+async function searchCluster(context: Context, words: string[], flags: SearchFlags): Promise<undefined> {
+  const { output } = context;
+  const connection = await connect(context, flags);
+  const { name: cluster } = await chooseCluster(connection, flags.cluster);
+  const query = { q: words.join(' '), node: flags.node, page: flags.page };
+  const answer = await connection.api.search({ params: { cluster }, query });
+  output.result(answer);
+  printResults(output, answer.results);
+  if (answer.isPartial) output.note(`${answer.answeredBy.slot} is new, so some results may be missing.`);
+  if (answer.nextPage) output.note(`For older results, add --page ${printable(answer.nextPage)}`);
+  return undefined;
+}

@@ -1,0 +1,98 @@
+import { existsSync, statfsSync } from 'node:fs';
+import type { ClusterView, NodeView, RedeploymentView } from '@skep/contract';
+import { Command } from 'commander';
+import type { Context, Perform } from '../../context.ts';
+import {
+  type ApiFlags,
+  connect,
+  pageAddress,
+  readOnlyAddress,
+  withApiOptions,
+} from '../../daemon/connect.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { stateDirectory } from '../../state-directory.ts';
+import { countOf, formatBytes } from '../../terminal/format.ts';
+
+const minFreeBytes = 16 * 2 ** 20;
+
+export function statusCommand(perform: Perform): Command {
+  return withApiOptions(new Command('status'))
+    .description('Show the leader and the node states of each cluster')
+    .argument('[name]', 'show only this cluster')
+    .addHelpText('after', exitCodeHelp)
+    .action((name: string | undefined, flags: ApiFlags & { json?: boolean }) =>
+      perform(flags, async (context) => {
+        if (flags.api === undefined) warnIfDiskIsFull(context);
+        const connection = await connect(context, flags);
+        const { api, url } = connection;
+        const clusters =
+          name === undefined
+            ? await api.listClusters({})
+            : [await api.getCluster({ params: { cluster: name } })];
+        const healing = await Promise.all(
+          clusters.map((cluster) => api.listRedeployments({ params: { cluster: cluster.name } })),
+        );
+        const page = await pageAddress(connection, clusters[0]?.name);
+        context.output.result({ api: url, page: readOnlyAddress(page), clusters });
+        context.output.line(`control API  ${url}`);
+        context.output.line(`dashboard    ${page}`);
+        if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
+        for (const [index, cluster] of clusters.entries()) {
+          for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
+        }
+        return undefined;
+      }),
+    );
+}
+
+/** The cluster's own state shows only the effects of a full disk: silent nodes and no leader. */
+function warnIfDiskIsFull({ env, output }: Context): void {
+  const directory = stateDirectory(env);
+  if (!existsSync(directory)) return;
+  const { bavail, bsize } = statfsSync(directory);
+  if (bavail * bsize >= minFreeBytes) return;
+  output.note(
+    `skep: The disk of ${directory} has only ${formatBytes(bavail * bsize)} free. ` +
+      'Free some space, because a cluster cannot heal on a full disk.',
+  );
+}
+
+function describeCluster(
+  { name, state, lease, nodes }: ClusterView,
+  redeployments: readonly RedeploymentView[],
+): string[] {
+  const leader = lease.held && lease.holder !== undefined ? lease.holder : 'none';
+  return [
+    `${name}  ${state}`,
+    `  nodes   ${byState(nodes)}`,
+    `  leader  ${leader}, term ${lease.term}`,
+    ...describeIndex(nodes),
+    ...redeployments
+      .filter((each) => each.state !== 'complete' && each.state !== 'cancelled')
+      .map((each) => `  healing ${each.id}: ${each.state}, attempt ${each.attempts}`),
+    ...nodes
+      .filter((node) => node.held)
+      .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
+  ];
+}
+
+function describeIndex(nodes: readonly NodeView[]): string[] {
+  const all = nodes.filter(({ role }) => role === 'index');
+  if (all.length === 0) return [];
+  const rows = all.flatMap(({ state, silent, index }) =>
+    state === 'serving' && !silent && index?.isCaughtUp ? index.rows : [],
+  );
+  const size = rows.length === 0 ? '' : `, ${countOf(Math.max(...rows), 'torrent')}`;
+  return [`  index   ${rows.length} of ${countOf(all.length, 'node')} ready${size}`];
+}
+
+/** Formats the total and the count per state, for example `5: 3 serving, 1 launching, 1 silent`. */
+function byState(nodes: readonly NodeView[]): string {
+  const counts = new Map<string, number>();
+  for (const node of nodes) {
+    const state = node.silent ? 'silent' : node.state;
+    counts.set(state, (counts.get(state) ?? 0) + 1);
+  }
+  const states = [...counts].map(([state, count]) => `${count} ${state}`).join(', ');
+  return `${nodes.length}${states === '' ? '' : `: ${states}`}`;
+}

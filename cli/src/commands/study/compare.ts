@@ -1,0 +1,86 @@
+import { type RunMetricName, runMetrics } from '@skep/contract';
+import {
+  type Change,
+  comparableMetrics,
+  compare,
+  formatEstimate,
+  formatSigned,
+  formatValue,
+} from '@skep/experiments';
+import { readResults } from '@skep/experiments/node';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { absolutePath, collected } from '../../arguments.ts';
+import type { Perform } from '../../context.ts';
+import { exitCodes } from '../../exit-codes.ts';
+import { formatTable, printable } from '../../terminal/format.ts';
+
+interface CompareFlags {
+  readonly tolerance: number;
+  readonly metric?: RunMetricName[];
+  readonly json?: boolean;
+}
+
+export function compareCommand(perform: Perform): Command {
+  return new Command('compare')
+    .description('Show which metrics became better or worse between two studies')
+    .argument('<a>', "the earlier study's folder, or a bundle", absolutePath)
+    .argument('<b>', "the later study's folder, or a bundle", absolutePath)
+    .addOption(
+      new Option('--tolerance <percent>', 'ignore changes up to this size')
+        .argParser(parseTolerance)
+        .default(0.05, '5%'),
+    )
+    .option('--metric <name>', 'compare only this metric (repeatable)', collected(parseMetric))
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      '\nExits with 1 on a regression, and with 9 if runs are missing or too few to show one.',
+    )
+    .action((a: string, b: string, flags: CompareFlags) =>
+      perform(flags, async ({ output }) => {
+        const comparison = compare(readResults(a), readResults(b), {
+          tolerance: flags.tolerance,
+          metrics: flags.metric,
+        });
+        const { changes, gaps, sentence, verdict } = comparison;
+        const tables = [...Map.groupBy(changes, ({ variant }) => variant)].flatMap(([variant, group]) => [
+          ...formatTable(
+            [variant, 'A', 'B', 'Change', 'B − A (95 % interval)', 'Runs', 'p', 'Result'],
+            group.map(rowOf),
+          ),
+          '',
+        ]);
+        for (const line of [...tables, ...gaps.map((gap) => `! ${gap}`), sentence])
+          output.line(printable(line));
+        output.result(comparison);
+        return verdict === 'passed' ? exitCodes.ok : exitCodes[verdict];
+      }),
+    );
+}
+
+function rowOf({ metric, before, after, difference, runs, p, outcome }: Change): string[] {
+  const { unit } = runMetrics[metric];
+  return [
+    `  ${metric}`,
+    formatValue(before, unit),
+    formatValue(after, unit),
+    formatSigned(Number((difference.value / before).toFixed(3)), 'share'),
+    formatEstimate(difference, unit, formatSigned),
+    runs.join(', '),
+    p < 0.001 ? '<0.001' : p.toFixed(3),
+    outcome,
+  ];
+}
+
+/** Requires the percent sign, because 0.1 could mean 10 % or 0.1 %. */
+function parseTolerance(text: string): number {
+  if (!/^(0|\d{1,2}(\.\d+)?%)$/.test(text))
+    throw new InvalidArgumentError('Use a percentage below 100, such as 5%.');
+  return Number.parseFloat(text) / 100;
+}
+
+function parseMetric(text: string): RunMetricName {
+  const metric = comparableMetrics.find((name) => name === text);
+  if (metric === undefined) throw new InvalidArgumentError(`Choose from ${comparableMetrics.join(', ')}.`);
+  return metric;
+}

@@ -1,0 +1,73 @@
+import { maxRepeats } from '@skep/contract';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { absolutePath, collected, parseInteger } from '../../arguments.ts';
+import { withOptionalStack } from '../../aws/flags.ts';
+import type { Perform } from '../../context.ts';
+import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { withRunnerOptions } from '../../runners/registry.ts';
+import { assign, type RunFlags } from '../../study/assignment.ts';
+import { printPlan } from '../../study/dry-run.ts';
+import { runSingle } from '../../study/run-single.ts';
+import { runStudy } from '../../study/run-study.ts';
+import { parseShard } from '../../study/shard.ts';
+import { parseVary } from '../../study/vary-option.ts';
+
+const help = `
+One run leaves the bundle NAME-SEED-RUNNER. Several runs are a study, in NAME-study-RUNNER.
+Start a study again to continue it, to retry its inconclusive runs or to add repeats.
+With --runner aws, a deployment performs the runs (default stack: Skep). Ctrl-C cancels them.
+
+Exits with 0 if all expectations are met, 1 if any is not, and 9 if a run could not be completed.`;
+
+export function runCommand(perform: Perform): Command {
+  return withOptionalStack(withRunnerOptions(new Command('run'), 'run'))
+    .description('Run a scenario or a study, check its expectations and save the results')
+    .argument(
+      '<scenario>',
+      "YAML file, or a bundle to run again, or a study's folder to continue",
+      absolutePath,
+    )
+    .option(
+      '--seed <n>',
+      'random seed of the first repeat; in the simulator, the same seed repeats the run (default: 1)',
+      parseSeed,
+    )
+    .option('--out <dir>', 'folder for the results (default: runs)', absolutePath)
+    .option('--vary <field=values>', 'compare values, as in content.0.seeders=1,2,4 (repeatable)', parseVary)
+    .option('--repeats <n>', 'runs of each variant, each with the next seed', parseInteger(1, maxRepeats))
+    .option('--variant <name>', 'run only this variant, such as seeders=2 (repeatable)', collected(String))
+    .option(
+      '--shard <n/m>',
+      'run one part of the study, such as 3/16; in an array job, auto or auto/16',
+      (text) => parseShard(text, process.env),
+    )
+    .option('--jobs <n>', 'simulated runs at a time (default: one per core)', parseInteger(1, 1_024))
+    .addOption(
+      new Option('--fresh', 'start the study in a new folder, without reusing finished runs').conflicts(
+        'shard',
+      ),
+    )
+    .option('--dry-run', 'print the plan with its time, memory, disk space and cost, and run nothing')
+    .option(
+      '--trace <file>',
+      "write the simulator's trace to this file, one JSON object per line",
+      absolutePath,
+    )
+    .option('--json', 'print the result as JSON; progress goes to standard error')
+    .addHelpText('after', `${help}\n${exitCodeHelp}`)
+    .action((source: string, flags: RunFlags) =>
+      perform(flags, async (context) => {
+        const assignment = await assign(context, source, flags);
+        if (!flags.dryRun) return (assignment.isSingle ? runSingle : runStudy)(context, assignment);
+        await printPlan(context, assignment);
+        return exitCodes.ok;
+      }),
+    );
+}
+
+/** Keeps the seed as a string, because a large number would lose digits. */
+function parseSeed(text: string): string {
+  if (!/^[0-9]{1,20}$/.test(text))
+    throw new InvalidArgumentError('Use a whole number with at most 20 digits.');
+  return text;
+}

@@ -1,0 +1,187 @@
+import { basename, dirname } from 'node:path';
+import { type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
+import { formatAddress } from '@skep/p2p-core/host';
+import { isOffline } from '@skep/p2p-core/host/node';
+import { formatMagnet, type Metainfo, magnetOf, sizeOf } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
+import { Command } from 'commander';
+import { absolutePath } from '../../arguments.ts';
+import type { Context, Perform } from '../../context.ts';
+import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { CliError } from '../../failure.ts';
+import { createBoard } from '../../terminal/board.ts';
+import { countOf, formatBytes, formatRate, printable } from '../../terminal/format.ts';
+import { aborted } from '../../timing.ts';
+import { watchDisk } from './slow-disk.ts';
+import { createWithProgress, hashesOf, printInfoHashes } from './torrent.ts';
+import { bootstrapNodes, type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
+import { ProblemReporter } from './torrent-problems.ts';
+import { noteWarnings, readTorrentFile } from './torrent-source.ts';
+
+interface SeedFlags extends NodeFlags {
+  readonly torrent?: string;
+}
+
+const everyMs = 500;
+
+export function seedCommand(perform: Perform): Command {
+  return withNodeOptions(new Command('seed'))
+    .description('Share a file or folder until you press Ctrl-C')
+    .argument('<path>', 'file or folder', absolutePath)
+    .option('--torrent <file>', 'use this .torrent file instead of creating a new torrent', absolutePath)
+    .addHelpText('after', exitCodeHelp)
+    .action((path: string, flags: SeedFlags) =>
+      perform(flags, (context) => seed(watchDisk(context), path, flags)),
+    );
+}
+
+async function seed(context: Context, path: string, flags: SeedFlags): Promise<number> {
+  const { host, output, interrupts } = context;
+  if (flags.torrent === undefined && path.endsWith('.torrent'))
+    output.note(
+      `skep: This shares the .torrent file itself. To share its content: skep seed CONTENT --torrent ${printable(basename(path))}`,
+    );
+  const given = flags.torrent === undefined ? undefined : await readTorrentFile(host, flags.torrent);
+  if (given !== undefined && given.info.name !== basename(path)) {
+    throw new CliError(
+      'wrong-name',
+      exitCodes.usage,
+      `${flags.torrent} describes '${printable(given.info.name)}'. Use the path of the file or folder with that name.`,
+    );
+  }
+  const metainfo = given ?? (await createWithProgress(context, path, {}));
+  noteWarnings(output, metainfo.warnings);
+  const node = await openNode(context, flags, metainfo.info.private);
+  try {
+    const torrent = await node.add({
+      metainfo,
+      contentRoot: dirname(path),
+      mode: 'seed',
+      trackers: flags.tracker ?? [],
+      peers: flags.peer ?? [],
+    });
+    await showCheck(context, torrent);
+    announceReady(context, metainfo, flags, node.listen);
+    return await showUntilEnd(context, [{ torrent, problems: reporterFor(context, node, torrent, flags) }]);
+  } finally {
+    await node.close();
+    if (interrupts.signal.aborted && !output.json) output.note('Stopped.');
+  }
+}
+
+/** Shows progress until the torrent has checked its files, which takes minutes for large content. */
+async function showCheck({ host, output, interrupts }: Context, torrent: Torrent): Promise<void> {
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const checked = torrent.waitFor(({ state, progress }) => {
+    if (!interrupts.signal.aborted) board.show([{ label: 'checking', fraction: progress, detail: '' }]);
+    return state === 'seeding';
+  });
+  await Promise.race([checked, aborted(interrupts.signal)]).finally(board.settle);
+  interrupts.signal.throwIfAborted();
+}
+
+function announceReady(
+  { output }: Context,
+  metainfo: Metainfo,
+  flags: SeedFlags,
+  listen: { readonly host: string; readonly port: number },
+): void {
+  const { info, trackers, warnings } = metainfo;
+  const link = magnetOf(metainfo);
+  const isReachable = listen.host !== '0.0.0.0' && listen.host !== '::';
+  const announced = [...new Set([...trackers.flat(), ...(flags.tracker ?? [])])];
+  const magnet = formatMagnet({
+    ...link,
+    trackers: announced.map(withoutPassword),
+    peers: isReachable ? [listen] : [],
+  });
+  output.result({
+    ...hashesOf(link),
+    name: info.name,
+    lengthBytes: sizeOf(info),
+    magnet,
+    listen: formatAddress(listen),
+    warnings,
+  });
+  output.line(`seeding   ${printable(info.name)}, ${formatBytes(sizeOf(info))}`);
+  printInfoHashes(output, hashesOf(link));
+  output.line(`magnet    ${magnet}`);
+  output.line(`listening ${formatAddress(listen)}; press Ctrl-C to stop`);
+  if (!flags.dht && !flags.lsd && announced.length === 0 && !isReachable)
+    output.note('skep: Other clients cannot find this seed by themselves. Give them its address as a peer.');
+}
+
+export function reporterFor(
+  { host, env }: Context,
+  { dht, portMapping }: Node,
+  torrent: Torrent,
+  flags: NodeFlags,
+): ProblemReporter {
+  return new ProblemReporter(
+    () => host.clock.now(),
+    () => ({
+      isOffline: isOffline(env),
+      isPrivate: torrent.info?.private === true,
+      isPortClosed: portMapping?.state === 'failed',
+      forwardedPort: portMapping?.state === 'mapped' ? portMapping.publicPort : undefined,
+      hasNamedPeers: flags.peer !== undefined,
+      silentDhtNodes: dht?.stats().nodes === 0 ? bootstrapNodes(env, flags).map(formatAddress) : [],
+    }),
+  );
+}
+
+/** Removes credentials from a tracker URL, because the magnet link will be shared. */
+function withoutPassword(tracker: string): string {
+  // `URL` would also rewrite the path.
+  return tracker.replace(/^([^/\\]*[/\\]+)[^/?#]*@/, '$1');
+}
+
+/**
+ * Shows the seeding status until Ctrl-C. Resolves with the exit status, which is `failed` if content is
+ * missing at that point. Rejects with `TorrentError` if the disk fails.
+ */
+export async function showUntilEnd(
+  { host, output, interrupts }: Context,
+  seeds: readonly { readonly torrent: Torrent; readonly problems: ProblemReporter }[],
+): Promise<number> {
+  const { signal } = interrupts;
+  const isLive = output.progress.isTTY === true && !output.json;
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const lastShown = new Map<Torrent, Pick<TorrentStatus, 'error' | 'warning'>>();
+  const noteChanges = (torrent: Torrent): TorrentStatus => {
+    const status = torrent.status();
+    const { error, warning } = lastShown.get(torrent) ?? {};
+    const notes = status.warning === undefined || status.warning === warning ? [] : [status.warning];
+    if (status.error?.message !== error?.message)
+      notes.push(status.error?.message ?? 'The content has been restored. Seeding all pieces again.');
+    if (notes.length > 0) board.settle();
+    noteWarnings(output, notes);
+    lastShown.set(torrent, status);
+    return status;
+  };
+  while (!signal.aborted) {
+    const rows = seeds.map(({ torrent, problems }) => {
+      if (torrent.status().state === 'error') throw torrentFailure(torrent.status());
+      const status = noteChanges(torrent);
+      const { name, progress, uploadBytesPerSecond, uploadedBytes, peers } = status;
+      problems.report(status, board.print);
+      const detail = `↑ ${formatRate(uploadBytesPerSecond)}  ${formatBytes(uploadedBytes)} total  ${countOf(peers.connected, 'peer')}`;
+      return {
+        label: seeds.length === 1 ? 'seeding' : `seeding ${printable(name!)}`,
+        fraction: progress,
+        detail,
+      };
+    });
+    if (isLive) board.show(rows);
+    await sleep(host.clock, everyMs, signal).catch(() => undefined);
+  }
+  board.settle();
+  // Stopping checks the files once more, which can reveal a new error.
+  await Promise.all(seeds.map(({ torrent }) => torrent.stop()));
+  const errors = seeds.flatMap(({ torrent }) => noteChanges(torrent).error ?? []);
+  return errors.length === 0 ? exitCodes.ok : exitCodes.failed;
+}
+
+export function torrentFailure({ error }: Pick<TorrentStatus, 'error'>): TorrentError {
+  return new TorrentError(error?.code ?? 'failed', error?.message ?? 'The torrent stopped.');
+}

@@ -1,0 +1,162 @@
+/** Options and node setup that `skep seed` and `skep get` share. */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { createNode, type EncryptionPolicy, type Node, type TransportPolicy } from '@skep/p2p-core';
+import { addressFamily, formatAddress } from '@skep/p2p-core/host';
+import { createNodeHost, isOffline } from '@skep/p2p-core/host/node';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import {
+  collected,
+  type HostAndPort,
+  parseHostAndPort,
+  parsePort,
+  parseRate,
+  parseTracker,
+} from '../../arguments.ts';
+import type { Context } from '../../context.ts';
+import { exitCodes } from '../../exit-codes.ts';
+import { CliError } from '../../failure.ts';
+import { stateDirectory } from '../../state-directory.ts';
+import { watchDisk } from './slow-disk.ts';
+import { checkNames } from './torrent-source.ts';
+
+export interface NodeFlags {
+  readonly json?: boolean;
+  readonly host: string;
+  readonly port: number;
+  readonly tracker?: readonly string[];
+  readonly dhtBootstrap?: readonly HostAndPort[];
+  /** False with --no-dht. */
+  readonly dht: boolean;
+  /** False with --no-lsd. */
+  readonly lsd: boolean;
+  /** False with --no-pex. */
+  readonly pex: boolean;
+  /** False with --no-web-seeds. */
+  readonly webSeeds: boolean;
+  /** False with --no-port-mapping. */
+  readonly portMapping: boolean;
+  readonly encryption: EncryptionPolicy;
+  readonly transport: TransportPolicy;
+  readonly peer?: readonly HostAndPort[];
+  readonly uploadLimit?: number;
+  readonly downloadLimit?: number;
+}
+
+/** Bootstrap nodes of the public DHT. */
+const publicRouters: readonly HostAndPort[] = [
+  { host: 'router.bittorrent.com', port: 6881 },
+  { host: 'dht.transmissionbt.com', port: 6881 },
+  { host: 'dht.libtorrent.org', port: 25401 },
+  { host: 'router.utorrent.com', port: 6881 },
+];
+
+export function withNodeOptions(command: Command): Command {
+  return withLimitOptions(withNetworkOptions(command))
+    .option('--tracker <url>', 'also announce to this tracker; repeatable', collected(parseTracker))
+    .option('--peer <host:port>', 'connect to this peer; repeatable', collected(parseHostAndPort))
+    .option('--json', 'print the result as JSON');
+}
+
+export function withNetworkOptions(command: Command): Command {
+  return command
+    .option(
+      '--host <ip>',
+      'address to listen on and connect from; :: is IPv4 and IPv6',
+      parseIpLiteral,
+      '0.0.0.0',
+    )
+    .option('--port <port>', 'TCP and UDP port to listen on; 0 picks a free one', parsePort, 0)
+    .option(
+      '--dht-bootstrap <host:port>',
+      'join the DHT through this node instead of the public routers; repeatable',
+      collected(parseHostAndPort),
+    )
+    .option('--no-dht', 'disable the DHT')
+    .option('--no-lsd', 'disable peer discovery on the local network')
+    .option('--no-pex', 'do not exchange addresses with peers')
+    .option('--no-web-seeds', 'do not download from the web servers that a torrent names')
+    .option('--no-port-mapping', 'do not ask the router to forward the port (PCP, NAT-PMP, UPnP)')
+    .addOption(
+      new Option(
+        '--encryption <mode>',
+        'prefer hides the handshake if the peer can; require encrypts everything',
+      )
+        .choices(['prefer', 'require', 'off'])
+        .default('prefer'),
+    )
+    .addOption(
+      new Option('--transport <kind>', 'both tries TCP first; utp yields to other traffic on your network')
+        .choices(['both', 'tcp', 'utp'])
+        .default('both'),
+    );
+}
+
+export function withLimitOptions(command: Command): Command {
+  return command
+    .option('--upload-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
+    .option('--download-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate);
+}
+
+/** The nodes through which Skep joins the DHT. */
+export function bootstrapNodes(
+  env: Context['env'],
+  flags: Pick<NodeFlags, 'dhtBootstrap'>,
+): readonly HostAndPort[] {
+  return flags.dhtBootstrap ?? (isOffline(env) ? [] : publicRouters);
+}
+
+/** The file of known DHT nodes. Each set of bootstrap nodes has its own, so private DHTs stay apart from others. */
+export function dhtNodesFile(env: Context['env'], bootstrap: readonly HostAndPort[]): string | undefined {
+  if (bootstrap.length === 0) return undefined;
+  const hash = createHash('sha256').update(bootstrap.map(formatAddress).sort().join()).digest('hex');
+  return join(stateDirectory(env), 'dht', bootstrap === publicRouters ? 'public' : hash.slice(0, 16));
+}
+
+/** Starts the node. A private torrent disables the DHT and local discovery (BEP 27). */
+export async function openNode(
+  { host, env, output }: Pick<Context, 'host' | 'env' | 'output'>,
+  flags: NodeFlags,
+  isPrivate: boolean,
+): Promise<Node> {
+  const otherFamily = addressFamily(flags.host) === 4 ? 6 : 4;
+  const foreign = flags.peer?.find((peer) => addressFamily(peer.host) === otherFamily);
+  if (flags.transport === 'utp' && flags.host !== '::' && foreign !== undefined) {
+    const message = `uTP cannot reach ${foreign.host} from ${flags.host}. Add --host :: to use both IP families.`;
+    throw new CliError('usage', exitCodes.usage, message);
+  }
+  const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
+  // Connect from --host, because trackers record the source address of an announce.
+  const options = { mayBlock: true, ...(isAnyHost ? {} : { outgoingHost: flags.host }) };
+  const own = watchDisk({ host: createNodeHost(options), output }).host;
+  const bootstrap = bootstrapNodes(env, flags);
+  checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
+  checkNames({ host, output }, flags.peer, '--peer');
+  const node = await createNode(
+    { host: own },
+    {
+      listen: { host: flags.host, port: flags.port },
+      dht: flags.dht && !isPrivate ? { bootstrap, nodesFile: dhtNodesFile(env, bootstrap) } : false,
+      localDiscovery: flags.lsd && !isPrivate,
+      peerExchange: flags.pex,
+      webSeeds: flags.webSeeds,
+      portMapping: flags.portMapping,
+      encryption: flags.encryption,
+      transport: flags.transport,
+      ...(flags.uploadLimit ? { uploadBytesPerSecond: flags.uploadLimit } : {}),
+      ...(flags.downloadLimit ? { downloadBytesPerSecond: flags.downloadLimit } : {}),
+    },
+  );
+  if (node.localDiscoveryError !== undefined)
+    output.note(
+      `skep: Cannot search the local network (${node.localDiscoveryError.message}). Add peers with --peer.`,
+    );
+  return node;
+}
+
+export function parseIpLiteral(text: string): string {
+  if (addressFamily(text) === undefined)
+    throw new InvalidArgumentError('Use an IP address such as 127.0.0.1.');
+  // Other code recognises only this spelling of "all addresses".
+  return /^[0:]+$/.test(text) ? '::' : text;
+}

@@ -1,0 +1,66 @@
+/** `skep torrent scrape` asks a torrent's trackers for its numbers of peers. It announces nothing. */
+import { toHex } from '@skep/p2p-core/bytes';
+import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
+import { Command } from 'commander';
+import { collected, parseInteger, parseTracker } from '../../arguments.ts';
+import type { Context, Perform } from '../../context.ts';
+import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { CliError } from '../../failure.ts';
+import { countOf, printable } from '../../terminal/format.ts';
+import { infoHashOf, readTorrentSource } from './torrent-source.ts';
+
+interface ScrapeFlags {
+  readonly tracker?: readonly string[];
+  /** In seconds. */
+  readonly timeout: number;
+  readonly json?: boolean;
+}
+
+export function scrapeCommand(perform: Perform): Command {
+  return new Command('scrape')
+    .description('Ask the trackers how many seeds and leeches a torrent has')
+    .argument('<torrent>', 'infohash, magnet link or .torrent file')
+    .option('--tracker <url>', 'also ask this tracker; repeatable', collected(parseTracker))
+    .option('--timeout <seconds>', 'time to wait for each tracker', parseInteger(1, 600), 10)
+    .option('--json', 'print the result as JSON')
+    .addHelpText('after', exitCodeHelp)
+    .action((text: string, flags: ScrapeFlags) =>
+      perform(flags, (context) => scrapeAll(context, text, flags)),
+    );
+}
+
+/** Succeeds if at least one tracker answers. */
+async function scrapeAll(
+  { host, output, interrupts }: Context,
+  text: string,
+  flags: ScrapeFlags,
+): Promise<number> {
+  const source = await readTorrentSource(host, text);
+  const infoHash = infoHashOf(source);
+  const own = source.kind === 'magnet' ? source.magnet.trackers : source.metainfo.trackers.flat();
+  const urls = [...new Set([...(flags.tracker ?? []), ...own])];
+  if (urls.length === 0)
+    throw new CliError('usage', exitCodes.usage, 'The torrent names no tracker. Add one with --tracker.');
+  const options = { timeoutMs: flags.timeout * 1_000, signal: interrupts.signal };
+  const trackers = await Promise.all(
+    urls.map(async (url) => {
+      const outcome = await scrape(host, url, infoHash, options).catch((error: unknown) => {
+        if (!(error instanceof TrackerError)) throw error;
+        return { error: redactMessage(url, error.message) };
+      });
+      return { url: redactUrl(url), ...outcome };
+    }),
+  );
+  interrupts.signal.throwIfAborted();
+  output.result({ infoHash: toHex(infoHash), trackers });
+  const width = Math.max(...trackers.map(({ url }) => url.length));
+  for (const tracker of trackers) {
+    const line = (detail: string) => output.line(printable(`${tracker.url.padEnd(width)}  ${detail}`));
+    if ('error' in tracker) line(tracker.error);
+    else
+      line(
+        `${countOf(tracker.seeds, 'seed')}, ${tracker.leeches} ${tracker.leeches === 1 ? 'leech' : 'leeches'}`,
+      );
+  }
+  return trackers.some((tracker) => !('error' in tracker)) ? exitCodes.ok : exitCodes.failed;
+}

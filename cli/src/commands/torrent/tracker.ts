@@ -1,0 +1,62 @@
+/** `skep torrent tracker` runs a tracker. */
+import { toHex } from '@skep/p2p-core/bytes';
+import { startTracker } from '@skep/p2p-core/discovery/tracker';
+import { formatAddress } from '@skep/p2p-core/host';
+import { Command } from 'commander';
+import { collected, parseInteger, parsePort } from '../../arguments.ts';
+import type { Context, Perform } from '../../context.ts';
+import { exitCodeHelp } from '../../exit-codes.ts';
+import { countOf } from '../../terminal/format.ts';
+import { aborted } from '../../timing.ts';
+import { parseIpLiteral } from './torrent-options.ts';
+import { infoHashOf, readTorrentSource } from './torrent-source.ts';
+
+interface TrackerFlags {
+  readonly host: string;
+  readonly port: number;
+  readonly interval: number;
+  readonly allow?: readonly string[];
+  readonly json?: boolean;
+}
+
+export function trackerCommand(perform: Perform): Command {
+  return new Command('tracker')
+    .description('Run an HTTP and UDP tracker until you press Ctrl-C')
+    .option('--host <ip>', 'address to listen on', parseIpLiteral, '0.0.0.0')
+    .option('--port <port>', 'TCP and UDP port to listen on; 0 picks a free one', parsePort, 6969)
+    .option('--interval <seconds>', 'time between the announces of a peer', parseInteger(1, 86_400), 120)
+    .option(
+      '--allow <torrent>',
+      'accept only this .torrent file, magnet link or infohash; repeatable (default: all torrents)',
+      collected(String),
+    )
+    .option('--json', 'print the result as JSON')
+    .addHelpText('after', exitCodeHelp)
+    .action((flags: TrackerFlags) => perform(flags, (context) => serve(context, flags)));
+}
+
+async function serve({ host, output, interrupts }: Context, flags: TrackerFlags): Promise<undefined> {
+  const sources =
+    flags.allow && (await Promise.all(flags.allow.map((text) => readTorrentSource(host, text))));
+  const tracker = await startTracker(
+    { host },
+    {
+      listen: { host: flags.host, port: flags.port },
+      intervalSeconds: flags.interval,
+      allowed: sources && new Set(sources.map((source) => toHex(infoHashOf(source)))),
+    },
+  );
+  const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
+  const address = formatAddress(isAnyHost ? { host: 'HOST', port: tracker.local.port } : tracker.local);
+  const urls = ['udp', 'http'].map((scheme) => `${scheme}://${address}/announce`);
+  output.result({ listen: formatAddress(tracker.local), urls });
+  for (const url of urls) output.line(`tracker   ${url}`);
+  if (isAnyHost) output.line('Replace HOST with an address at which the peers can reach this computer.');
+  output.line('Press Ctrl-C to stop.');
+  await aborted(interrupts.signal);
+  const { torrents, peers } = tracker.totals;
+  await tracker.close();
+  if (!output.json)
+    output.note(`Stopped. It knew ${countOf(peers, 'peer')} of ${countOf(torrents, 'torrent')}.`);
+  return undefined;
+}

@@ -1,0 +1,68 @@
+/** The endpoints that agents call. They have their own table so that an agent loads no other schemas. */
+import * as z from 'zod';
+import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
+import { ClusterName } from '../cluster/identity.ts';
+import { RedeploymentView } from '../cluster/redeployment.ts';
+import { LeaseAnswer, LeaseRequest, RedeploymentRequest } from '../cluster/ring.ts';
+import type { ClientOf } from './client.ts';
+import { endpoint } from './endpoint.ts';
+
+const cluster = z.object({ cluster: ClusterName });
+
+export const agentEndpoints = {
+  health: endpoint({
+    method: 'GET',
+    path: '/healthz',
+    access: 'anyone',
+    summary: 'Checks that the control API and its store respond.',
+    status: 200,
+    response: z.object({
+      ok: z.boolean(),
+      version: z.string(),
+      /** The control API's current Unix time. Nodes compare their clocks with it. */
+      wallTimeMs: z.number(),
+    }),
+  }),
+  join: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/join',
+    access: 'joiner',
+    summary: 'Registers the token that an agent generated. The join secret authenticates the request.',
+    params: cluster,
+    body: JoinRequest,
+    status: 200,
+    response: JoinAnswer,
+  }),
+  report: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/reports',
+    access: 'agent',
+    summary: 'Accepts an agent’s report. Responds when its commands change or `waitMs` has passed.',
+    params: cluster,
+    body: Report,
+    status: 200,
+    response: ReportAnswer,
+  }),
+  requestLease: endpoint({
+    method: 'PUT',
+    path: '/v1/clusters/{cluster}/lease',
+    access: 'agent',
+    summary: 'Acquires the lease for a higher term, or renews it for the same holder and term.',
+    params: cluster,
+    body: LeaseRequest,
+    status: 200,
+    response: LeaseAnswer,
+  }),
+  requestRedeployment: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/redeployments',
+    access: 'agent',
+    summary: 'Replaces a dead machine at the leader’s request. Idempotent.',
+    params: cluster,
+    body: RedeploymentRequest,
+    status: 202,
+    response: RedeploymentView,
+  }),
+};
+
+export type AgentClient = ClientOf<typeof agentEndpoints>;

@@ -1,0 +1,330 @@
+/**
+ * The REST API as data: one entry per operation. The control API's routes, the typed client and the
+ * OpenAPI document are all derived from this table, so that they cannot disagree.
+ */
+import * as z from 'zod';
+import {
+  ClusterSpec,
+  ClusterView,
+  LeaseView,
+  NewNode,
+  NewTorrent,
+  NodeView,
+  TorrentView,
+} from '../cluster/cluster.ts';
+import { ClusterName, InfoHash, SlotName } from '../cluster/identity.ts';
+import { RedeploymentId, RedeploymentView } from '../cluster/redeployment.ts';
+import { ReputationView } from '../cluster/reputation.ts';
+import { Script } from '../cluster/script.ts';
+import { SelfTestId, SelfTestRun } from '../cluster/self-test.ts';
+import { ClusterEvent } from '../events/events.ts';
+import { Fault, FaultView } from '../faults/fault.ts';
+import { FaultId } from '../faults/fault-id.ts';
+import { agentEndpoints } from './agent-endpoints.ts';
+import { endpoint } from './endpoint.ts';
+import { fileEndpoints } from './file-endpoints.ts';
+import { searchEndpoints } from './search-endpoints.ts';
+import { studyEndpoints } from './study-endpoints.ts';
+import { watchEndpoints } from './watch-endpoints.ts';
+
+const cluster = z.object({ cluster: ClusterName });
+const clusterSlot = z.object({ cluster: ClusterName, slot: SlotName });
+const clusterFault = z.object({ cluster: ClusterName, fault: FaultId });
+const clusterRedeployment = z.object({ cluster: ClusterName, redeployment: RedeploymentId });
+const clusterTest = z.object({ cluster: ClusterName, test: SelfTestId });
+const clusterTorrent = z.object({ cluster: ClusterName, infoHash: InfoHash });
+
+export const endpoints = {
+  ...agentEndpoints,
+  ...watchEndpoints,
+  getViewerToken: endpoint({
+    method: 'GET',
+    path: '/v1/viewer-token',
+    access: 'admin',
+    summary:
+      'Returns the viewer token (read-only), if there is one. You can share it or put it in the dashboard’s URL.',
+    status: 200,
+    response: z.object({ token: z.string().optional() }),
+  }),
+  createCluster: endpoint({
+    method: 'POST',
+    path: '/v1/clusters',
+    access: 'admin',
+    summary: 'Creates a cluster and launches its nodes.',
+    body: ClusterSpec,
+    status: 201,
+    response: ClusterView,
+  }),
+  listClusters: endpoint({
+    method: 'GET',
+    path: '/v1/clusters',
+    access: 'viewer',
+    summary: 'Lists all clusters.',
+    query: z.object({
+      nodes: z.enum(['all', 'none']).default('all').describe('With `none`, the lists of nodes are empty.'),
+    }),
+    status: 200,
+    response: z.array(ClusterView),
+  }),
+  getCluster: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}',
+    access: 'viewer',
+    summary: 'Returns a cluster with its lease and nodes.',
+    params: cluster,
+    status: 200,
+    response: ClusterView,
+  }),
+  deleteCluster: endpoint({
+    method: 'DELETE',
+    path: '/v1/clusters/{cluster}',
+    access: 'admin',
+    summary:
+      'Stops all nodes and deletes the cluster. Deletion is complete when a GET of the cluster returns not-found.',
+    params: cluster,
+    status: 202,
+    response: z.object({ name: ClusterName }),
+  }),
+  listNodes: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/nodes',
+    access: 'viewer',
+    summary: 'Lists all slots and their current machines.',
+    params: cluster,
+    status: 200,
+    response: z.array(NodeView),
+  }),
+  addNode: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/nodes',
+    access: 'admin',
+    summary: 'Adds a slot and launches its node. A ring grows by one bootstrap slot at a time.',
+    params: cluster,
+    body: NewNode,
+    status: 201,
+    response: NodeView,
+  }),
+  removeNode: endpoint({
+    method: 'DELETE',
+    path: '/v1/clusters/{cluster}/nodes/{slot}',
+    access: 'admin',
+    summary:
+      'Stops a node gracefully, then removes its slot. Bootstrap slots leave the ring first, one at a time. Idempotent.',
+    params: clusterSlot,
+    status: 202,
+    response: NodeView,
+  }),
+  killNode: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/kill',
+    access: 'admin',
+    summary: 'Kills a slot’s machine to simulate a crash. The cluster must detect the failure itself.',
+    params: clusterSlot,
+    status: 202,
+    response: NodeView,
+  }),
+  nodeLogs: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/logs',
+    access: 'viewer',
+    summary: 'Returns the end of the log of a slot’s current machine or of an earlier generation.',
+    params: clusterSlot,
+    query: z.object({
+      generation: z.coerce.number().int().min(1).optional(),
+      tailBytes: z.coerce.number().int().min(1).max(4_194_304).default(65_536),
+    }),
+    status: 200,
+    response: 'text/plain',
+  }),
+  getReputation: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/reputation',
+    access: 'viewer',
+    summary: 'Asks a node which peers it trusts or has banned. Waits up to 5 s for its answer.',
+    params: clusterSlot,
+    status: 200,
+    response: ReputationView,
+  }),
+  getLease: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/lease',
+    access: 'viewer',
+    summary: 'Returns the lease, which names the leader.',
+    params: cluster,
+    status: 200,
+    response: LeaseView,
+  }),
+  listRedeployments: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/redeployments',
+    access: 'viewer',
+    summary: 'Lists redeployments, newest first.',
+    params: cluster,
+    status: 200,
+    response: z.array(RedeploymentView),
+  }),
+  cancelRedeployment: endpoint({
+    method: 'DELETE',
+    path: '/v1/clusters/{cluster}/redeployments/{redeployment}',
+    access: 'admin',
+    summary:
+      'Cancels a redeployment and stops its new machine. The slot stays empty until you redeploy it. Has no effect on a finished redeployment.',
+    params: clusterRedeployment,
+    status: 202,
+    response: RedeploymentView,
+  }),
+  redeployNode: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/redeploy',
+    access: 'admin',
+    summary:
+      'Replaces a slot’s machine with the next generation, stopping it first if it is running. If a redeployment is in progress, returns that one.',
+    params: clusterSlot,
+    status: 202,
+    response: RedeploymentView,
+  }),
+  addTorrent: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/torrents',
+    access: 'admin',
+    summary: 'Adds a torrent. The seeds start seeding, and the leeches receive its magnet link.',
+    params: cluster,
+    body: NewTorrent,
+    status: 201,
+    response: TorrentView,
+  }),
+  listTorrents: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/torrents',
+    access: 'viewer',
+    summary: 'Lists the cluster’s torrents.',
+    params: cluster,
+    status: 200,
+    response: z.array(TorrentView),
+  }),
+  setLeeches: endpoint({
+    method: 'PUT',
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/leeches',
+    access: 'admin',
+    summary: 'Replaces a torrent’s leeches. Use it to start the downloads once the seeds are ready.',
+    params: clusterTorrent,
+    body: NewTorrent.pick({ leeches: true }),
+    status: 200,
+    response: TorrentView,
+  }),
+  removeTorrent: endpoint({
+    method: 'DELETE',
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}',
+    access: 'admin',
+    summary: 'Removes a torrent from all nodes. Downloaded data stays on disk.',
+    params: clusterTorrent,
+    status: 204,
+    response: 'none',
+  }),
+  injectFault: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/faults',
+    access: 'admin',
+    summary: 'Injects a fault. Timed faults other than pauses expire even on isolated nodes. Not idempotent.',
+    params: cluster,
+    body: Fault,
+    status: 201,
+    response: FaultView,
+  }),
+  listFaults: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/faults',
+    access: 'viewer',
+    summary: 'Lists injected faults, newest first.',
+    params: cluster,
+    status: 200,
+    response: z.array(FaultView),
+  }),
+  cancelFault: endpoint({
+    method: 'DELETE',
+    path: '/v1/clusters/{cluster}/faults/{fault}',
+    access: 'admin',
+    summary:
+      'Cancels a fault if it is still active. Nodes that cannot reach the control API keep the fault until it expires.',
+    params: clusterFault,
+    status: 200,
+    response: FaultView,
+  }),
+  runTests: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/tests',
+    access: 'admin',
+    summary:
+      'Runs self-tests (ring, DHT, transfer, disk, clock) on every serving node. If a run is in progress, returns that one.',
+    params: cluster,
+    status: 202,
+    response: SelfTestRun,
+  }),
+  runScript: endpoint({
+    method: 'PUT',
+    path: '/v1/clusters/{cluster}/tests/{test}',
+    access: 'admin',
+    summary:
+      'Runs a test script on every serving node. You choose the id (16 hex digits), so a retry is safe.',
+    params: clusterTest,
+    body: Script,
+    status: 202,
+    response: SelfTestRun,
+  }),
+  getTests: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/tests/{test}',
+    access: 'viewer',
+    summary: 'Returns the results of a self-test run so far. Only the most recent runs are kept.',
+    params: clusterTest,
+    status: 200,
+    response: SelfTestRun,
+  }),
+  listEvents: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/events',
+    access: 'viewer',
+    summary: 'Lists the events after a sequence number, oldest first.',
+    params: cluster,
+    query: z.object({
+      after: z.coerce.number().int().min(0).default(0),
+      limit: z.coerce.number().int().min(1).max(1_000).default(200),
+    }),
+    status: 200,
+    response: z.array(ClusterEvent),
+  }),
+  drawEvents: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/events/space-time',
+    access: 'viewer',
+    summary:
+      'Draws a space-time diagram with arrows from causes to effects. Shows the newest events unless `after` is set.',
+    params: cluster,
+    query: z.object({
+      after: z.coerce.number().int().min(0).optional(),
+      limit: z.coerce.number().int().min(1).max(2_000).default(400),
+    }),
+    status: 200,
+    response: 'image/svg+xml',
+  }),
+  streamEvents: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/events/stream',
+    access: 'viewer',
+    summary:
+      'Streams server-sent events: `event` (a ClusterEvent), `nodes` (`nowMs`, `lease`, and the `changed` and `removed` nodes, at most four times per second) and `samples` (a list). To resume, pass an event’s id as Last-Event-ID or `after`.',
+    params: cluster,
+    query: z.object({
+      after: z.coerce.number().int().min(0).optional(),
+      samplesAfter: z.coerce.number().min(0).optional().describe('Also sends the samples after this time.'),
+    }),
+    status: 200,
+    response: 'text/event-stream',
+  }),
+  ...fileEndpoints,
+  ...searchEndpoints,
+  ...studyEndpoints,
+} as const;
+
+export type Endpoints = typeof endpoints;
+export type EndpointName = keyof Endpoints;

@@ -1,0 +1,209 @@
+/**
+ * The endpoints that bring files into a cluster and out of it, and those of the seedbox. The seedbox is the
+ * single node of `skep ui`, which owns the user's own downloads.
+ */
+import * as z from 'zod';
+import { TorrentSettings, TorrentView } from '../cluster/cluster.ts';
+import { ClusterName, InfoHash } from '../cluster/identity.ts';
+import { PieceMap } from '../cluster/swarm-detail.ts';
+import { TorrentHolding } from '../cluster/torrent-holding.ts';
+import { endpoint } from './endpoint.ts';
+import { maxUploadPartBytes } from './upload-parts.ts';
+
+const UploadId = z.string().regex(/^[0-9a-f]{16}$/, 'use 16 hex digits');
+
+const UploadPart = z
+  .strictObject({
+    name: z.string().min(1).max(255).describe('Name of the file, without a folder.'),
+    offset: z.int().min(0).describe('Position of this part in the file. Send the parts in order.'),
+    data: z
+      .base64()
+      .max((maxUploadPartBytes / 3) * 4)
+      .describe('Up to 3 MiB of the file, in base64.'),
+  })
+  .meta({ id: 'UploadPart' });
+
+export const TorrentSource = z
+  .discriminatedUnion('kind', [
+    z.strictObject({ kind: z.literal('magnet'), magnet: z.string().max(8_192) }),
+    z.strictObject({
+      kind: z.literal('metainfo'),
+      metainfo: z.base64().max(14_000_000).describe('A .torrent file, in base64.'),
+    }),
+    z.strictObject({
+      kind: z.literal('path'),
+      path: z
+        .string()
+        .min(1)
+        .max(4_096)
+        .describe('Absolute path on the server: a .torrent file to download, or a file or folder to share.'),
+    }),
+    z.strictObject({ kind: z.literal('upload'), upload: UploadId.describe('A finished upload to share.') }),
+  ])
+  .meta({ id: 'TorrentSource', description: 'A torrent to download, or content to share.' });
+export type TorrentSource = z.infer<typeof TorrentSource>;
+
+export const FileList = z
+  .object({
+    progress: z.number().min(0).max(1).describe('The part of the content that the server has verified.'),
+    error: z.string().optional().describe('The reason why the server cannot get the content.'),
+    files: z
+      .array(
+        z.object({
+          path: z.string(),
+          lengthBytes: z.number(),
+          url: z.string().describe('Path and query for a browser. It needs no token, and works for an hour.'),
+        }),
+      )
+      .describe('The first 1,000 files. Empty until the server has all of the content.'),
+  })
+  .meta({ id: 'FileList' });
+export type FileList = z.infer<typeof FileList>;
+
+export const DownloadSettings = TorrentSettings.extend({
+  ratio: z
+    .number()
+    .min(0)
+    .max(10_000)
+    .optional()
+    .describe('Replaces the ratio of the seedbox for this torrent.'),
+}).meta({ id: 'DownloadSettings' });
+export type DownloadSettings = z.infer<typeof DownloadSettings>;
+
+export const DownloadView = TorrentHolding.extend({
+  magnet: z.string(),
+  path: z.string().describe('The place of the content on disk.'),
+  settings: DownloadSettings,
+  stalledMs: z.number().optional().describe('How long an unfinished download has received nothing.'),
+}).meta({ id: 'Download', description: 'A torrent of the seedbox.' });
+export type DownloadView = z.infer<typeof DownloadView>;
+
+export const SeedboxSettings = TorrentSettings.omit({ stopped: true })
+  .extend({
+    folder: z.string().min(1).max(4_096).describe('Absolute path of the folder for new downloads.'),
+    watchFolder: z
+      .string()
+      .min(1)
+      .max(4_096)
+      .optional()
+      .describe('Absolute path of a folder. The seedbox adds each .torrent file that appears in it.'),
+    ratio: z
+      .number()
+      .min(0)
+      .max(10_000)
+      .default(0)
+      .describe('A complete torrent stops when it has uploaded this many times its size. 0 means never.'),
+  })
+  .meta({ id: 'SeedboxSettings', description: 'The rate limits apply to all torrents together.' });
+export type SeedboxSettings = z.infer<typeof SeedboxSettings>;
+
+const cluster = z.object({ cluster: ClusterName });
+const clusterTorrent = cluster.extend({ infoHash: InfoHash });
+const download = z.object({ infoHash: InfoHash });
+const read = { method: 'GET', access: 'viewer', status: 200 } as const;
+const replace = { method: 'PUT', access: 'admin', status: 200 } as const;
+
+export const fileEndpoints = {
+  uploadPart: endpoint({
+    ...replace,
+    path: '/v1/uploads/{upload}',
+    summary: 'Stores one part of a file that you want to share. You choose the id. A retry is safe.',
+    params: z.object({ upload: UploadId }),
+    body: UploadPart,
+    response: z.object({ lengthBytes: z.number() }),
+  }),
+  importTorrent: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/imports',
+    access: 'admin',
+    summary: 'Makes all peers download a torrent. The control API seeds a path or an upload to them.',
+    params: cluster,
+    body: TorrentSource,
+    status: 201,
+    response: TorrentView,
+  }),
+  setTorrentSettings: endpoint({
+    ...replace,
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/settings',
+    summary: 'Stops, resumes or limits a torrent on every node.',
+    params: clusterTorrent,
+    body: TorrentSettings,
+    response: TorrentView,
+  }),
+  copyTorrent: endpoint({
+    ...replace,
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/copy',
+    summary:
+      'Copies a torrent’s content from the peers to the control API. Repeat the call until it lists files.',
+    params: clusterTorrent,
+    response: FileList,
+  }),
+  getFile: endpoint({
+    ...read,
+    path: '/v1/files/{ticket}',
+    access: 'anyone',
+    summary: 'Returns a file. Take the URL from a file list.',
+    params: z.object({ ticket: z.string().max(400) }),
+    response: 'application/octet-stream',
+  }),
+  listDownloads: endpoint({
+    ...read,
+    path: '/v1/downloads',
+    summary: 'Lists the torrents of the seedbox, oldest first.',
+    response: z.array(DownloadView),
+  }),
+  addDownload: endpoint({
+    method: 'POST',
+    path: '/v1/downloads',
+    access: 'admin',
+    summary: 'Makes the seedbox download a torrent, or share a path or an upload.',
+    body: TorrentSource,
+    status: 201,
+    response: DownloadView,
+  }),
+  setDownloadSettings: endpoint({
+    ...replace,
+    path: '/v1/downloads/{infoHash}/settings',
+    summary: 'Stops, resumes or limits a torrent of the seedbox.',
+    params: download,
+    body: DownloadSettings,
+    response: DownloadView,
+  }),
+  removeDownload: endpoint({
+    method: 'DELETE',
+    path: '/v1/downloads/{infoHash}',
+    access: 'admin',
+    summary: 'Removes a torrent from the seedbox. Its data stays on disk.',
+    params: download,
+    status: 204,
+    response: 'none',
+  }),
+  getDownloadPieces: endpoint({
+    ...read,
+    path: '/v1/downloads/{infoHash}/pieces',
+    summary: 'Returns the pieces that the seedbox has.',
+    params: download,
+    response: PieceMap,
+  }),
+  listDownloadFiles: endpoint({
+    ...read,
+    path: '/v1/downloads/{infoHash}/files',
+    access: 'admin',
+    summary: 'Lists the files of a complete torrent of the seedbox.',
+    params: download,
+    response: FileList,
+  }),
+  getSeedboxSettings: endpoint({
+    ...read,
+    path: '/v1/seedbox',
+    summary: 'Returns the folders and limits of the seedbox.',
+    response: SeedboxSettings,
+  }),
+  setSeedboxSettings: endpoint({
+    ...replace,
+    path: '/v1/seedbox',
+    summary: 'Replaces the folders and limits of the seedbox.',
+    body: SeedboxSettings,
+    response: SeedboxSettings,
+  }),
+} as const;

@@ -1,0 +1,108 @@
+/** The endpoints with which the dashboard signs in and watches a cluster. */
+import * as z from 'zod';
+import { LeaseView, NodeView } from '../cluster/cluster.ts';
+import { ClusterName, InfoHash, SlotName } from '../cluster/identity.ts';
+import { Sample } from '../cluster/samples.ts';
+import { Link, NodePieces } from '../cluster/swarm-detail.ts';
+import { endpoint } from './endpoint.ts';
+
+export const Session = z
+  .object({
+    role: z.enum(['admin', 'viewer']),
+    hasSeedbox: z.boolean().describe('True for `skep ui`, which has downloads instead of clusters.'),
+    hasStudies: z.boolean(),
+  })
+  .meta({ id: 'Session', description: 'What the caller may do, and what this server offers.' });
+export type Session = z.infer<typeof Session>;
+
+/** The data of the stream's `nodes` message. The first message lists all nodes as changed. */
+export const NodeChanges = z.object({
+  nowMs: z.number(),
+  lease: LeaseView,
+  changed: z.array(NodeView),
+  removed: z.array(SlotName),
+});
+export type NodeChanges = z.infer<typeof NodeChanges>;
+
+const Secret = z.string().regex(/^[0-9a-f]{64}$/, 'use 64 hex digits');
+const cluster = z.object({ cluster: ClusterName });
+const clusterTorrent = cluster.extend({ infoHash: InfoHash });
+const read = { method: 'GET', access: 'viewer', status: 200 } as const;
+
+export const watchEndpoints = {
+  getSession: endpoint({
+    ...read,
+    path: '/v1/session',
+    summary: 'Returns the role of the caller’s token, and the features of this server.',
+    response: Session,
+  }),
+  createSignInCode: endpoint({
+    method: 'POST',
+    path: '/v1/sign-in-codes',
+    access: 'admin',
+    summary: 'Creates a code for a sign-in link. It works once, within an hour.',
+    status: 201,
+    response: z.object({ code: Secret }),
+  }),
+  signIn: endpoint({
+    method: 'POST',
+    path: '/v1/sessions',
+    access: 'anyone',
+    summary:
+      'Exchanges a sign-in code for a token with admin rights. The token ends when the control API stops.',
+    body: z.strictObject({ code: Secret }),
+    status: 201,
+    response: z.object({ token: Secret }),
+  }),
+  signOut: endpoint({
+    method: 'DELETE',
+    path: '/v1/session',
+    access: 'admin',
+    summary: 'Ends the session of the caller’s token. It has no effect on the admin token.',
+    status: 204,
+    response: 'none',
+  }),
+  listSamples: endpoint({
+    ...read,
+    path: '/v1/clusters/{cluster}/samples',
+    summary:
+      'Lists changes of the nodes’ byte counters, oldest first: each report for an hour, and one a minute for ' +
+      'a week. Large clusters keep fewer. A restart of the control API loses them.',
+    params: cluster,
+    query: z.object({
+      after: z.coerce.number().min(0).default(0).describe('The `atMs` of the last sample that you have.'),
+      step: z.coerce.number().int().min(0).default(0).describe('Merges samples into steps of this many ms.'),
+      limit: z.coerce.number().int().min(1).max(10_000).default(5_000),
+    }),
+    response: z.array(Sample),
+  }),
+  listPieces: endpoint({
+    ...read,
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/pieces',
+    summary:
+      'Lists the pieces of each Skep peer. The first call waits up to 3 s for the peers to report them.',
+    params: clusterTorrent,
+    response: z.array(NodePieces),
+  }),
+  listLinks: endpoint({
+    ...read,
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/links',
+    summary:
+      'Lists the 500 fastest transfers to Skep peers. The first call waits up to 3 s for their reports.',
+    params: clusterTorrent,
+    response: z.array(Link),
+  }),
+  getMetrics: endpoint({
+    ...read,
+    path: '/metrics',
+    summary: 'Returns the state of all clusters, studies and downloads in the Prometheus text format.',
+    query: z.object({
+      peers: z.enum(['sum', 'each']).default('sum').describe('`each` adds separate series for every peer.'),
+      torrent: InfoHash.optional().describe(
+        'Adds the pieces and transfers of this torrent. Takes up to 3 s.',
+      ),
+      reputation: SlotName.optional().describe('Adds the reputation table of this node. Takes up to 5 s.'),
+    }),
+    response: 'text/plain',
+  }),
+} as const;

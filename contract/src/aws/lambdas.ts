@@ -1,0 +1,284 @@
+/**
+ * Requests and responses of the Lambda functions, and the orders that they queue for the control API.
+ *
+ * A deployment is the result of one `cdk deploy`: a control API, its table and its functions. All its
+ * resources have the deployment's name in the tag `skep:cluster`. Functions may only change resources with
+ * that tag.
+ *
+ * RunInstances creates and tags a machine's instance, volume and network interface together. An interface
+ * created in advance would get no public address, which machines need in a network without NAT. The interface
+ * uses the slot's address, so a new generation launches only after the previous one has terminated.
+ */
+import * as z from 'zod';
+import { AgentConfig } from '../cluster/agent.ts';
+import { ClusterSpec, MachinePlacement, NodeState } from '../cluster/cluster.ts';
+import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
+import { Script } from '../cluster/script.ts';
+import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
+
+/** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
+export const tagKeys = {
+  /** The deployment's name. IAM policies use this tag as a condition. */
+  deployment: 'skep:cluster',
+  uid: 'skep:uid',
+  slot: 'skep:slot',
+  role: 'skep:role',
+  generation: 'skep:generation',
+  attempt: 'skep:attempt',
+  /** The machine's token, also used as the ClientToken of RunInstances. */
+  token: 'skep:token',
+  /** Id of the CloudFormation stack that is responsible for deleting the resource. */
+  stack: 'skep:stack',
+  expiresAt: 'skep:expires-at',
+} as const;
+
+/** Identifies one launch attempt of a machine. `token` is its idempotency token. */
+export const MachineToken = z
+  .strictObject({
+    clusterUid: ClusterUid,
+    slot: SlotName,
+    generation: Generation,
+    attempt: z.int().min(1),
+    token: z.string().regex(/^[0-9a-f]{64}$/),
+  })
+  .meta({ id: 'MachineToken' });
+export type MachineToken = z.infer<typeof MachineToken>;
+
+/**
+ * A request to launch one machine. It omits the directories, which the machine chooses itself. The request is
+ * therefore identical whichever process sends it.
+ */
+export const MachineOrder = z.strictObject({
+  machine: MachineToken,
+  config: AgentConfig.omit({ dataDirectory: true, ephemeralDirectory: true, ephemeralRoot: true }),
+  placement: MachinePlacement.optional(),
+  emptyDisk: z.boolean().optional(),
+});
+export type MachineOrder = z.infer<typeof MachineOrder>;
+
+/**
+ * The result of one launch:
+ * - `launched`: this call or an earlier one created the token's instance.
+ * - `exited`: the token's instance no longer runs. The token cannot launch another instance.
+ * - `called-off`: a teardown cancelled the launch.
+ * - `no-capacity`: this placement has no capacity now. Nothing was created.
+ * - `not-launched`: the launch failed or its result is unknown. Retry with the same token.
+ */
+export const LaunchOutcome = z.discriminatedUnion('outcome', [
+  z.object({ token: z.string(), outcome: z.literal('launched'), instanceId: z.string() }),
+  z.object({
+    token: z.string(),
+    outcome: z.literal('exited'),
+    /** Absent if EC2 no longer lists the instance. */
+    instanceId: z.string().optional(),
+    evidence: z.string(),
+  }),
+  z.object({
+    token: z.string(),
+    outcome: z.enum(['called-off', 'no-capacity', 'no-free-address', 'not-launched']),
+    message: z.string(),
+  }),
+]);
+export type LaunchOutcome = z.infer<typeof LaunchOutcome>;
+
+export const DeployRequest = z.discriminatedUnion('action', [
+  /** Orders the control API to create a cluster, then waits up to `waitMs` until all nodes are serving. */
+  z.strictObject({
+    action: z.literal('stand-up'),
+    spec: ClusterSpec,
+    waitMs: z.int().min(0).max(840_000).default(600_000),
+  }),
+  /** Launches machines in parallel and returns an outcome for each. */
+  z.strictObject({ action: z.literal('launch'), machines: z.array(MachineOrder).min(1).max(100) }),
+  /** Lists the deployment's instances that are not terminated, optionally filtered by cluster or id. */
+  z.strictObject({
+    action: z.literal('list'),
+    clusterUid: ClusterUid.optional(),
+    instanceIds: z
+      .array(z.string().regex(/^i-[0-9a-f]+$/))
+      .min(1)
+      .max(200)
+      .optional(),
+  }),
+  /** Returns the end of an instance's console output. */
+  z.strictObject({
+    action: z.literal('console'),
+    machine: MachineToken,
+    tailBytes: z.int().min(1).max(65_536),
+  }),
+]);
+export type DeployRequest = z.infer<typeof DeployRequest>;
+
+const SlotStatus = z.object({
+  slot: SlotName,
+  state: NodeState,
+  generation: Generation,
+  reason: z.string().optional(),
+});
+
+export const StandUpAnswer = z.object({
+  cluster: ClusterName,
+  /** Absent until the control API has created the cluster. */
+  uid: ClusterUid.optional(),
+  /** True if all nodes are serving. */
+  complete: z.boolean(),
+  slots: z.array(SlotStatus),
+  /** Why there are no slots yet. */
+  message: z.string().optional(),
+});
+export const LaunchAnswer = z.object({ outcomes: z.array(LaunchOutcome) });
+export const ListedInstance = z.object({
+  machine: MachineToken,
+  instanceId: z.string(),
+  state: z.enum(['pending', 'running', 'stopping', 'stopped', 'shutting-down']),
+});
+export type ListedInstance = z.infer<typeof ListedInstance>;
+export const ListAnswer = z.object({ instances: z.array(ListedInstance) });
+export const ConsoleAnswer = z.object({ text: z.string() });
+
+export const TeardownRequest = z.discriminatedUnion('scope', [
+  /**
+   * Deletes the machines, then the network interfaces, of one cluster or of the whole deployment. Also blocks
+   * launches: permanently for a cluster, and until the next `stand-up` for a deployment.
+   */
+  z.strictObject({
+    scope: z.literal('cluster'),
+    clusterUid: ClusterUid.optional(),
+    waitMs: z.int().min(0).max(840_000).default(600_000),
+  }),
+  /** Terminates machines in parallel. Cancels the launch of any that have not been launched yet. */
+  z.strictObject({
+    scope: z.literal('machines'),
+    machines: z.array(MachineToken).min(1).max(100),
+    /** How long to wait for termination before returning `ending`. */
+    waitMs: z.int().min(0).max(840_000).default(0),
+  }),
+]);
+export type TeardownRequest = z.infer<typeof TeardownRequest>;
+
+/** `gone`: EC2 lists no remaining resources. `ending`: deletion is in progress, so repeat the request. */
+export const TeardownAnswer = z.object({
+  state: z.enum(['gone', 'ending']),
+  /** Descriptions of the remaining resources. */
+  left: z.array(z.string()),
+  /** Tokens of the requested machines that are confirmed to be terminated or never launched. */
+  gone: z.array(z.string()),
+});
+export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
+
+/** Builds the image for a source unless it exists already. Retries if the last build failed. */
+export const BuildRequest = z.strictObject({
+  /** Hash of the source's content, also used as the image tag. */
+  sourceHash: z.string().regex(/^[0-9a-zA-Z_.-]{1,128}$/),
+  /** How long to wait for a running build. */
+  waitMs: z.int().min(0).max(840_000).default(0),
+});
+export type BuildRequest = z.infer<typeof BuildRequest>;
+export const BuildAnswer = z.object({
+  state: z.enum(['built', 'building', 'failed']),
+  /** `repository@sha256:…`, once built. */
+  image: z.string().optional(),
+  buildId: z.string().optional(),
+  /** The location of the log, or an error message. */
+  message: z.string().optional(),
+  logGroup: z.string().optional(),
+  logStream: z.string().optional(),
+});
+export type BuildAnswer = z.infer<typeof BuildAnswer>;
+
+export const RunTestsRequest = z.strictObject({
+  cluster: ClusterName,
+  /** Runs instead of the built-in checks. */
+  script: Script.optional(),
+  /** How long to wait for the results, in addition to the script's time limit. */
+  waitMs: z.int().min(0).max(840_000).default(120_000),
+});
+export type RunTestsRequest = z.infer<typeof RunTestsRequest>;
+export const RunTestsAnswer = z.object({ ok: z.boolean(), results: z.array(SelfTestResult) });
+
+/** Names of the environment variables passed to the build. */
+export const buildVariables = { tag: 'SKEP_IMAGE_TAG' } as const;
+
+export const WatchdogAnswer = z.object({
+  /** Time since the control API's last heartbeat. Absent if there has been none. */
+  controlApiSilentMs: z.number().optional(),
+  /** True if the watchdog Lambda took over healing from the control API during this call. */
+  acted: z.boolean(),
+  /** Requested redeployments, each as cluster and new machine, such as `bees bootstrap-2@3`. */
+  redeployments: z.array(z.string()),
+});
+
+export const ReapAnswer = z.object({
+  terminated: z.array(z.string()),
+  interfaces: z.array(z.string()),
+  /** Control plane Auto Scaling groups that were scaled to zero. */
+  groups: z.array(z.string()),
+  /** ARNs of load balancers. */
+  balancers: z.array(z.string()),
+  /** Expired resources that could not be deleted yet. */
+  left: z.array(z.string()),
+});
+
+/**
+ * Properties of the custom resources that the `lifecycle` function handles. CloudFormation converts all
+ * values to strings, so the spec is passed as JSON.
+ *
+ * `Deploy`, `Teardown` and `Build` name the functions to invoke. Environment variables would create a
+ * dependency cycle: `lifecycle` would depend on the image that it builds.
+ */
+export const LifecycleProperties = z.discriminatedUnion('Kind', [
+  /**
+   * Creation waits until all nodes are serving and returns the attribute `Uid`. Without `Spec`, it creates no
+   * cluster. Deletion terminates the machines of all clusters, including clusters created later.
+   */
+  z.object({
+    Kind: z.literal('cluster'),
+    Spec: z.string().optional(),
+    /** An ISO 8601 time after which no cluster is created. */
+    ExpiresAt: z.string().optional(),
+    Deploy: z.string(),
+    Teardown: z.string(),
+  }),
+  /** Creation waits for the build and returns the attribute `Image` (`repository@sha256:…`). */
+  z.object({ Kind: z.literal('image'), SourceHash: BuildRequest.shape.sourceHash, Build: z.string() }),
+  /** Deletion removes the control API's DNS record, which would block deletion of the hosted zone. */
+  z.object({ Kind: z.literal('name'), HostedZone: z.string(), Name: z.string() }),
+]);
+export type LifecycleProperties = z.infer<typeof LifecycleProperties>;
+
+/**
+ * A request from a Lambda function to the control API, stored in the table under `order/<id>`. The control
+ * API polls for orders every two seconds, so functions need no network route to it. The function deletes the
+ * order after it reads `done` or `failed`.
+ */
+export const Order = z.object({
+  ask: z.discriminatedUnion('kind', [
+    /** Resizes the cluster if it exists. Fails if the existing spec differs in anything but size. */
+    z.object({ kind: z.literal('create-cluster'), spec: ClusterSpec }),
+    z.object({ kind: z.literal('run-tests'), cluster: ClusterName }),
+    /** `test` is the id of the run, so a control API that resumes the order does not run the script again. */
+    z.object({ kind: z.literal('run-script'), cluster: ClusterName, test: SelfTestId, script: Script }),
+  ]),
+  askedAtMs: z.number(),
+  state: z.enum(['asked', 'working', 'done', 'failed']),
+  /** The result of `create-cluster`. */
+  clusterUid: ClusterUid.optional(),
+  /** The result of `run-tests` and `run-script`. */
+  results: z.array(SelfTestResult).optional(),
+  message: z.string().optional(),
+});
+export type Order = z.infer<typeof Order>;
+
+/** Keys of the table rows that are not part of a cluster's state. */
+export const tableKeys = {
+  order: (id: string) => `order/${id}`,
+  orders: 'order/',
+  /** `{ atMs, version }`, written by the control API every ten seconds. */
+  heartbeat: 'heartbeat/control-api',
+  /** Coordinates the deploy and teardown functions for one launch token. */
+  launch: (machine: { clusterUid: string; token: string }) => `launch/${machine.clusterUid}/${machine.token}`,
+  /** Key prefix of the launches of one cluster, or of the whole deployment. */
+  launches: (clusterUid?: string) => (clusterUid === undefined ? 'launch/' : `launch/${clusterUid}/`),
+  /** While this row exists, launches are blocked for the cluster or for the whole deployment. */
+  closed: (clusterUid?: string) => `closed/${clusterUid ?? 'deployment'}`,
+} as const;

@@ -1,0 +1,309 @@
+/** The desired state of a cluster (its spec) and its current state (the views). */
+
+import * as z from 'zod';
+import { AppliedFaults } from '../faults/fault-id.ts';
+import { NetworkSpec } from '../faults/network.ts';
+import { Attackers } from './attackers.ts';
+import { ClientMix, RunningClient, Shaping } from './clients.ts';
+import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
+import { IndexStatus } from './index-nodes.ts';
+import { PolicyName, ReputationTally } from './reputation.ts';
+import { TorrentHolding } from './torrent-holding.ts';
+
+const names = z.array(z.string().min(1).max(64)).min(1).max(8);
+
+const Placement = z
+  .strictObject({
+    instanceTypes: names.optional().describe('Instance types, in order of preference.'),
+    zones: names
+      .optional()
+      .describe(
+        'Zones that the slots are assigned to in turn. On AWS, a slot cannot move to another zone ' +
+          'later, because it keeps its address.',
+      ),
+  })
+  .meta({ id: 'Placement' });
+
+/** The instance type and zone of one launch attempt. */
+export const MachinePlacement = z
+  .object({ instanceType: z.string().optional(), zone: z.string().optional() })
+  .meta({ id: 'MachinePlacement' });
+export type MachinePlacement = z.infer<typeof MachinePlacement>;
+
+/** Max bootstrap slots per cluster, including slots added later. */
+export const maxBootstrap = 100;
+
+export const ClusterSpec = z
+  .strictObject({
+    name: ClusterName.describe('Name of the cluster.'),
+    bootstrap: z
+      .int()
+      .min(1)
+      .max(maxBootstrap)
+      .default(3)
+      .describe('Number of bootstrap nodes. Prefer an odd number, because elections need a majority.'),
+    index: z
+      .int()
+      .min(0)
+      .max(100)
+      .default(0)
+      .describe('Number of index nodes. They answer searches. With two or more, search survives a failure.'),
+    peers: z
+      .int()
+      .min(0)
+      .max(10_000)
+      .default(5)
+      .describe('Number of peers. Peers seed and download content.'),
+    clients: ClientMix.optional().describe(
+      'BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.',
+    ),
+    shaping: Shaping.optional().describe(
+      "Limits the links of a mix of clients with `tc` (`kernel`) or with each client's own rate limits " +
+        '(`client`). By default, `kernel` where the runner supports it.',
+    ),
+    reputation: PolicyName.optional().describe(
+      'The policy that decides which peers get upload first. By default, `shares`. Only the simulator can ' +
+        'run `eigentrust`.',
+    ),
+    attackers: z
+      .array(Attackers)
+      .max(20)
+      .optional()
+      .describe(
+        'Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.',
+      ),
+    seedForMs: z
+      .int()
+      .min(0)
+      .max(86_400_000)
+      .optional()
+      .describe(
+        'How long a leech seeds a finished download before it leaves the swarm. By default, it stays.',
+      ),
+    heal: z
+      .array(Role)
+      .default(['bootstrap', 'index', 'peer'])
+      .describe('Roles whose dead machines are redeployed. By default, all roles.'),
+    graceMs: z
+      .int()
+      .min(500)
+      .max(600_000)
+      .default(6_000)
+      .describe(
+        'Grace period: how long a node may be silent before it is declared dead. Set it higher than any ' +
+          'pause that nodes should survive.',
+      ),
+    leaseMs: z
+      .int()
+      .min(500)
+      .max(600_000)
+      .default(5_000)
+      .describe("How long the leader's lease lasts unless it is renewed."),
+    watchdogMs: z
+      .int()
+      .min(1_000)
+      .max(3_600_000)
+      .default(15_000)
+      .describe(
+        'If no node has held the lease for this long, the control API replaces dead machines itself.',
+      ),
+    reportIntervalMs: z
+      .int()
+      .min(50)
+      .max(60_000)
+      .default(1_000)
+      .describe("Interval between an agent's reports to the control API."),
+    orphanMs: z
+      .int()
+      .min(1_000)
+      .max(86_400_000)
+      .default(60_000)
+      .describe('An agent exits if it cannot reach the control API for this long.'),
+    redeploymentsPerSlot: z
+      .int()
+      .min(1)
+      .max(100)
+      .default(4)
+      .describe('Max redeployments of one slot in any 60 seconds.'),
+    redeploymentsPerCluster: z
+      .int()
+      .min(1)
+      .max(1_000)
+      .default(20)
+      .describe(
+        'Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.',
+      ),
+    uploadBytesPerSecond: z
+      .int()
+      .min(0)
+      .default(0)
+      .describe('Max payload upload rate of each node. 0 means unlimited.'),
+    downloadBytesPerSecond: z
+      .int()
+      .min(0)
+      .default(0)
+      .describe('Max payload download rate of each node. 0 means unlimited.'),
+    network: NetworkSpec.optional().describe(
+      'Network conditions. Partition, degrade, clock and disk faults require this field, but it may be ' +
+        'empty.',
+    ),
+    placement: Placement.optional().describe(
+      'Instance types and zones. By default, the runner chooses. Runners without instance types or ' +
+        'zones ignore this field.',
+    ),
+    ephemeral: z
+      .boolean()
+      .default(false)
+      .describe(
+        'If true, the control API deletes the cluster when it shuts down. An agent that exits after ' +
+          '`orphanMs` deletes its own data (except on AWS).',
+      ),
+  })
+  .meta({ id: 'ClusterSpec', description: 'The desired state of a cluster.' });
+export type ClusterSpec = z.infer<typeof ClusterSpec>;
+
+/**
+ * State of a slot's current generation.
+ * - `dead`: the launcher reported that the machine exited. Silence alone never causes this state.
+ * - `failed`: the launch failed and will be retried.
+ */
+export const NodeState = z
+  .enum(['launching', 'joined', 'serving', 'stopping', 'dead', 'failed', 'stopped'])
+  .meta({ id: 'NodeState' });
+export type NodeState = z.infer<typeof NodeState>;
+
+export const LeaseView = z
+  .object({
+    term: z.int().min(0),
+    /** A slot@generation, or `watchdog`; missing before the first lease. */
+    holder: z.string().optional(),
+    /** True until the lease expires, by the control API's clock. */
+    held: z.boolean(),
+    /** When the lease expires unless its holder renews it. Missing before the first lease. */
+    untilMs: z.number().optional(),
+  })
+  .meta({ id: 'Lease' });
+export type LeaseView = z.infer<typeof LeaseView>;
+
+export const NodeView = z
+  .object({
+    slot: SlotName,
+    role: Role,
+    generation: Generation,
+    attempt: z.int(),
+    state: NodeState,
+    address: Address,
+    placement: MachinePlacement.optional(),
+    /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
+    moving: z.enum(['joining', 'leaving']).optional(),
+    /** The redeployment was cancelled. The slot stays empty until an operator redeploys it. */
+    held: z.literal(true).optional(),
+    /** The runner's id for the machine, such as a process id. */
+    machine: z.string().optional(),
+    /** The reason for a `dead` or `failed` state. */
+    reason: z.string().optional(),
+    /** Milliseconds since the last report. */
+    heardAgoMs: z.number().optional(),
+    /** A report is overdue. The node may be paused, partitioned or dead. */
+    silent: z.literal(true).optional(),
+    /** The ring members that suspect this node or consider it dead, and when the first one reported that. */
+    suspectedBy: z.array(SlotName).optional(),
+    suspectedSinceMs: z.number().optional(),
+    lamport: z.number().optional(),
+    dhtNodes: z.int().optional(),
+    index: IndexStatus.optional(),
+    appliedFaults: AppliedFaults.optional(),
+    ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
+    term: z.int().optional(),
+    client: RunningClient.optional(),
+    /** Honest peers report it if the spec sets `reputation` or `attackers`. */
+    tally: ReputationTally.optional(),
+    torrents: z.array(TorrentHolding),
+  })
+  .meta({ id: 'Node', description: 'A slot and its current machine.' });
+export type NodeView = z.infer<typeof NodeView>;
+
+export const ClusterView = z
+  .object({
+    name: ClusterName,
+    uid: ClusterUid,
+    state: z.enum(['active', 'deleting']),
+    spec: ClusterSpec,
+    createdAtMs: z.number(),
+    lease: LeaseView,
+    nodes: z.array(NodeView),
+  })
+  .meta({ id: 'Cluster' });
+export type ClusterView = z.infer<typeof ClusterView>;
+
+export const NewNode = z
+  .strictObject({
+    /** A new bootstrap node starts to vote once it is serving and has the ring's configuration. */
+    role: Role.default('peer'),
+    /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
+    bootstrap: z.array(SlotName).min(1).optional(),
+  })
+  .refine(({ role, bootstrap }) => role !== 'bootstrap' || bootstrap === undefined, {
+    path: ['bootstrap'],
+    message: 'a bootstrap node always joins through the whole ring: omit the bootstrap field',
+  })
+  .meta({ id: 'NewNode' });
+export type NewNode = z.infer<typeof NewNode>;
+
+/** A seed and the source of its content: a directory on its machine, a URL, or a random seed. */
+export const Seed = z
+  .union([
+    z.strictObject({ slot: SlotName, contentRoot: z.string().min(1).max(4096) }),
+    /** For single-file torrents only. The URL may be signed, so only this machine receives it. */
+    z.strictObject({ slot: SlotName, contentUrl: z.url({ protocol: /^https?$/ }).max(4096) }),
+    /** For single-file torrents only. The machine generates the file with p2p-core's `generateFile`. */
+    z.strictObject({ slot: SlotName, contentSeed: z.string().min(1).max(4096) }),
+  ])
+  .meta({ id: 'Seed' });
+export type Seed = z.infer<typeof Seed>;
+
+/** A torrent to distribute. Seeds have the content, and leeches receive the magnet link. */
+export const NewTorrent = z
+  .strictObject({
+    /** The .torrent file, in base64. */
+    metainfo: z.base64().max(14_000_000),
+    seeds: z.array(Seed).min(1),
+    /** `all`: every peer that is not a seed, including peers added later. */
+    leeches: z.union([z.literal('all'), z.array(SlotName)]).default('all'),
+  })
+  .meta({ id: 'NewTorrent' });
+export type NewTorrent = z.infer<typeof NewTorrent>;
+
+const RateLimit = z.int().min(0).default(0);
+
+export const TorrentSettings = z
+  .strictObject({
+    stopped: z.boolean().default(false).describe('A stopped torrent keeps its data, but transfers nothing.'),
+    uploadBytesPerSecond: RateLimit.describe('Max upload rate. 0 means unlimited.'),
+    downloadBytesPerSecond: RateLimit.describe('Max download rate. 0 means unlimited.'),
+  })
+  .meta({ id: 'TorrentSettings' });
+export type TorrentSettings = z.infer<typeof TorrentSettings>;
+
+/** Converts the limits for p2p-core, where Infinity means unlimited. */
+export function rateLimitsOf(settings: Omit<TorrentSettings, 'stopped'>) {
+  return {
+    uploadBytesPerSecond: settings.uploadBytesPerSecond || Infinity,
+    downloadBytesPerSecond: settings.downloadBytesPerSecond || Infinity,
+  };
+}
+
+export const TorrentView = z
+  .object({
+    infoHash: z.string(),
+    name: z.string(),
+    magnet: z.string(),
+    lengthBytes: z.number(),
+    seeds: z.array(SlotName),
+    leeches: z.union([z.literal('all'), z.array(SlotName)]),
+    settings: TorrentSettings.optional().describe(
+      'The limits apply to each node. Absent until they are set.',
+    ),
+  })
+  .meta({ id: 'Torrent' });
+export type TorrentView = z.infer<typeof TorrentView>;

@@ -1,0 +1,265 @@
+/**
+ * Every kind of event, with its data. The tables below are the only declaration: the types, the checks and
+ * docs/reference/events.md come from them.
+ */
+import * as z from 'zod';
+import {
+  ClusterName,
+  Generation,
+  InfoHash,
+  type MachineId,
+  MachineName,
+  SlotName,
+} from '../cluster/identity.ts';
+
+const text = z.string();
+const number = z.number();
+const term = number;
+const DeathCause = z.enum(['evidence', 'silence']);
+
+/** The data of an event is flat, so that it fits into a log line and a table row. */
+const EventValue = z.union([z.string(), z.number(), z.boolean()]);
+
+function event<Shape extends z.ZodRawShape>(description: string, data: Shape) {
+  return z.object(data).describe(description);
+}
+
+/** The control API's events about the whole cluster. */
+const clusterEvents = {
+  'cluster-created': event('The cluster was created with these numbers of nodes.', {
+    bootstrap: number,
+    index: number.optional(),
+    peers: number,
+  }),
+  'cluster-deleting': event('The deletion of the cluster began.', {}),
+  'cluster-deleted': event('All machines have stopped.', {}),
+  'lease-granted': event('The watchdog took the lease.', { term, holder: z.literal('watchdog') }),
+  'torrent-added': event('A torrent was added.', { infoHash: InfoHash, name: text }),
+  'torrent-removed': event('A torrent was removed.', { infoHash: InfoHash, name: text }),
+  'torrent-blocked': event('The index no longer lists a torrent.', { infoHash: InfoHash }),
+  'torrent-unblocked': event('The index may list a torrent again.', { infoHash: InfoHash }),
+  'fault-injected': event('A fault began. `nodes` names only the first few of a long list.', {
+    fault: text,
+    kind: text,
+    nodes: text,
+    forMs: number,
+  }),
+  'fault-ended': event('A fault ended.', { fault: text, kind: text, cancelled: z.boolean() }),
+  'tests-started': event('A self-test or a script began.', {
+    test: text,
+    nodes: number,
+    script: text.optional(),
+  }),
+  'tests-done': event('A self-test or a script ended, with these numbers of nodes per outcome.', {
+    test: text,
+    passed: number,
+    failed: number,
+    missing: number,
+    inconclusive: number,
+    tookMs: number,
+  }),
+};
+
+/** The control API's events about one machine. */
+const machineEvents = {
+  'node-added': event('The slot was added.', {}),
+  'node-removed': event('The slot was removed.', {}),
+  'node-launched': event('The launcher started the machine.', {
+    attempt: number,
+    machine: text,
+    placement: text.optional(),
+  }),
+  'node-launch-failed': event('A launch failed. `next` is the placement of the next attempt.', {
+    attempt: number,
+    reason: text,
+    placement: text.optional(),
+    next: text.optional(),
+  }),
+  'node-joined': event('The agent registered its token.', { attempt: number }),
+  'node-serving': event('All services of the agent are ready.', {}),
+  'node-killed': event('An operator killed the machine.', {}),
+  'node-dead': event('The launcher saw the machine exit.', { evidence: text }),
+  'node-stopped': event('The machine stopped, because the cluster is being deleted.', {}),
+  'generation-gone': event('The machine is not running and can no longer start.', {}),
+  'ring-changed': event('The membership of the machine in the ring changed.', {
+    change: z.enum(['admitted', 'promoted', 'demoted', 'removed']),
+    version: number,
+    members: number,
+    voters: number,
+  }),
+  'lease-granted': event('The machine got the lease.', { term }),
+  'lease-refused': event('The machine did not get the lease.', { term, current: term }),
+  'redeployment-accepted': event('This machine will replace generation `from`.', {
+    from: number,
+    term,
+    by: text,
+    cause: text,
+    reason: text,
+    heard: z.boolean(),
+  }),
+  'redeployment-refused': event('A request to replace the machine failed.', { code: text, term, by: text }),
+  'redeployment-complete': event('The machine serves, and generation `from` is gone.', {
+    from: number,
+    tookMs: number,
+  }),
+  'redeployment-cancelled': event('The machine will not be launched.', { by: text }),
+  'events-lost': event('Events of the machine did not arrive, or were not valid.', { count: number }),
+};
+
+/** The events that only bootstrap nodes may report. They mirror `RingFact` in p2p-core. */
+const ringEvents = {
+  'member-suspected': event('A member missed a probe.', { member: MachineName }),
+  'member-refuted': event('A suspected member is alive.', { member: MachineName, incarnation: number }),
+  'member-left': event('A member left the ring.', { member: MachineName }),
+  'member-dead': event('A member is dead. `detail` is the evidence, if this node saw it.', {
+    member: MachineName,
+    cause: DeathCause,
+    detail: text.optional(),
+    silentMs: number.optional(),
+    confirmations: number.optional(),
+  }),
+  'election-started': event('The node asks for votes.', { term, phase: z.enum(['pre-vote', 'vote']) }),
+  'vote-granted': event('The node voted.', { term, candidate: MachineName }),
+  'vote-record-lost': event('The record of votes is damaged, so the node stops voting.', { detail: text }),
+  'vote-not-saved': event('The node could not save its vote.', { term, detail: text }),
+  elected: event('The node won an election.', { term }),
+  'leader-changed': event('The node has a new leader, or none.', { term, leader: MachineName.optional() }),
+  'leader-transfer': event('The leader is leaving and asks `to` to campaign.', { term, to: MachineName }),
+  'agent-lease-granted': event('The node learned that it has the lease.', { term, durationMs: number }),
+  'agent-lease-refused': event('The node learned that its term is over.', { term, currentTerm: term }),
+  'lease-lost': event('The node no longer has the lease.', { term, reason: text }),
+  'redeployment-asked': event('The leader asks for the replacement of a machine.', {
+    slot: text,
+    generation: number,
+    term,
+    reason: text,
+    cause: DeathCause,
+    silentMs: number.optional(),
+  }),
+  'redeployment-answered': event('The request for a replacement ended.', {
+    slot: text,
+    generation: number,
+    outcome: z.enum(['accepted', 'refused', 'unreachable']),
+    code: text.optional(),
+  }),
+  'configuration-adopted': event('The node uses a new list of members. Spaces separate the names.', {
+    version: number,
+    added: text.optional(),
+    removed: text.optional(),
+  }),
+  'generation-over': event('The node has been replaced.', { member: MachineName, newGeneration: number }),
+};
+
+/** The events that every node may report. */
+const nodeEvents = {
+  'content-complete': event('The node has a verified copy.', {
+    infoHash: InfoHash,
+    seconds: number,
+    sha256: text,
+  }),
+  'peer-banned': event('The node banned a peer.', { address: text, reason: text, forMs: number }),
+  'client-failed': event('The BitTorrent client of the node failed.', { message: text }),
+};
+
+/** The actions of a run. They are in its bundle, but not in the cluster's journal. */
+const runEvents = {
+  'cluster-serving': event('The cluster became ready.', { nodes: number }),
+  'content-added': event('The run added a file.', {
+    content: text,
+    infoHash: InfoHash,
+    lengthBytes: number,
+    seeders: text,
+  }),
+  'peers-added': event('The run added peers.', { count: number }),
+  'peer-arrived': event('Churn added a peer.', { slot: text }),
+  'peer-left': event('Churn removed a peer.', { slot: text, finished: z.boolean() }),
+  'condition-met': event('The condition of a timeline entry became true.', { condition: text }),
+  'script-result': event('A script ended on one node.', {
+    script: text,
+    test: text,
+    slot: text,
+    outcome: text,
+    detail: text,
+    output: text,
+  }),
+  fault: z
+    .record(text, EventValue)
+    .describe('The run injected a fault. The data has the fields of the fault.'),
+};
+
+export const eventTables = { clusterEvents, machineEvents, ringEvents, nodeEvents, runEvents };
+
+type Table = Readonly<Record<string, z.ZodType>>;
+type EventOf<T extends Table> = { [Kind in keyof T]: { kind: Kind; data: z.infer<T[Kind]> } }[keyof T];
+type NoMachine = { slot?: undefined; generation?: undefined };
+
+/** An event as a node emits it. The control API adds the machine. */
+export type NodeEvent = EventOf<typeof ringEvents & typeof nodeEvents>;
+export type RunAction = EventOf<typeof runEvents> & NoMachine;
+
+/** An event of a cluster without its times: a union that `kind` discriminates. */
+export type JournalEvent =
+  | (EventOf<typeof clusterEvents> & NoMachine)
+  | (EventOf<typeof machineEvents> & MachineId)
+  | (NodeEvent & MachineId);
+
+interface UncheckedEvent {
+  readonly kind: string;
+  readonly slot?: string | undefined;
+  readonly generation?: number | undefined;
+  readonly data: object;
+}
+
+/** Whether the table declares the event's kind, and the event has exactly the declared fields. */
+function isIn(table: Table, { kind, data }: UncheckedEvent): boolean {
+  const schema = Object.hasOwn(table, kind) ? table[kind] : undefined;
+  const parsed = schema?.safeParse(data);
+  return parsed?.success === true && Object.keys(data).every((key) => Object.hasOwn(parsed.data!, key));
+}
+
+/** Whether a node may report this event. No node may report the control API's own kinds. */
+export function isNodeEvent<E extends UncheckedEvent>(
+  event: E,
+  isBootstrap: boolean,
+): event is E & NodeEvent {
+  return isIn(nodeEvents, event) || (isBootstrap && isIn(ringEvents, event));
+}
+
+export function isJournalEvent<E extends UncheckedEvent>(event: E): event is E & JournalEvent {
+  if (event.slot === undefined) return isIn(clusterEvents, event);
+  return event.generation !== undefined && (isIn(machineEvents, event) || isNodeEvent(event, true));
+}
+
+export function isRunAction<E extends UncheckedEvent>(event: E): event is E & RunAction {
+  return isIn(runEvents, event);
+}
+
+/** The part of a cluster that records the events of this kind. `node` stands for a node of any role. */
+export function reporterOf({ kind }: JournalEvent): 'control-api' | 'ring' | 'node' {
+  if (Object.hasOwn(ringEvents, kind)) return 'ring';
+  return Object.hasOwn(nodeEvents, kind) ? 'node' : 'control-api';
+}
+
+/** The fields that all events have in JSON. The OpenAPI document shows these, not one schema per kind. */
+export const eventFields = {
+  kind: z.string(),
+  slot: SlotName.optional(),
+  generation: Generation.optional(),
+  data: z.record(z.string(), EventValue),
+};
+
+const JournalEntry = z.object({
+  /** Position in the journal. Also the `id` of the server-sent event. */
+  sequence: z.int().min(1),
+  cluster: ClusterName,
+  /** When the event was recorded, by the control API's wall clock. */
+  atMs: z.number(),
+  /** When the event happened, by the same clock. Set if a node reported it after a delay. */
+  happenedAtMs: z.number().optional(),
+  lamport: z.int().min(0),
+});
+
+export type ClusterEvent = z.infer<typeof JournalEntry> & JournalEvent;
+export const ClusterEvent = JournalEntry.extend(eventFields)
+  .refine(isJournalEvent, 'unknown kind of event, or wrong data for its kind')
+  .meta({ id: 'ClusterEvent' }) as z.ZodType<ClusterEvent>;

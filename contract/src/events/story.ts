@@ -1,0 +1,338 @@
+/**
+ * Turns a cluster's events into the life of each node, the leaders, the faults and the healings. The dashboard,
+ * the demo, `/metrics`, the space-time diagram and the results of a run all use it, so they agree.
+ * It imports only types, which keeps zod out of the dashboard.
+ */
+import type { RedeploymentRecord } from '../study/bundle.ts';
+import type { JournalEvent, RunAction } from './events.ts';
+
+export type StoryEvent = (JournalEvent | RunAction) & { readonly atMs: number };
+
+/** A `killed` node is dead, but no other node has noticed. An `ending` node's machine is being replaced. */
+export type Life =
+  | 'starting'
+  | 'joining'
+  | 'serving'
+  | 'suspected'
+  | 'killed'
+  | 'dead'
+  | 'ending'
+  | 'failed'
+  | 'stopped'
+  | 'removed';
+
+export interface Change {
+  readonly atMs: number;
+  readonly life: Life;
+  readonly generation: number;
+}
+
+export interface Leadership {
+  readonly atMs: number;
+  /** A slot, `watchdog`, or undefined while nobody leads. */
+  readonly leader: string | undefined;
+  readonly term: number;
+}
+
+export interface FaultSpan {
+  /** Absent for a kill that was not a fault. */
+  readonly id?: string;
+  readonly kind: string;
+  readonly slots: readonly string[];
+  readonly hitLeader: boolean;
+  readonly fromMs: number;
+  untilMs: number;
+}
+
+export const stepNames = {
+  suspected: 'Suspected',
+  noticed: 'Noticed',
+  elected: 'New leader',
+  decided: 'New one ordered',
+  gone: 'Old one gone',
+  launched: 'New one runs',
+  joined: 'Joins',
+  serving: 'Serves',
+} as const;
+export type Step = keyof typeof stepNames;
+
+export interface Healing {
+  readonly slot: string;
+  /** The generation of the old machine. */
+  readonly generation: number;
+  readonly wasLeader: boolean;
+  /** The kind of fault, `operator`, or `unknown`. */
+  readonly cause: string;
+  readonly fromMs: number;
+  readonly steps: Partial<Record<Step, number>>;
+  /** The ring member that first noticed the death. Absent if the control API was first. */
+  noticedBy?: string | undefined;
+  /** When the slot served again, or when the healing was called off. */
+  endMs?: number;
+  /** When the control API first refused the replacement because its budget was used up. */
+  refusedMs?: number;
+}
+
+export interface Story {
+  readonly lives: Map<string, Change[]>;
+  readonly leaderships: Leadership[];
+  readonly faults: FaultSpan[];
+  readonly healings: Healing[];
+  /** When each torrent was added and removed, by infohash. */
+  readonly torrents: Map<string, { fromMs: number; untilMs: number }>;
+  /** When the deletion of the cluster began. */
+  deletingMs: number;
+}
+
+/** Faults that can silence a node. */
+const silencing = new Set(['pause', 'partition', 'degrade']);
+
+/** `events` must be in order of time. */
+export function storyOf(events: readonly StoryEvent[]): Story {
+  const teller = new Teller();
+  for (const event of events) teller.read(event);
+  return teller.story;
+}
+
+/** Dates each of a journal's events by when it happened, not when it was recorded, and sorts them. */
+export function inOrderOfTime(
+  events: readonly (StoryEvent & { readonly happenedAtMs?: number | undefined })[],
+): StoryEvent[] {
+  return events
+    .map((event) => ({ ...event, atMs: event.happenedAtMs ?? event.atMs }))
+    .sort((one, other) => one.atMs - other.atMs);
+}
+
+/** Splits each healing that replaced a machine into consecutive steps. */
+export function redeploymentsOf({ healings, leaderships }: Story): RedeploymentRecord[] {
+  const replacing = healings.filter(({ steps }) => steps.decided !== undefined);
+  return replacing
+    .sort((one, other) => one.steps.decided! - other.steps.decided!)
+    .map(({ slot, generation, cause, fromMs, steps }) => {
+      const { decided = 0, noticed = decided, joined, serving } = steps;
+      const atMs = cause === 'unknown' ? noticed : fromMs;
+      // A follower's replacement also waits for an election, if the leader died at the same time.
+      const leadership = leaderships.findLast((each) => each.leader !== undefined && each.atMs <= decided);
+      const elected = Math.max(noticed, leadership?.atMs ?? noticed);
+      return {
+        slot,
+        generation: generation + 1,
+        atMs,
+        detectMs: noticed - atMs,
+        electMs: elected - noticed,
+        ...(joined === undefined ? {} : { replaceMs: joined - elected }),
+        ...(joined === undefined || serving === undefined ? {} : { joinMs: serving - joined }),
+      };
+    });
+}
+
+/** Splits a name such as `bootstrap-2@3`. */
+export function machineOf(name: string): { slot: string; generation: number } {
+  const [slot = '', generation] = name.split('@');
+  return { slot, generation: Number(generation) };
+}
+
+/** The nodes that a fault event names. It names only the first few of a long list. */
+export const faultNodesOf = (nodes: string): string[] => nodes.match(/[a-z]+-(\d+|api)/g) ?? [];
+
+class Teller {
+  readonly story: Story = {
+    lives: new Map(),
+    leaderships: [],
+    faults: [],
+    healings: [],
+    torrents: new Map(),
+    deletingMs: Infinity,
+  };
+  /** The unfinished healing of each slot. */
+  readonly #open = new Map<string, Healing>();
+  #nowMs = 0;
+
+  read(event: StoryEvent): void {
+    const { kind, data, atMs, slot, generation } = event;
+    const { faults, torrents } = this.story;
+    this.#nowMs = atMs;
+    if (kind === 'cluster-created') this.#create(data);
+    else if (kind === 'cluster-deleting') this.story.deletingMs = atMs;
+    else if (
+      kind === 'redeployment-refused' &&
+      data.code === 'budget-exhausted' &&
+      this.#isCurrent({ slot, generation })
+    )
+      this.#healing(slot).refusedMs ??= atMs;
+    else if (kind === 'node-added') this.#set(slot, 'starting', generation);
+    else if (kind === 'node-launched') this.#advance(slot, generation, 'starting', 'launched');
+    else if (kind === 'node-launch-failed') this.#advance(slot, generation, 'failed');
+    else if (kind === 'node-joined') this.#advance(slot, generation, 'joining', 'joined');
+    else if (kind === 'node-serving') this.#advance(slot, generation, 'serving', 'serving');
+    else if (kind === 'node-stopped' || kind === 'redeployment-cancelled') this.#leave(slot, 'stopped');
+    else if (kind === 'node-removed') this.#leave(slot, 'removed');
+    else if (kind === 'node-killed') this.#fault({ kind: 'crash', slots: [slot] }, 0);
+    else if (kind === 'node-dead') this.#died({ slot, generation });
+    else if (kind === 'member-dead' && !this.#isSilenced(slot)) this.#died(machineOf(data.member), slot);
+    else if (kind === 'member-suspected' && !this.#isSilenced(slot)) this.#suspect(machineOf(data.member));
+    else if (kind === 'member-refuted') this.#refute(machineOf(data.member));
+    else if (kind === 'redeployment-accepted') this.#replace(slot, generation, data.cause);
+    else if (kind === 'generation-gone') this.#gone(slot, generation);
+    else if (kind === 'lease-granted') this.#lead(slot ?? 'watchdog', data.term);
+    else if (kind === 'lease-lost' && data.term === this.story.leaderships.at(-1)?.term) this.#depose(slot);
+    else if (kind === 'torrent-added') torrents.set(data.infoHash, { fromMs: atMs, untilMs: Infinity });
+    else if (kind === 'torrent-removed') {
+      const { infoHash } = data;
+      torrents.set(infoHash, { fromMs: torrents.get(infoHash)?.fromMs ?? -Infinity, untilMs: atMs });
+    } else if (kind === 'fault-injected') {
+      this.#fault({ id: data.fault, kind: data.kind, slots: faultNodesOf(data.nodes) }, data.forMs);
+    } else if (kind === 'fault-ended') {
+      const fault = faults.findLast(({ id }) => id === data.fault);
+      if (fault) fault.untilMs = Math.min(fault.untilMs, atMs);
+    }
+  }
+
+  get #leader(): string | undefined {
+    return this.story.leaderships.at(-1)?.leader;
+  }
+
+  /** A journal with a gap may not tell how a node started. */
+  #current(slot: string): Change {
+    return this.story.lives.get(slot)?.at(-1) ?? { atMs: -Infinity, life: 'serving', generation: 1 };
+  }
+
+  #set(slot: string, life: Life, generation = this.#current(slot).generation): void {
+    const changes = this.story.lives.get(slot) ?? [];
+    this.story.lives.set(slot, changes);
+    changes.push({ atMs: this.#nowMs, life, generation });
+  }
+
+  #create({ bootstrap, index = 0, peers }: Extract<JournalEvent, { kind: 'cluster-created' }>['data']): void {
+    for (const [role, count] of Object.entries({ bootstrap, index, peer: peers }))
+      for (let number = 1; number <= count; number++) this.#set(`${role}-${number}`, 'starting');
+  }
+
+  #advance(slot: string, generation: number, life: Life, step?: Step): void {
+    if (generation < this.#current(slot).generation) return;
+    this.#set(slot, life, generation);
+    const healing = this.#open.get(slot);
+    if (healing === undefined || step === undefined || generation <= healing.generation) return;
+    healing.steps[step] ??= this.#nowMs;
+    if (step === 'serving') this.#close(slot);
+  }
+
+  #leave(slot: string, life: Life): void {
+    this.#set(slot, life);
+    this.#depose(slot);
+    this.#close(slot);
+  }
+
+  #close(slot: string): void {
+    const healing = this.#open.get(slot);
+    if (healing) healing.endMs = this.#nowMs;
+    this.#open.delete(slot);
+  }
+
+  #fault(fault: Pick<FaultSpan, 'id' | 'kind' | 'slots'>, forMs: number): void {
+    const hitLeader = fault.slots.includes(this.#leader ?? '');
+    this.story.faults.push({ ...fault, hitLeader, fromMs: this.#nowMs, untilMs: this.#nowMs + forMs });
+    if (fault.kind !== 'crash' && fault.kind !== 'restart') return;
+    for (const slot of fault.slots) {
+      if (slot === 'control-api' || ['dead', 'ending', 'stopped'].includes(this.#current(slot).life))
+        continue;
+      this.#healing(slot, fault.kind);
+      this.#set(slot, 'killed');
+      this.#depose(slot);
+    }
+  }
+
+  /** Returns the slot's open healing, or begins one. A silence counts from the fault that caused it. */
+  #healing(slot: string, cause = 'unknown'): Healing {
+    const known = this.#open.get(slot);
+    if (known !== undefined) return known;
+    const { lives, faults, leaderships, healings } = this.story;
+    const { life, generation, atMs } = this.#current(slot);
+    const suspectedMs = life === 'suspected' ? atMs : undefined;
+    const fault = faults.findLast(
+      ({ kind, slots, untilMs }) =>
+        cause === 'unknown' &&
+        silencing.has(kind) &&
+        slots.includes(slot) &&
+        untilMs > (suspectedMs ?? this.#nowMs),
+    );
+    // A long fault can outlast several machines of a slot. It hits each of them at its birth.
+    const bornMs = lives.get(slot)?.findLast((each) => each.life === 'ending')?.atMs ?? -Infinity;
+    const hitMs = fault === undefined ? Infinity : Math.max(fault.fromMs, bornMs);
+    const fromMs = Math.min(hitMs, suspectedMs ?? this.#nowMs);
+    const wasLeader = leaderships.findLast((each) => each.atMs <= fromMs)?.leader === slot;
+    const steps: Healing['steps'] = suspectedMs === undefined ? {} : { suspected: suspectedMs };
+    const successor = leaderships.find((each) => each.atMs > fromMs && (each.leader ?? slot) !== slot);
+    if (wasLeader && successor) steps.elected = successor.atMs;
+    const healing = { slot, generation, wasLeader, cause: fault?.kind ?? cause, fromMs, steps };
+    this.#open.set(slot, healing);
+    healings.push(healing);
+    return healing;
+  }
+
+  /** A node that is cut off suspects all others. Its reports arrive later, and say nothing about them. */
+  #isSilenced(slot: string): boolean {
+    return this.story.faults.some(
+      ({ kind, slots, untilMs }) =>
+        kind !== 'degrade' && silencing.has(kind) && slots.includes(slot) && untilMs + 1_000 > this.#nowMs,
+    );
+  }
+
+  #isCurrent({ slot, generation }: { slot: string; generation: number }): boolean {
+    const known = this.story.lives.get(slot)?.at(-1);
+    return (
+      known === undefined || (known.generation === generation && !['stopped', 'removed'].includes(known.life))
+    );
+  }
+
+  #died(machine: { slot: string; generation: number }, noticedBy?: string): void {
+    if (!this.#isCurrent(machine)) return;
+    const healing = this.#healing(machine.slot);
+    if (healing.steps.noticed === undefined) healing.noticedBy = noticedBy;
+    healing.steps.noticed ??= this.#nowMs;
+    this.#set(machine.slot, 'dead', machine.generation);
+    this.#depose(machine.slot);
+  }
+
+  #suspect(machine: { slot: string; generation: number }): void {
+    if (this.#isCurrent(machine) && this.#current(machine.slot).life === 'serving')
+      this.#set(machine.slot, 'suspected', machine.generation);
+  }
+
+  /** A member that was only silent can return, also after the others have declared it dead. */
+  #refute(machine: { slot: string; generation: number }): void {
+    if (!this.#isCurrent(machine) || !['suspected', 'dead'].includes(this.#current(machine.slot).life))
+      return;
+    this.#set(machine.slot, 'serving');
+    this.#close(machine.slot);
+  }
+
+  #replace(slot: string, generation: number, cause: string): void {
+    this.#healing(slot, cause === 'operator' ? cause : undefined).steps.decided ??= this.#nowMs;
+    this.#set(slot, 'ending', generation);
+    // The new machine is not paused.
+    for (const fault of this.story.faults)
+      if (fault.kind === 'pause' && fault.slots.join() === slot)
+        fault.untilMs = Math.min(fault.untilMs, this.#nowMs);
+    this.#depose(slot);
+  }
+
+  #gone(slot: string, generation: number): void {
+    const healing = this.#open.get(slot);
+    if (healing === undefined || healing.steps.decided === undefined || generation < healing.generation)
+      return;
+    healing.steps.gone ??= this.#nowMs;
+    if (this.#current(slot).life === 'ending') this.#set(slot, 'starting');
+  }
+
+  #lead(leader: string, term: number): void {
+    this.story.leaderships.push({ atMs: this.#nowMs, leader, term });
+    for (const healing of this.#open.values()) if (healing.wasLeader) healing.steps.elected ??= this.#nowMs;
+  }
+
+  #depose(slot: string): void {
+    const { leaderships } = this.story;
+    if (this.#leader === slot)
+      leaderships.push({ ...leaderships.at(-1)!, atMs: this.#nowMs, leader: undefined });
+  }
+}

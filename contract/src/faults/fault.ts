@@ -1,0 +1,153 @@
+/**
+ * Faults that can be injected into a running cluster. The API, scenarios and all runners share these schemas.
+ * A fault with a duration expires automatically.
+ */
+import * as z from 'zod';
+import { SlotName } from '../cluster/identity.ts';
+import { DiskConditions, LinkConditions, maxRemotes, PathImpairments, SkewMs } from './conditions.ts';
+import { FaultId } from './fault-id.ts';
+
+/** The name of the control API in a fault's node lists. */
+export const controlApiNode = 'control-api';
+
+/**
+ * A slot, or `control-api`. Crash, pause and restart affect only the slot's current machine. Other faults
+ * also affect a replacement that starts while they are active.
+ */
+export const FaultNode = z.union([SlotName, z.literal(controlApiNode)]).meta({
+  id: 'FaultNode',
+  description: 'A slot, for instance bootstrap-2, or control-api.',
+});
+export type FaultNode = z.infer<typeof FaultNode>;
+
+const Slots = z
+  .array(SlotName)
+  .min(1)
+  .max(maxRemotes)
+  .describe('The affected nodes. This fault does not support the control API.');
+const Nodes = z.array(FaultNode).min(1).max(maxRemotes).describe('The affected nodes.');
+/** One day. Permanent conditions belong in the cluster's network spec. */
+const maxDurationMs = 86_400_000;
+const ForMs = z.int().min(1).max(maxDurationMs).describe('Duration of the fault.');
+
+const CrashFault = z.strictObject({
+  kind: z.literal('crash').describe("Kills the machine's process immediately."),
+  nodes: Nodes,
+  power: z
+    .boolean()
+    .optional()
+    .describe('If true, also discards writes that were not synced to disk, if the runner supports it.'),
+});
+
+const PauseFault = z.strictObject({
+  kind: z.literal('pause').describe('Freezes the machine, then resumes it.'),
+  nodes: Nodes,
+  forMs: ForMs,
+});
+
+const RestartFault = z.strictObject({
+  kind: z
+    .literal('restart')
+    .describe("Kills the machine and starts the slot's next generation, even if `heal` excludes its role."),
+  nodes: Nodes,
+  disk: z
+    .enum(['keep', 'lose'])
+    .describe("Whether the new machine keeps or loses the data on the slot's disk."),
+});
+
+const PartitionFault = z.strictObject({
+  kind: z
+    .literal('partition')
+    .describe('Blocks traffic between `nodes` and `from`. Traffic within each group is not affected.'),
+  nodes: Nodes,
+  from: Nodes.optional().describe(
+    'The other side of the partition, excluding any in `nodes`. By default, all other nodes and the ' +
+      'control API.',
+  ),
+  way: z
+    .enum(['both', 'in', 'out'])
+    .describe('The direction to block: traffic from `nodes` (`out`), traffic to `nodes` (`in`), or `both`.'),
+  forMs: ForMs,
+});
+
+const DegradeFault = z
+  .strictObject({
+    kind: z
+      .literal('degrade')
+      .describe(
+        'Degrades the network. Upload and download limits apply to the links of `nodes`. The other ' +
+          'settings apply in both directions between `nodes` and `with`.',
+      ),
+    nodes: Nodes,
+    with: Nodes.optional().describe(
+      'The other end of the degraded paths, excluding any in `nodes`. By default, all other nodes and ' +
+        'the control API.',
+    ),
+    forMs: ForMs,
+    ...LinkConditions.shape,
+    ...PathImpairments.shape,
+  })
+  .refine(
+    ({ kind: _kind, nodes: _nodes, with: _with, forMs: _forMs, ...impairments }) => hasAny(impairments),
+    'the fault has no effect: set a field such as delayMs, lossRate or upBytesPerSecond',
+  );
+
+const ClockFault = z.strictObject({
+  kind: z.literal('clock').describe('Shifts the wall clock. Monotonic time is not affected.'),
+  nodes: Slots,
+  skewMs: SkewMs.describe('Offset added to the wall clock. It may be negative.'),
+  forMs: ForMs.default(maxDurationMs).describe('Duration of the fault.'),
+});
+
+const DiskFault = z
+  .strictObject({
+    kind: z.literal('disk').describe('Makes the disk full, slow or unreliable.'),
+    nodes: Slots,
+    forMs: ForMs,
+    ...DiskConditions.shape,
+  })
+  .refine(
+    ({ kind: _kind, nodes: _nodes, forMs: _forMs, ...impairments }) => hasAny(impairments),
+    'the fault has no effect: set a field such as full, delayMs or readErrorRate',
+  );
+
+export const Fault = z
+  .discriminatedUnion('kind', [
+    CrashFault,
+    PauseFault,
+    RestartFault,
+    PartitionFault,
+    DegradeFault,
+    ClockFault,
+    DiskFault,
+  ])
+  .meta({
+    id: 'Fault',
+    description: 'A fault to inject into a running cluster. Times are in milliseconds.',
+  });
+export type Fault = z.infer<typeof Fault>;
+
+export const FaultView = z
+  .object({
+    id: FaultId,
+    fault: Fault,
+    /** `over`: the fault expired. `cancelled`: it was stopped early. */
+    state: z.enum(['active', 'over', 'cancelled']),
+    injectedAtMs: z.number(),
+    /** When the fault ends or ended. */
+    untilMs: z.number(),
+  })
+  .meta({ id: 'FaultView', description: 'An injected fault and its state.' });
+export type FaultView = z.infer<typeof FaultView>;
+
+/**
+ * The time until a cluster can begin to recover from a fault. It is 0 for a crash, a restart, and a clock
+ * that stays wrong.
+ */
+export function faultDurationMs({ kind, forMs = 0 }: { kind: Fault['kind']; forMs?: number }): number {
+  return kind === 'clock' && forMs === maxDurationMs ? 0 : forMs;
+}
+
+function hasAny(fields: object): boolean {
+  return Object.values(fields).some((value) => value !== undefined);
+}

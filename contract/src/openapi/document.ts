@@ -1,0 +1,190 @@
+/**
+ * Generates the control API's OpenAPI 3.1 document from the endpoint table. index.ts omits this file, so that
+ * agents and the dashboard do not load the errors and examples.
+ */
+import * as z from 'zod';
+import type { Access, Endpoint } from '../api/endpoint.ts';
+import { type EndpointName, endpoints } from '../api/endpoints.ts';
+import { ProblemCode } from '../api/problem.ts';
+import { problemType } from '../api/problem-types.ts';
+import { examples, parameterExamples } from './examples.ts';
+import { exampleDetails, problemsOf } from './problems.ts';
+
+type Schemas = { [id: string]: Json };
+type Json = string | number | boolean | null | undefined | Json[] | { [key: string]: Json };
+
+const names = Object.keys(endpoints) as EndpointName[];
+
+const accessTexts: Record<Access, string> = {
+  anyone: 'anyone. This call needs no token.',
+  joiner: 'a new machine. Send its join secret in the body.',
+  agent: 'a machine of the cluster, with the token that it registered when it joined.',
+  viewer: 'the viewer token (read-only) or the admin token.',
+  admin: 'the admin token, or a token from a sign-in.',
+};
+
+const successTexts: Record<Endpoint['status'], string> = {
+  200: 'Done.',
+  201: 'Created.',
+  202: 'Accepted. The work continues in the background.',
+  204: 'Done. The response has no body.',
+};
+
+/** `version` is the control API's version. */
+export function openApiDocument(version: string): { [key: string]: Json } {
+  const inputs = inputForms();
+  const paths: Record<string, Record<string, Json>> = {};
+  for (const name of names) {
+    const { path, method } = endpoints[name];
+    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(name, inputs) };
+  }
+  return {
+    openapi: '3.1.0',
+    info: {
+      title: 'Skep control API',
+      version,
+      description: 'Creates, monitors and heals clusters of BitTorrent nodes.',
+      license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
+    },
+    paths,
+    components: {
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+      schemas: componentSchemas(inputs),
+      responses: errorResponses(),
+      examples: problemExamples(),
+    },
+  };
+}
+
+function operationOf(name: EndpointName, inputs: Schemas): Json {
+  const endpoint: Endpoint = endpoints[name];
+  const { access, body } = endpoint;
+  const example = examples[name] as { body?: Json; response?: Json };
+  const parameters = [...parametersOf(endpoint.params, 'path'), ...parametersOf(endpoint.query, 'query')];
+  const errors = [...problemsOf(name)].map(([status, codes]) => [
+    status,
+    { $ref: `#/components/responses/${codes.join('.')}` },
+  ]);
+  return {
+    operationId: name,
+    summary: endpoint.summary,
+    description: `Access: ${accessTexts[access]}`,
+    security: access === 'anyone' || access === 'joiner' ? [] : [{ token: [] }],
+    ...(parameters.length > 0 && { parameters }),
+    ...(body && {
+      requestBody: {
+        required: true,
+        content: { 'application/json': { schema: schemaOf(body, inputs), example: example.body } },
+      },
+    }),
+    responses: { [endpoint.status]: responseOf(endpoint, example.response), ...Object.fromEntries(errors) },
+  };
+}
+
+function responseOf({ status, response }: Endpoint, example: Json): Json {
+  const description = successTexts[status];
+  if (response === 'none') return { description };
+  if (typeof response !== 'string')
+    return { description, content: { 'application/json': { schema: schemaOf(response), example } } };
+  // In OpenAPI, the schema of a stream describes one event.
+  const schema = { type: response === 'text/event-stream' ? 'object' : 'string' };
+  return { description, content: { [response]: { schema, example } } };
+}
+
+/** One response for each set of problem codes that share a status in some endpoint. */
+function errorResponses(): Schemas {
+  const sets = names.flatMap((name) => [...problemsOf(name).values()]);
+  return Object.fromEntries(sets.map((codes) => [codes.join('.'), errorResponseOf(codes)]));
+}
+
+function errorResponseOf(codes: ProblemCode[]): Json {
+  return {
+    description: codes.map((code) => `- \`${code}\`: ${problemType(code).title}.`).join('\n'),
+    content: {
+      'application/problem+json': {
+        schema: { allOf: [{ $ref: reference('Problem') }, { properties: { code: { enum: codes } } }] },
+        examples: Object.fromEntries(codes.map((code) => [code, { $ref: `#/components/examples/${code}` }])),
+      },
+    },
+  };
+}
+
+function problemExamples(): Schemas {
+  return Object.fromEntries(
+    ProblemCode.options.map((code) => [
+      code,
+      { value: { ...problemType(code), code, detail: exampleDetails[code] } },
+    ]),
+  );
+}
+
+function parametersOf(schema: z.ZodObject | undefined, place: 'path' | 'query'): Json[] {
+  return Object.entries<z.ZodType>(schema?.shape ?? {}).map(([name, field]) => ({
+    name,
+    in: place,
+    description: field.description,
+    required: !field.safeParse(undefined).success,
+    schema: schemaOf(field),
+    example: parameterExamples[name as keyof typeof parameterExamples],
+  }));
+}
+
+const reference = (id: string): string => `#/components/schemas/${id}`;
+
+/**
+ * Converts a schema to JSON Schema, or to a reference if it has an id. Pass `inputs` to get the request form,
+ * in which fields with defaults are optional.
+ */
+function schemaOf(schema: z.ZodType, inputs?: Schemas): Json {
+  const id = schema.meta()?.id;
+  if (id !== undefined) return withReferences({ $ref: id }, inputs);
+  if (schema instanceof z.ZodArray) {
+    return { type: 'array', items: schemaOf(schema.element as z.ZodType, inputs) };
+  }
+  const io = inputs === undefined ? 'output' : 'input';
+  const { $defs: _, ...plain } = cleaned(z.toJSONSchema(schema, { io }));
+  return withReferences(plain, inputs);
+}
+
+/** Points all references at the components, and at the request form for those in `inputs`. */
+function withReferences(schema: Json, inputs: Schemas = {}): Json {
+  return JSON.parse(JSON.stringify(schema), (key, value) => {
+    if (key !== '$ref') return value;
+    const id = value.split('/').at(-1);
+    return reference(id in inputs ? `${id}Input` : id);
+  });
+}
+
+function componentSchemas(inputs: Schemas): Schemas {
+  const renamed = Object.entries(inputs).map(([id, schema]) => [
+    `${id}Input`,
+    withReferences(schema, inputs),
+  ]);
+  return { ...registered('output'), ...Object.fromEntries(renamed) };
+}
+
+/** Registered schemas whose input form differs from the output form in more than strictness. */
+function inputForms(): Schemas {
+  const comparable = (schema: Json) =>
+    JSON.stringify(schema, (key, value) => (key === 'additionalProperties' ? undefined : value));
+  const output = registered('output');
+  const input = Object.entries(registered('input'));
+  // A schema also differs if it refers to one that differs, so repeat until the result stops growing.
+  for (let found: Schemas = {}; ; ) {
+    const differing = input.filter(
+      ([id, schema]) => comparable(withReferences(schema, found)) !== comparable(output[id]),
+    );
+    if (differing.length === Object.keys(found).length) return found;
+    found = Object.fromEntries(differing);
+  }
+}
+
+function registered(io: 'input' | 'output'): Schemas {
+  const { schemas } = z.toJSONSchema(z.globalRegistry, { io, uri: reference });
+  return Object.fromEntries(Object.entries(schemas).map(([id, schema]) => [id, cleaned(schema)]));
+}
+
+function cleaned(schema: object): Schemas {
+  const { $schema: _schema, $id: _id, ...rest } = schema as Schemas;
+  return rest;
+}

@@ -1,5 +1,0 @@
-import type { RunState } from './study-endpoints.ts';
-
-/** Whether a run or a study has reached a final state. */
-export const hasEnded = ({ state }: { readonly state: RunState }): boolean =>
-  state === 'finished' || state === 'cancelled';

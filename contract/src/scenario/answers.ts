@@ -1,0 +1,61 @@
+/** The scenario fields that apply to a whole study. Single runs ignore them. */
+import * as z from 'zod';
+import { runMetricNames, runMetrics } from '../study/metrics.ts';
+import { Bound, boundSchemas } from './conditions.ts';
+
+const RunMetric = z.enum(runMetricNames);
+const VariantName = z.string().min(1).max(200);
+const Factor = z.number({ error: 'With times, write a factor without a unit.' }).positive();
+
+export const Measure = z
+  .array(RunMetric)
+  .min(1)
+  .max(6)
+  .optional()
+  .describe(
+    'Metrics that answer the question, most important first. The report plots each of them. By default, ' +
+      'the download times and the metrics in `expect`. If the first of two parameters in `vary` sets ' +
+      'this field, the report starts with one table of all variants.',
+  );
+
+/** Parses `atLeast` or `atMost` of an entry in `expect.variants`. */
+export function limitSchema({ metric, times }: { metric: z.infer<typeof RunMetric>; times?: string }) {
+  return (times === undefined ? boundSchemas[runMetrics[metric].unit] : Factor).optional();
+}
+
+export const VariantExpectation = z
+  .strictObject({
+    metric: RunMetric.describe('The metric to compare. Each variant counts with the median of its runs.'),
+    of: VariantName.describe('Name of the variant to judge, such as `seeders=4`.'),
+    atLeast: Bound.optional().describe(
+      'Min value: a factor with `times`, or else in the unit of the metric.',
+    ),
+    atMost: Bound.optional().describe('Max value: a factor with `times`, or else in the unit of the metric.'),
+    times: VariantName.optional().describe(
+      'Name of another variant. The limits are then multiples of its value.',
+    ),
+  })
+  .superRefine((entry, context) => {
+    const { of, times, atLeast, atMost } = entry;
+    const problem = (path: string[], message: string) => context.addIssue({ code: 'custom', path, message });
+    if (atLeast === undefined && atMost === undefined)
+      problem([], 'there is no limit: set atLeast or atMost');
+    const [low = 0, high = Infinity] = (['atLeast', 'atMost'] as const).map((key) => {
+      const { data, error } = limitSchema(entry).safeParse(entry[key]);
+      if (error !== undefined) problem([key], error.issues[0]!.message);
+      return data;
+    });
+    if (low > high) problem(['atLeast'], 'this is more than atMost: lower it');
+    if (of === times) problem(['times'], 'this compares a variant with itself: name another one');
+  });
+export type VariantExpectation = z.infer<typeof VariantExpectation>;
+
+export const VariantExpectations = z
+  .array(VariantExpectation)
+  .min(1)
+  .max(100)
+  .optional()
+  .describe(
+    'Judges variants of a study. An entry passes if the whole 95 % interval of the median or ratio is within the ' +
+      'limits, and fails if it is outside. Otherwise the study is inconclusive. Needs at least 5 repeats.',
+  );

@@ -1,0 +1,308 @@
+/** Parses scenarios, and finds the mistakes that involve more than one field. */
+
+import * as z from 'zod';
+import { clientFaultRefusal } from '../cluster/client-support.ts';
+import type { Role } from '../cluster/identity.ts';
+import { controlApiNode, Fault, faultDurationMs } from '../faults/fault.ts';
+import { isRunMetric, metrics } from '../study/metrics.ts';
+import { boundSchemas, type MetricExpectation } from './conditions.ts';
+import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
+import { type ContentPlan, countPeers, ScenarioForm, type ScenarioPlan } from './scenario.ts';
+import {
+  choicesOf,
+  type FaultPlan,
+  type NodeChoice,
+  type NodeSelector,
+  selectorFields,
+} from './selectors.ts';
+import { actionNames, countActions, firstTimeMs, peersAdded, type TimelineEntry } from './timeline.ts';
+
+/** Parses the content of a scenario file into a plan and fills in the defaults. */
+export const Scenario = fileForm(ScenarioForm)
+  .transform(countPeers)
+  .superRefine((plan, context) => {
+    for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
+  });
+
+/** The JSON Schema (2020-12) of scenario files, for editors and the reference docs. */
+export function scenarioJsonSchema(): object {
+  const { $schema, ...schema } = z.toJSONSchema(Scenario, { io: 'input' });
+  return {
+    $schema,
+    title: 'Skep scenario',
+    description: 'The actions and expectations of a run.',
+    ...schema,
+  };
+}
+
+export interface Contradiction {
+  /** The field's path, using the names in the file. */
+  readonly path: (string | number)[];
+  readonly message: string;
+}
+
+/** Finds errors that involve more than one field. */
+function contradictions(plan: ScenarioPlan): Contradiction[] {
+  return [
+    ...expectationProblems(plan),
+    ...contentProblems(plan),
+    ...scriptProblems(plan),
+    ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
+    ...(plan.expect.metrics ?? []).flatMap((each, index) =>
+      below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),
+    ),
+  ];
+}
+
+function below(parent: Contradiction['path'], found: readonly Contradiction[]): Contradiction[] {
+  return found.map(({ path, message }) => ({ path: [...parent, ...path], message }));
+}
+
+/** The problems of the rules that are broken. An empty field name means the whole object. */
+function broken(...rules: (readonly [isBroken: boolean, field: string, message: string])[]): Contradiction[] {
+  return rules.flatMap(([isBroken, field, message]) =>
+    isBroken ? { path: field ? [field] : [], message } : [],
+  );
+}
+
+function expectationProblems({
+  expect,
+  content,
+  timeline,
+  network,
+  limitMs,
+  forMs,
+}: ScenarioPlan): Contradiction[] {
+  const found: Contradiction[] = [];
+  const problem = (path: (string | number)[], message: string) => found.push({ path, message });
+  const hasScript = timeline.some(({ script }) => script !== undefined);
+  if (
+    !hasScript &&
+    Object.values({ ...expect, variants: undefined }).every((value) => value === undefined || value === false)
+  ) {
+    problem(
+      ['expect'],
+      `${expect.variants ? 'variants judges only the study, so a run' : 'a scenario without expectations'} ` +
+        'cannot fail: add downloads, healed, lastFinisher, metrics or invariants',
+    );
+  }
+  for (const key of ['downloads', 'lastFinisher'] as const) {
+    if (expect[key] !== undefined && content.length === 0) {
+      problem(['expect', key], 'there is nothing to download: add content');
+    }
+  }
+  if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
+    problem(['expect', 'healed'], 'there is no fault to heal from: add one to the timeline');
+  }
+  if (expect.lastFinisher !== undefined && network?.links === undefined) {
+    problem(['expect', 'lastFinisher'], 'this expectation needs limited link rates: set network.links');
+  }
+  if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
+  return found;
+}
+
+function scriptProblems({ timeline }: ScenarioPlan): Contradiction[] {
+  const message = 'the text of the script is missing: add source, or let skep run read it from the file';
+  return timeline.flatMap(({ script }, index) =>
+    script !== undefined && script.source === undefined
+      ? [{ path: ['timeline', index, 'script'], message }]
+      : [],
+  );
+}
+
+function contentProblems({ content, cluster, timeline, limitMs, expect }: ScenarioPlan): Contradiction[] {
+  const isDownloadExpected = expect.downloads !== undefined || expect.lastFinisher !== undefined;
+  return content.flatMap(({ name, seeders, leeches, atMs }, index) => {
+    const found: Contradiction[] = [];
+    const problem = (key: string, message: string) => found.push({ path: ['content', index, key], message });
+    if (content.findIndex((other) => other.name === name) !== index)
+      problem('name', 'another file has this name');
+    if (atMs > limitMs) problem('at', 'the run ends before this time: increase limit');
+    if (typeof seeders === 'number' && seeders > cluster.peers) {
+      problem(
+        'seeders',
+        `the cluster has only ${cluster.peers} peers: increase cluster.peers or use fewer seeders`,
+      );
+    }
+    if (Array.isArray(seeders)) {
+      const unknown = seeders.find((slot) => !isPeerUpTo(slot, cluster.peers));
+      if (unknown !== undefined) problem('seeders', `${unknown} is not one of the initial peers`);
+    }
+    const peers = cluster.peers + peersAdded(timeline);
+    const seederCount = typeof seeders === 'number' ? seeders : seeders.length;
+    const left = Math.max(0, cluster.peers + peersAddedBefore(name, atMs, timeline) - seederCount);
+    if (typeof leeches === 'number' && leeches > left) {
+      problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
+    }
+    if (isDownloadExpected && content.every((plan) => countLeeches(plan, peers) === 0))
+      problem('leeches', 'no peer downloads this file: increase cluster.peers or use fewer seeders');
+    if (Array.isArray(leeches)) {
+      const unknown = leeches.find((slot) => !isPeerUpTo(slot, peers));
+      if (unknown !== undefined) problem('leeches', `${unknown} is not a peer in this scenario`);
+    }
+    const added = timeline.filter(({ addContent }) => addContent === name).length;
+    if (added > 1 || (added === 1 && atMs > 0)) problem('at', 'the file is added more than once');
+    return found;
+  });
+}
+
+/** Max executions of one entry, and max peers that it adds. */
+const maxPerEntry = 10_000;
+
+function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
+  const { atMs, everyMs, untilMs, afterMs, when, fault, addContent, churn } = entry;
+  const actions = actionNames.filter((name) => entry[name] !== undefined).length;
+  const repeats = everyMs !== undefined;
+  const count = countActions(entry);
+  const lastMs = firstTimeMs(entry) + (count - 1) * (everyMs ?? 0);
+  const endMs = lastMs + (fault === undefined ? (churn?.forMs ?? 0) : faultDurationMs(fault));
+  const isKnownContent = addContent === undefined || plan.content.some(({ name }) => name === addContent);
+  return [
+    ...broken(
+      [actions !== 1, '', `an entry needs exactly one action: set one of ${actionNames.join(', ')}`],
+      [atMs === undefined && !repeats && !when, '', 'an entry needs a trigger: set at, every or when'],
+      [repeats && when !== undefined, 'every', 'an entry with when acts only once: remove every or when'],
+      [repeats && untilMs === undefined, 'every', 'the action would repeat forever: add until'],
+      [repeats && addContent !== undefined, 'every', 'a file can be added only once: use at or when'],
+      [!repeats && untilMs !== undefined, 'until', 'this entry does not repeat: add every'],
+      [!when && afterMs !== undefined, 'after', 'this delay follows a condition: add when, or use at'],
+      [count === 0, 'until', 'this is before the first action: increase until'],
+      [count > maxPerEntry, 'every', `an entry can act at most ${maxPerEntry} times: increase every`],
+      [peersAdded([entry]) > maxPerEntry, '', `an entry can add at most ${maxPerEntry} peers`],
+      [
+        endMs >= plan.limitMs,
+        repeats ? 'until' : 'at',
+        'the run ends before this action finishes: increase limit',
+      ],
+      [!isKnownContent, 'addContent', `there is no content named ${addContent}`],
+    ),
+    ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
+    ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
+  ];
+}
+
+function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Contradiction[] {
+  const found: Contradiction[] = [];
+  const [low = -Infinity, high = Infinity] = (['atLeast', 'atMost'] as const).map((key) => {
+    const { data, error } = boundSchemas[metrics[condition.metric].unit].optional().safeParse(condition[key]);
+    if (error !== undefined) found.push({ path: [key], message: error.issues[0]!.message });
+    return data;
+  });
+  for (const choice of choicesOf(condition.of ?? [])) {
+    const isMeasurable = typeof choice === 'string' && choice !== controlApiNode;
+    const message = isMeasurable ? choiceProblem(choice, countNodes(plan)) : 'name a slot, a role or leader';
+    if (message !== undefined) found.push({ path: ['of'], message });
+  }
+  return found.concat(
+    broken(
+      [
+        (condition.atLeast ?? condition.atMost) === undefined,
+        '',
+        'a bound is missing: set atLeast or atMost',
+      ],
+      [low > high, 'atLeast', 'this is more than atMost, so no value fits'],
+    ),
+  );
+}
+
+function windowProblems({ limitMs }: ScenarioPlan, expectation: MetricExpectation): Contradiction[] {
+  const { metric, holds, withinMs, fromMs = 0, untilMs } = expectation;
+  if (isRunMetric(metric)) {
+    return (['of', 'holds', 'withinMs', 'fromMs', 'untilMs'] as const)
+      .filter((key) => expectation[key] !== undefined)
+      .map((key) => ({
+        path: [fileField(key).name],
+        message: `the metric ${metric} has one value for the whole run: remove this field`,
+      }));
+  }
+  return broken(
+    [
+      withinMs !== undefined && (holds ?? untilMs) !== undefined,
+      'within',
+      'use within without holds and until',
+    ],
+    [untilMs !== undefined && untilMs <= fromMs, 'until', 'the time window is empty: increase until'],
+    [
+      (untilMs ?? fromMs + (withinMs ?? 0)) > limitMs,
+      '',
+      'the run ends before this time window: increase limit',
+    ],
+  );
+}
+
+function countNodes({ cluster, timeline }: ScenarioPlan): Record<Role, number> {
+  return { bootstrap: cluster.bootstrap, index: cluster.index, peer: cluster.peers + peersAdded(timeline) };
+}
+
+function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
+  const counts = countNodes(plan);
+  const found = broken([
+    choicesOf(fault.nodes).includes(controlApiNode) && fault.kind !== 'partition' && fault.kind !== 'degrade',
+    'nodes',
+    `a ${fault.kind} fault cannot affect the control API: use a partition to take it away`,
+  ]);
+  for (const key of Object.keys(selectorFields) as (keyof typeof selectorFields)[]) {
+    const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
+    if (selector === undefined) continue;
+    for (const choice of choicesOf(selector)) {
+      const problem = choiceProblem(choice, counts);
+      if (problem !== undefined) found.push({ path: [key], message: problem });
+    }
+  }
+  const needsNetwork = !['crash', 'pause', 'restart'].includes(fault.kind);
+  const refusal = plan.cluster.clients && clientFaultRefusal(fault.kind);
+  if (refusal !== undefined) found.push({ path: ['kind'], message: refusal });
+  else if (needsNetwork && plan.network === undefined) {
+    found.push({
+      path: ['kind'],
+      message: 'this fault needs a separate address for each machine: add `network: {}` to the scenario',
+    });
+  }
+  // Check the rules that span several fields of the fault, using placeholder nodes.
+  const whole = Fault.safeParse({
+    ...fault,
+    nodes: ['peer-1'],
+    ...('from' in fault ? { from: ['peer-2'] } : {}),
+    ...('with' in fault ? { with: ['peer-2'] } : {}),
+  });
+  for (const issue of whole.error?.issues ?? []) {
+    found.push({
+      path: issue.path.map((part) => fileField(String(part)).name),
+      message: withFileFieldNames(issue.message),
+    });
+  }
+  return found;
+}
+
+function choiceProblem(choice: NodeChoice, counts: Readonly<Record<Role, number>>): string | undefined {
+  if (typeof choice === 'object') {
+    if (choice.some <= counts[choice.of]) return undefined;
+    return `there are only ${counts[choice.of]} ${choice.of} nodes`;
+  }
+  const [role, ordinal] = choice.split('-');
+  if (counts[choice as Role] === 0) return `there are no ${choice} nodes in this scenario`;
+  if (ordinal === undefined || choice === controlApiNode) return undefined;
+  return Number(ordinal) <= counts[role as Role] ? undefined : `there is no ${choice} in this scenario`;
+}
+
+/** The number of peers that the timeline has certainly added when it adds a file. */
+function peersAddedBefore(name: string, atMs: number, timeline: readonly TimelineEntry[]): number {
+  const position = timeline.findIndex(({ addContent }) => addContent === name);
+  const addedAtMs = position < 0 ? atMs : firstTimeMs(timeline[position]!);
+  return timeline.reduce((sum, entry, index) => {
+    if (entry.addPeers === undefined || entry.when !== undefined) return sum;
+    // Actions with the same time keep their order, and `content` comes before `timeline`.
+    return sum + entry.addPeers * countActions(entry, index < position ? addedAtMs : addedAtMs - 1);
+  }, 0);
+}
+
+/** `peers` includes the peers that the timeline adds. */
+function countLeeches({ seeders, leeches }: ContentPlan, peers: number): number {
+  if (leeches === 'all') return Math.max(0, peers - (typeof seeders === 'number' ? seeders : seeders.length));
+  return typeof leeches === 'number' ? leeches : leeches.length;
+}
+
+function isPeerUpTo(slot: string, peers: number): boolean {
+  const [role, ordinal] = slot.split('-');
+  return role === 'peer' && Number(ordinal) <= peers;
+}

@@ -1,0 +1,48 @@
+/** Conditions compare a metric with bounds. Timeline entries wait for them, and expectations require them. */
+import * as z from 'zod';
+import { type MetricUnit, runMetricNames, sampledMetricNames } from '../study/metrics.ts';
+import { Duration, Rate, Share, Size } from './quantities.ts';
+import { NodeSelector } from './selectors.ts';
+
+/** A time in a scenario: at most 30 days. */
+export const TimeMs = z
+  .number()
+  .min(0)
+  .max(30 * 86_400_000);
+
+/** A bound stays as it was written, because its unit depends on the metric. `boundSchemas` parses it. */
+export const Bound = z.union([z.number(), z.string().max(40)]);
+const Plain = z.number({ error: 'Write a number without a unit.' });
+
+export const boundSchemas: Readonly<Record<MetricUnit, z.ZodType<number>>> = {
+  ms: Duration,
+  bytes: Size,
+  bytesPerSecond: Rate,
+  share: Share,
+  ratio: Plain,
+  count: Plain,
+};
+
+export const Condition = z.strictObject({
+  metric: z.enum(sampledMetricNames).describe('The metric to watch.'),
+  of: NodeSelector.optional().describe(
+    'The nodes to measure: a slot, a role, `leader` or a list of these. By default, all nodes.',
+  ),
+  atLeast: Bound.optional().describe('Lower bound in the unit of the metric, such as 3, 50%, 20s or 1 MB/s.'),
+  atMost: Bound.optional().describe('Upper bound in the unit of the metric.'),
+});
+export type Condition = z.infer<typeof Condition>;
+
+export const MetricExpectation = Condition.extend({
+  metric: z
+    .enum([...sampledMetricNames, ...runMetricNames])
+    .describe('The metric to judge. A metric of a whole run takes only `atLeast` and `atMost`.'),
+  withinMs: TimeMs.optional().describe('The metric must reach the bounds within this time after `from`.'),
+  holds: z
+    .enum(['always', 'never', 'atEnd', 'onAverage'])
+    .optional()
+    .describe('When the metric must be inside the bounds. Without `within`, the default is `atEnd`.'),
+  fromMs: TimeMs.optional().describe('Start of the time window. By default, when the cluster is ready.'),
+  untilMs: TimeMs.optional().describe('End of the time window. By default, the end of the run.'),
+});
+export type MetricExpectation = z.infer<typeof MetricExpectation>;

@@ -1,0 +1,177 @@
+/**
+ * A scenario defines a run's actions and expectations, independent of runner and seed. `Scenario` parses the
+ * file form, whose values have units (see file-form.ts). The result is a `ScenarioPlan`, which uses
+ * milliseconds, bytes and bytes per second.
+ */
+
+import * as z from 'zod';
+import { ClientMix, clientTurns } from '../cluster/clients.ts';
+import { ClusterSpec } from '../cluster/cluster.ts';
+import { SlotName } from '../cluster/identity.ts';
+import { RunnerName } from '../study/runner-name.ts';
+import { Measure, VariantExpectations } from './answers.ts';
+import { MetricExpectation, TimeMs } from './conditions.ts';
+import { ContentName, TimelineEntry } from './timeline.ts';
+import { studyFields } from './vary.ts';
+
+const Share = z.number().min(0).max(1);
+
+export const ContentPlan = z.strictObject({
+  name: ContentName.describe('Name of the file.'),
+  bytes: z
+    .int()
+    .min(1)
+    .max(2 ** 43)
+    .describe('Size of the file.'),
+  pieceSize: z
+    .int()
+    .min(2 ** 14)
+    .max(2 ** 28)
+    .refine((bytes) => /^10*$/.test(bytes.toString(2)), 'use a power of two, such as 256 KiB')
+    .optional()
+    .describe('Size of a piece: a power of two from 16 KiB. By default, it depends on the size of the file.'),
+  seeders: z
+    .union([z.int().min(1).max(10_000), z.array(SlotName).min(1)])
+    .default(1)
+    .describe('Peers that start with the file: a list of slots, or a number N for the first N peers.'),
+  leeches: z
+    .union([z.literal('all'), z.int().min(0).max(10_000), z.array(SlotName)])
+    .default('all')
+    .describe(
+      'Peers that download the file: a number, a list of slots, or `all`. `all` means every peer that ' +
+        'is not a seeder, including peers added later.',
+    ),
+  atMs: TimeMs.default(0).describe('When to add the file, measured from when the cluster is ready.'),
+});
+export type ContentPlan = z.infer<typeof ContentPlan>;
+
+export const Expectations = z.strictObject({
+  downloads: z
+    .strictObject({
+      withinMs: TimeMs.describe(
+        'Max download time, measured from when the file is added. A leech that is added later is timed ' +
+          'from its arrival.',
+      ),
+      share: Share.default(1).describe(
+        "Fraction of each file's leeches that must finish in time, from 0 to 1.",
+      ),
+    })
+    .optional()
+    .describe('Expects leeches to download and verify each file in time.'),
+  healed: z
+    .strictObject({ withinMs: TimeMs.describe('Max time to heal, measured from the end of the last fault.') })
+    .optional()
+    .describe(
+      'Expects the ring to have a leader and all slots with a role in `heal` to serve again after the ' +
+        'faults.',
+    ),
+  lastFinisher: z
+    .strictObject({
+      timesBound: z
+        .number()
+        .min(1)
+        .max(1_000)
+        .describe('Max download time of the slowest leech, as a multiple of the theoretical minimum.'),
+    })
+    .optional()
+    .describe(
+      'Expects the slowest download to be close to the minimum time that the link rates allow. Requires ' +
+        '`network.links`.',
+    ),
+  metrics: z
+    .array(MetricExpectation)
+    .min(1)
+    .max(100)
+    .optional()
+    .describe('Expects metrics to be inside bounds.'),
+  variants: VariantExpectations,
+  invariants: z
+    .boolean()
+    .optional()
+    .describe(
+      'If true, expects no safety invariant to be violated. The simulator checks invariants even without ' +
+        'this field. Other runners cannot check them and report `not-judged`.',
+    ),
+});
+export type Expectations = z.infer<typeof Expectations>;
+
+const SimulationPlan = z.strictObject({
+  boot: z
+    .strictObject({ minMs: TimeMs.describe('Min boot time.'), maxMs: TimeMs.describe('Max boot time.') })
+    .default({ minMs: 50, maxMs: 1_500 })
+    .describe('Range of the random time that a machine takes to boot. By default, 50ms to 1.5s.'),
+  launchFailureRate: Share.default(0).describe(
+    'Fraction of launches that fail and must be retried, from 0 to 1.',
+  ),
+});
+
+/** The parsed form of a scenario. The file form is derived from it. */
+export const ScenarioForm = z.strictObject({
+  name: z
+    .string()
+    .regex(
+      /^[a-z][a-z0-9-]{0,58}[a-z0-9]$/,
+      'use 2 to 60 lower-case letters, digits and dashes, starting with a letter',
+    )
+    .describe('Name of the scenario, also used in the name of each bundle.'),
+  question: z
+    .string()
+    .max(300)
+    .optional()
+    .describe('The question that the scenario answers. It is the title of the report.'),
+  description: z.string().max(10_000).optional().describe('Free text that explains the scenario.'),
+  measure: Measure,
+  ...studyFields,
+  runners: z
+    .array(RunnerName)
+    .min(1)
+    .optional()
+    .describe('Runners that can run the scenario. By default, all runners.'),
+  cluster: ClusterSpec.omit({ name: true, network: true, ephemeral: true, clients: true })
+    .extend({
+      peers: z
+        .union([ClusterSpec.shape.peers.unwrap(), ClientMix])
+        .default(ClusterSpec.shape.peers.parse(undefined))
+        .describe('Number of peers, or a mix of clients such as `{ skep: 10, aria2: 5 }`.'),
+    })
+    .prefault({})
+    .describe('Size and settings of the cluster.'),
+  network: ClusterSpec.shape.network,
+  content: z
+    .array(ContentPlan)
+    .max(100)
+    .default([])
+    .describe("Files to distribute. Their bytes are generated from the run's seed."),
+  timeline: z
+    .array(TimelineEntry)
+    .max(1_000)
+    .default([])
+    .describe('Actions. Each entry has a trigger (`at`, `every` or `when`) and exactly one action.'),
+  expect: Expectations.prefault({}).describe(
+    'Expectations that the run must meet to pass. Required unless the timeline has a script.',
+  ),
+  forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
+  limitMs: TimeMs.min(1_000)
+    .default(600_000)
+    .describe('Max duration of the run. Expectations that are not met by then fail.'),
+  sampleIntervalMs: z
+    .number()
+    .min(50)
+    .max(600_000)
+    .default(1_000)
+    .describe("Interval between samples of the nodes' state."),
+  sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
+});
+type ScenarioForm = z.infer<typeof ScenarioForm>;
+
+export type ScenarioPlan = Omit<ScenarioForm, 'cluster'> & {
+  cluster: Omit<ClusterSpec, 'name' | 'network' | 'ephemeral'>;
+};
+
+/** Splits a mix of clients in `cluster.peers` into the number of peers and `cluster.clients`. */
+export function countPeers(form: ScenarioForm): ScenarioPlan {
+  const { peers } = form.cluster;
+  const counted =
+    typeof peers === 'number' ? { peers } : { peers: clientTurns(peers).length, clients: peers };
+  return { ...form, cluster: { ...form.cluster, ...counted } };
+}

@@ -1,0 +1,82 @@
+/** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
+import * as z from 'zod';
+import { Script } from '../cluster/script.ts';
+import { Condition, TimeMs } from './conditions.ts';
+import { FaultPlans } from './selectors.ts';
+
+export const ContentName = z
+  .string()
+  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/, 'use 1 to 100 letters, digits, dots and dashes');
+
+const IntervalMs = TimeMs.min(10);
+
+export const ChurnPlan = z.strictObject({
+  forMs: IntervalMs.describe('How long peers arrive and leave. The peers that are present at the end stay.'),
+  arriveEveryMs: IntervalMs.describe('Mean time between arrivals.'),
+  stayMs: IntervalMs.optional().describe('Mean time until a peer leaves, whether it has finished or not.'),
+  abortAfterMs: IntervalMs.optional().describe('Mean time until a peer leaves if it has not finished.'),
+  seedForMs: TimeMs.optional().describe('Mean time that a peer stays after it has finished.'),
+});
+export type ChurnPlan = z.infer<typeof ChurnPlan>;
+
+/** `source` is optional so that editors accept a file without it. A checked plan always has it. */
+export const ScriptPlan = Script.extend({
+  file: Script.shape.file.describe('Path of a .sh, .py or .ts file, relative to the scenario.'),
+  source: Script.shape.source.optional().describe('The text of the script. By default, `skep` reads `file`.'),
+});
+export type ScriptPlan = z.infer<typeof ScriptPlan>;
+
+/** To add an action, list it here and in experiments/src/timeline/actions.ts. */
+const Actions = z.strictObject({
+  fault: FaultPlans.optional().describe('A fault to inject.'),
+  addPeers: z.int().min(1).max(10_000).optional().describe('Number of peers to add.'),
+  addContent: ContentName.optional().describe(
+    'Name of a file in `content` to add at this time instead of at the start. ' +
+      'Omit `at` in its `content` entry.',
+  ),
+  churn: ChurnPlan.optional().describe(
+    'New peers arrive as a Poisson process and leave after exponentially distributed times. ' +
+      "The run's seed determines all these times.",
+  ),
+  script: ScriptPlan.optional().describe(
+    'A test script to run on every serving node. The run passes only if it exits with 0 on all of them.',
+  ),
+});
+export const actionNames = Actions.keyof().options;
+export type ActionName = (typeof actionNames)[number];
+
+export const TimelineEntry = z.strictObject({
+  atMs: TimeMs.optional().describe(
+    'When to perform the action, measured from when the cluster is ready. With `every`, the first time. ' +
+      'With `when`, the earliest time.',
+  ),
+  everyMs: IntervalMs.optional().describe('Repeats the action at this interval. Requires `until`.'),
+  untilMs: TimeMs.optional().describe('The latest time at which `every` performs the action.'),
+  when: Condition.optional().describe(
+    'Performs the action once, at the first sample that meets this condition. The run fails if none does.',
+  ),
+  afterMs: TimeMs.optional().describe('Delay between meeting the condition of `when` and the action.'),
+  ...Actions.shape,
+});
+export type TimelineEntry = z.infer<typeof TimelineEntry>;
+
+/** The earliest time at which an entry can act. */
+export function firstTimeMs({ atMs, everyMs, afterMs = 0 }: TimelineEntry): number {
+  return (atMs ?? everyMs ?? 0) + afterMs;
+}
+
+/** How often an entry acts up to and including the time `byMs`, if its condition holds at once. */
+export function countActions(entry: TimelineEntry, byMs = Infinity): number {
+  const { everyMs, untilMs } = entry;
+  if (everyMs === undefined || untilMs === undefined) return firstTimeMs(entry) <= byMs ? 1 : 0;
+  return Math.max(0, Math.floor((Math.min(untilMs, byMs) - firstTimeMs(entry)) / everyMs) + 1);
+}
+
+/** The number of peers that a timeline adds. Churn counts with its mean number of arrivals. */
+export function peersAdded(timeline: readonly TimelineEntry[]): number {
+  return timeline.reduce((sum, entry) => {
+    const { addPeers = 0, churn } = entry;
+    const arrivals = churn === undefined ? 0 : Math.ceil(churn.forMs / churn.arriveEveryMs);
+    return sum + countActions(entry) * (addPeers + arrivals);
+  }, 0);
+}

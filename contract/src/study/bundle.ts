@@ -1,0 +1,189 @@
+/**
+ * A bundle is the directory of a run's results, `NAME-SEED-RUNNER/`. Simulated runs with the same scenario
+ * and seed must produce identical bundles. A bundle therefore omits how long the simulation really took.
+ */
+
+import * as z from 'zod';
+import { ClientName, RunningClient, Shaping } from '../cluster/clients.ts';
+import { Generation, InfoHash, SlotName } from '../cluster/identity.ts';
+import {
+  eventFields,
+  isJournalEvent,
+  isRunAction,
+  type JournalEvent,
+  type RunAction,
+} from '../events/events.ts';
+import { RunnerName } from './runner-name.ts';
+
+export const bundleFiles = {
+  /** An exact copy of the scenario file. */
+  scenario: 'scenario.yaml',
+  /** One RunRecord. */
+  run: 'run.json',
+  /** One RunEvent per line, in time order. */
+  events: 'events.ndjson',
+  /** One RunSample per line, in time order. */
+  samples: 'samples.ndjson',
+} as const;
+
+export const bundleFormat = 1;
+
+/** Milliseconds since the cluster became ready, by the runner's clock. Negative during startup. */
+const RunTimeMs = z.number();
+
+/** An event from the cluster's journal, or an action of the run such as injecting a fault. */
+export type RunEvent = { atMs: number; source: 'cluster' | 'run' } & (JournalEvent | RunAction);
+export const RunEvent = z
+  .strictObject({ atMs: RunTimeMs, source: z.enum(['cluster', 'run']), ...eventFields })
+  .refine((event) => isJournalEvent(event) || isRunAction(event), 'unknown kind of event, or wrong data')
+  .meta({ id: 'RunEvent' }) as z.ZodType<RunEvent>;
+
+/** A snapshot of one node, as reported by the control API. */
+export const RunSample = z
+  .strictObject({
+    atMs: RunTimeMs,
+    slot: SlotName,
+    generation: Generation,
+    state: z.string(),
+    ringRole: z.string().optional(),
+    term: z.int().optional(),
+    dhtNodes: z.int().optional(),
+    indexRows: z.int().optional(),
+    torrents: z.array(
+      z.strictObject({
+        infoHash: InfoHash,
+        state: z.string(),
+        haveBytes: z.number(),
+        downloadRate: z.number(),
+        uploadRate: z.number(),
+        downloadedBytes: z.number(),
+        uploadedBytes: z.number(),
+        wastedBytes: z.number(),
+        peers: z.int(),
+      }),
+    ),
+  })
+  .meta({ id: 'RunSample' });
+export type RunSample = z.infer<typeof RunSample>;
+
+/** Download statistics for one file. Times run from adding the file to the last verified piece. */
+export const DownloadSummary = z.strictObject({
+  content: z.string(),
+  infoHash: InfoHash,
+  lengthBytes: z.number(),
+  /** When the file was added. */
+  addedAtMs: RunTimeMs.optional(),
+  leeches: z.int(),
+  complete: z.int(),
+  /** Percentiles of all leeches. A percentile that falls on an unfinished download is absent. */
+  medianMs: z.number().optional(),
+  p95Ms: z.number().optional(),
+  lastMs: z.number().optional(),
+  /** Theoretical minimum for `lastMs`, given the link rates. Absent if the rates are unlimited. */
+  boundMs: z.number().optional(),
+  /** Finished leeches, fastest first. A leech that was added later is timed from its arrival. */
+  finished: z.array(z.strictObject({ slot: SlotName, generation: Generation, tookMs: z.number() })),
+});
+export type DownloadSummary = z.infer<typeof DownloadSummary>;
+
+/** A fault that the run injected. `forMs` is 0 for a crash or a restart. */
+export const FaultRecord = z.strictObject({
+  atMs: RunTimeMs,
+  kind: z.string(),
+  nodes: z.array(z.string()),
+  forMs: z.number(),
+});
+export type FaultRecord = z.infer<typeof FaultRecord>;
+
+/**
+ * The replacement of one machine. The steps follow each other from `atMs`. Unfinished steps are absent.
+ * If the new machine is replaced before it serves, the record lasts until one of its successors serves.
+ */
+export const RedeploymentRecord = z.strictObject({
+  slot: SlotName,
+  /** Generation of the new machine. */
+  generation: Generation,
+  /** When the fault hit the old machine. Without a fault, when its death was detected. */
+  atMs: RunTimeMs,
+  detectMs: z.number(),
+  electMs: z.number(),
+  replaceMs: z.number().optional(),
+  joinMs: z.number().optional(),
+});
+export type RedeploymentRecord = z.infer<typeof RedeploymentRecord>;
+
+/** The payload of one peer slot, summed over its machines and files. */
+const PeerRecord = z.strictObject({
+  slot: SlotName,
+  /** True if the peer started with a file. */
+  seeder: z.boolean(),
+  /** Set in a mix of clients. The traffic of a `custom` client is unknown and shown as 0. */
+  client: ClientName.optional(),
+  uploadedBytes: z.number(),
+  downloadedBytes: z.number(),
+});
+
+export const ExpectationOutcome = z.strictObject({
+  /** A key of `expect`, such as `downloads`, or the name of a metric or a timeline entry. */
+  expectation: z.string(),
+  /** `not-judged`: the run could not evaluate this expectation. */
+  outcome: z.enum(['passed', 'failed', 'not-judged']),
+  /** The measurement, as text for the user. */
+  detail: z.string(),
+});
+export type ExpectationOutcome = z.infer<typeof ExpectationOutcome>;
+
+/** `failed`: an expectation was not met. `inconclusive`: the run could not be completed. */
+export const Verdict = z.enum(['passed', 'failed', 'inconclusive']);
+export type Verdict = z.infer<typeof Verdict>;
+
+export const RunRecord = z
+  .strictObject({
+    format: z.literal(bundleFormat),
+    scenario: z.string(),
+    seed: z.string(),
+    runner: RunnerName,
+    /** The value of `--image`, if the run had one. */
+    image: z.string().optional(),
+    versions: z.strictObject({ skep: z.string() }),
+    verdict: Verdict,
+    /** The reason for an `inconclusive` verdict. */
+    problem: z.string().optional(),
+    expectations: z.array(ExpectationOutcome),
+    /** Time from the start of the run until the cluster was ready. */
+    startupMs: z.number().optional(),
+    /** Time from when the cluster was ready until the end of the run. */
+    durationMs: z.number().optional(),
+    /** Values by the names in `runMetrics`. A metric without a value is absent. */
+    metrics: z.record(z.string(), z.number()),
+    downloads: z.array(DownloadSummary),
+    peers: z.array(PeerRecord),
+    /** The clients of a mix, with the number of downloads that each started. */
+    clients: z.array(RunningClient.extend({ downloads: z.int() })).optional(),
+    /** The number of downloads behind `honestDownload`, `lateDownload` and `attackerDownload`. */
+    downloadCounts: z.strictObject({ honest: z.int(), late: z.int(), attacker: z.int() }).optional(),
+    /** How the links of a mix of clients were limited. */
+    shaping: Shaping.optional(),
+    faults: z.array(FaultRecord),
+    redeployments: z.array(RedeploymentRecord),
+    healing: z
+      .strictObject({
+        faults: z.int(),
+        lastFaultEndedMs: RunTimeMs,
+        /** Time from the end of the last fault until the cluster was healthy. Absent if it did not heal. */
+        healedAfterMs: z.number().optional(),
+        redeployments: z.int(),
+      })
+      .optional(),
+    /** Violated invariants. Only the simulator checks them. */
+    violations: z.array(z.strictObject({ invariant: z.string(), atMs: z.number(), detail: z.string() })),
+    /** Hash of all simulated network traffic. Identical runs have the same hash. */
+    traceHash: z.string().optional(),
+  })
+  .meta({ id: 'RunRecord' });
+export type RunRecord = z.infer<typeof RunRecord>;
+
+/** The name of a run's directory. */
+export function bundleName(run: { scenario: string; seed: string; runner: RunnerName }): string {
+  return `${run.scenario}-${run.seed}-${run.runner}`;
+}

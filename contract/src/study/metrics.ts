@@ -1,0 +1,288 @@
+/** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
+
+import { clientLabels } from '../cluster/client-labels.ts';
+import type { ClientName } from '../cluster/clients.ts';
+
+/** A `share` ranges from 0 to 1. A `ratio` is a multiple of another quantity. */
+export type MetricUnit = 'ms' | 'bytes' | 'bytesPerSecond' | 'share' | 'ratio' | 'count';
+
+export interface Metric {
+  /** A short name for tables and axes. */
+  readonly label: string;
+  readonly unit: MetricUnit;
+  readonly better: 'lower' | 'higher' | 'neither';
+  readonly description: string;
+}
+
+function metric(label: string, unit: MetricUnit, better: Metric['better'], description: string): Metric {
+  return { label, unit, better, description };
+}
+
+/** Metrics that have a value at each sample, for the whole cluster or for some of its nodes. */
+export const sampledMetrics = {
+  progress: metric('Progress', 'share', 'higher', 'Share of their files that the leeches have, on average.'),
+  complete: metric(
+    'Downloads complete',
+    'share',
+    'higher',
+    'Share of the downloads that are complete and verified.',
+  ),
+  leeches: metric('Leeches', 'count', 'neither', 'Running peers that are still downloading a file.'),
+  seeders: metric(
+    'Seeders',
+    'count',
+    'neither',
+    'Running peers that seed a file, including finished leeches.',
+  ),
+  indexed: metric(
+    'Files indexed',
+    'share',
+    'higher',
+    'Rows of an index node divided by the number of files, on average. A node that is down counts as 0.',
+  ),
+  serving: metric('Nodes serving', 'count', 'higher', 'Number of live nodes.'),
+  leaders: metric('Leaders', 'count', 'neither', 'Live nodes that report that they lead the newest term.'),
+  term: metric('Term', 'count', 'neither', 'The highest term that a live bootstrap node reports.'),
+  dhtNodes: metric('DHT contacts', 'count', 'higher', 'Mean size of the DHT routing tables of live nodes.'),
+  connections: metric(
+    'Connections',
+    'count',
+    'neither',
+    'Mean number of BitTorrent connections of live peers.',
+  ),
+  downloadRate: metric(
+    'Download rate',
+    'bytesPerSecond',
+    'higher',
+    'Total payload rate that live nodes receive.',
+  ),
+  uploadRate: metric('Upload rate', 'bytesPerSecond', 'neither', 'Total payload rate that live nodes send.'),
+  downloaded: metric(
+    'Downloaded',
+    'bytes',
+    'neither',
+    'Payload received so far, including by machines that are gone.',
+  ),
+  uploaded: metric(
+    'Uploaded',
+    'bytes',
+    'neither',
+    'Payload queued for sending so far, including by machines that are gone.',
+  ),
+} as const;
+export type SampledMetricName = keyof typeof sampledMetrics;
+
+/** A custom command has no API, so its upload is unknown. */
+export type ClientMetricName = `${ClientName}Download` | `${Exclude<ClientName, 'custom'>}Upload`;
+
+function clientMetrics() {
+  const all = {} as Record<ClientMetricName, Metric>;
+  for (const name of Object.keys(clientLabels) as ClientName[]) {
+    const [label, leeches] = [clientLabels[name], `the \`${name}\` leeches in a mix of clients`];
+    all[`${name}Download`] = metric(
+      `${label} download time`,
+      'ms',
+      'lower',
+      `Median download time of ${leeches}.`,
+    );
+    if (name === 'custom') continue;
+    all[`${name}Upload`] = metric(
+      `${label} upload per leech`,
+      'bytes',
+      'neither',
+      `Mean upload of ${leeches}.`,
+    );
+  }
+  return all;
+}
+
+/** These have values only if the cluster sets `reputation` or `attackers`. */
+const attackMetrics = {
+  honestDownload: metric(
+    'Honest download time',
+    'ms',
+    'lower',
+    'Median time of the honest leeches that were there from the start.',
+  ),
+  lateDownload: metric(
+    'Late download time',
+    'ms',
+    'lower',
+    'Median time of the honest leeches that joined later.',
+  ),
+  attackerDownload: metric(
+    'Free riders’ time',
+    'ms',
+    'higher',
+    'Median download time of peers that free-ride or collude.',
+  ),
+  attackerSlowdown: metric(
+    'Free riders’ slowdown',
+    'ratio',
+    'higher',
+    'Median download time of free riders divided by that of honest leeches.',
+  ),
+  attackerShare: metric(
+    'Attackers’ share',
+    'share',
+    'lower',
+    'Share of honest upload that attackers got while honest leeches waited.',
+  ),
+  attackerBusyShare: metric(
+    'Attackers’ share, busy swarm',
+    'share',
+    'lower',
+    'Share of honest upload that attackers got during the middle third of the honest downloads.',
+  ),
+  attackerRate: metric(
+    'Rate per attacker',
+    'bytesPerSecond',
+    'lower',
+    'Honest upload per attacking machine while honest leeches waited.',
+  ),
+  corruptShare: metric(
+    'Corrupt download',
+    'share',
+    'lower',
+    'Share of the honest peers’ download that failed the hash check.',
+  ),
+  shareCutOff: metric(
+    'Leeches cut off',
+    'share',
+    'lower',
+    'Share of the honest downloads that had not received one piece at the end.',
+  ),
+  honestBanned: metric(
+    'Bans of honest peers',
+    'count',
+    'lower',
+    'Number of times that one honest peer banned another.',
+  ),
+  creditShare: metric(
+    'Reputation traffic',
+    'share',
+    'lower',
+    'Share of the honest peers’ upload that sk_credit messages took.',
+  ),
+} as const;
+
+/**
+ * Metrics that have one value for a whole run. A metric without a value is absent from the run's record.
+ * Unfinished downloads count as the slowest, so a percentile that falls on one has no value.
+ */
+export const runMetrics = {
+  downloadMedian: metric(
+    'Median download time',
+    'ms',
+    'lower',
+    'Time in which half of all downloads finished.',
+  ),
+  downloadP95: metric('Download time, p95', 'ms', 'lower', 'Time in which 95 % of all downloads finished.'),
+  downloadP99: metric('Download time, p99', 'ms', 'lower', 'Time in which 99 % of all downloads finished.'),
+  downloadLast: metric('Slowest download', 'ms', 'lower', 'Time in which all downloads finished.'),
+  shareComplete: metric('Downloads complete', 'share', 'higher', 'Share of all downloads that finished.'),
+  finalProgress: metric(
+    'Final progress',
+    'share',
+    'higher',
+    'Mean share of their files that the leeches had at the end.',
+  ),
+  lastOverBound: metric(
+    'Slowest download / bound',
+    'ratio',
+    'lower',
+    'Slowest download divided by the minimum that the links allow.',
+  ),
+  seederUpload: metric(
+    'Seeder upload',
+    'bytes',
+    'lower',
+    'Payload that the original seeders queued for sending, even if it never arrived.',
+  ),
+  wasted: metric(
+    'Wasted download',
+    'bytes',
+    'lower',
+    'Duplicate or unneeded payload that the peers received.',
+  ),
+  meanLeeches: metric('Mean leeches', 'count', 'neither', 'Mean of `leeches` over a run with churn.'),
+  meanSeeders: metric('Mean seeders', 'count', 'neither', 'Mean of `seeders` over a run with churn.'),
+  healingTime: metric(
+    'Healing time',
+    'ms',
+    'lower',
+    'Time from the end of the last fault until the cluster was healthy.',
+  ),
+  indexHealingTime: metric(
+    'Index healing time',
+    'ms',
+    'lower',
+    'Time from the end of the last fault until the cluster was healthy and `indexed` stayed at 100 %.',
+  ),
+  healDetect: metric(
+    'Time to detect',
+    'ms',
+    'lower',
+    'Median time from a fault until the machine was known to be dead.',
+  ),
+  healElect: metric(
+    'Time to elect',
+    'ms',
+    'lower',
+    'Median time from the detection until a leader could act.',
+  ),
+  healReplace: metric(
+    'Time to replace',
+    'ms',
+    'lower',
+    'Median time to request, launch and boot the new machine.',
+  ),
+  healJoin: metric(
+    'Time to join',
+    'ms',
+    'lower',
+    'Median time from the new agent’s first request until it served.',
+  ),
+  redeployments: metric(
+    'Redeployments',
+    'count',
+    'lower',
+    'Number of replacements that the control API accepted.',
+  ),
+  elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
+  ...attackMetrics,
+  ...clientMetrics(),
+} as const;
+export type RunMetricName = keyof typeof runMetrics;
+
+export type MetricName = SampledMetricName | RunMetricName;
+export const metrics: Readonly<Record<MetricName, Metric>> = { ...sampledMetrics, ...runMetrics };
+
+export const sampledMetricNames = Object.keys(sampledMetrics) as SampledMetricName[];
+export const runMetricNames = Object.keys(runMetrics) as RunMetricName[];
+
+export function isRunMetric(name: string): name is RunMetricName {
+  return Object.hasOwn(runMetrics, name);
+}
+
+/** Formats a value for people, with its unit: `12.3 s`, `4.5 MiB`, `90 %`. */
+export function formatMetric(value: number, unit: MetricUnit): string {
+  const short = (number: number) =>
+    String(Math.abs(number) < 1_000 ? Number(number.toPrecision(3)) : Math.round(number));
+  switch (unit) {
+    case 'ms':
+      return Math.abs(value) < 1_000 ? `${short(value)} ms` : `${short(value / 1_000)} s`;
+    case 'bytes': {
+      const power = [1, 2, 3, 4].findLast((each) => Math.abs(value) >= 1_024 ** each) ?? 0;
+      return `${short(value / 1_024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+    }
+    case 'bytesPerSecond':
+      return `${formatMetric(value, 'bytes')}/s`;
+    case 'share':
+      return `${short(value * 100)} %`;
+    case 'ratio':
+      return `${short(value)}×`;
+    case 'count':
+      return short(value);
+  }
+}

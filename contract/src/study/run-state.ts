@@ -1,0 +1,5 @@
+import type { RunState } from '../api/study-endpoints.ts';
+
+/** Whether a run or a study has reached a final state. */
+export const hasEnded = ({ state }: { readonly state: RunState }): boolean =>
+  state === 'finished' || state === 'cancelled';

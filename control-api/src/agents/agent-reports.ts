@@ -1,0 +1,229 @@
+/**
+ * Handles agent reports as long polls: the response waits until the commands change or the poll times out.
+ */
+import type { Command, MachineId, Report, ReportAnswer, SlotName } from '@skep/contract';
+import type { Clock } from '@skep/p2p-core/host';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { type Clusters, gone } from '../clusters/clusters.ts';
+import { machineTopic, rowsTopic, silenceTopic, viewTopic, type Wakeups } from '../clusters/wakeups.ts';
+import { commandsFor, type PublicCommand, revisionOf, type Silent } from '../decisions/commands.ts';
+import type { NetworkContext } from '../decisions/conditions.ts';
+import { changesAnything, decideReport, isOver, journalCharacters } from '../decisions/report.ts';
+import { type MachineRow, machineKey } from '../decisions/rows.ts';
+import { Allowance } from '../http/allowance.ts';
+import { ProblemError } from '../http/problems.ts';
+import type { Liveness } from './liveness.ts';
+import { ReputationQuestions } from './reputation-questions.ts';
+import type { SelfTests } from './self-tests.ts';
+import type { Silence } from './silence.ts';
+import type { SwarmWatch } from './swarm-watch.ts';
+
+export interface AgentReportsComponents {
+  readonly clock: Clock;
+  readonly clusters: Clusters;
+  readonly liveness: Liveness;
+  readonly silence: Silence;
+  readonly selfTests: SelfTests;
+  readonly wakeups: Wakeups;
+  readonly swarmWatch: SwarmWatch;
+  readonly commitAllowance: Allowance;
+  /** Limits how many characters each machine adds to the journal. */
+  readonly journalAllowance: Allowance;
+  readonly networkContext: () => NetworkContext;
+  /** Returns the SHA-256 hash in hex. */
+  readonly hash: (text: string) => string;
+  /** Returns the hex key that `self` shares with each other ring member, by slot. */
+  readonly ringKeys: (ring: {
+    clusterUid: string;
+    self: MachineId;
+    members: readonly MachineId[];
+  }) => Record<SlotName, string>;
+  /** Returns the machine's passkey for the cluster's tracker. */
+  readonly passkey: (machine: MachineId & { clusterUid: string }) => string;
+}
+
+/** The cached hash (`name`) of a machine's commands, with the inputs that invalidate it. */
+interface Revision {
+  readonly name: string;
+  readonly epoch: number;
+  readonly networkContext: NetworkContext;
+  readonly silent: readonly Silent[];
+}
+
+const none: readonly Silent[] = [];
+/**
+ * Limits the characters of commands sent to one machine. A seed's commands contain its .torrent files, which
+ * can be tens of megabytes. A correct agent needs them again only after a change.
+ */
+const commandAllowance = { perSecond: 4_000_000, burst: 60_000_000 };
+/** Interval between checks of a machine that has used up its command allowance. */
+const pollMs = 1_000;
+
+export class AgentReports {
+  readonly reputation: ReputationQuestions;
+  readonly #components: AgentReportsComponents;
+  /** The newest pending report of each machine. A new report releases the previous long poll. */
+  readonly #newest = new Map<string, symbol>();
+  /** Cache by machine row. Without it, hashing all commands after every change would dominate CPU time. */
+  readonly #revisions = new WeakMap<MachineRow, Revision>();
+
+  readonly #commandAllowance: Allowance;
+
+  constructor(components: AgentReportsComponents) {
+    this.#components = components;
+    this.reputation = new ReputationQuestions(components.wakeups);
+    this.#commandAllowance = new Allowance(components.clock, commandAllowance);
+  }
+
+  /**
+   * The caller must be authenticated as `report.machine`. Rejects with ProblemError `generation-over`, or
+   * `not-found` if the cluster was deleted.
+   */
+  async answer(record: ClusterRecord, report: Report, signal: AbortSignal): Promise<ReportAnswer> {
+    const { clusters, liveness, selfTests, swarmWatch, wakeups } = this.#components;
+    const eventsTaken = await this.#take(record, report);
+    if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);
+    for (const script of report.scripts ?? []) await selfTests.take(record, report.machine, script);
+    // Check again: the machine may have been replaced during the commits above.
+    this.#machine(record, report);
+    const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
+    liveness.record(record.uid, { ...report, torrents }, clusters.now());
+    clusters.mergeLamport(record, report.lamport);
+    wakeups.wake(viewTopic(record.uid));
+    const topic = machineTopic(record.uid, report.machine);
+    if (report.reputation !== undefined) this.reputation.answer(topic, report.reputation);
+    const answer = await this.#whenDue(record, report, eventsTaken, signal);
+    const wantsDetail = swarmWatch.wanted(record);
+    return {
+      ...answer,
+      ...(wantsDetail.length > 0 && { wantsDetail }),
+      lamport: record.lamport,
+      ...(this.reputation.isOpen(topic) && { wantsReputation: true }),
+    };
+  }
+
+  async #take(record: ClusterRecord, report: Report): Promise<number> {
+    const machine = this.#machine(record, report);
+    if (!changesAnything(machine, report)) return machine.eventsTaken;
+    const { clusters, commitAllowance, journalAllowance } = this.#components;
+    // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
+    if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;
+    commitAllowance.spend(record, machine, 1);
+    const { eventsTaken } = await clusters.transact(record, (state, now) =>
+      decideReport(state, report, now, journalAllowance.left(record, machine)),
+    );
+    const taken = report.events.filter(
+      ({ sequence }) => sequence > machine.eventsTaken && sequence <= eventsTaken,
+    );
+    const characters = taken.reduce((sum, event) => sum + journalCharacters(event), 0);
+    if (characters > 0) journalAllowance.spend(record, machine, characters);
+    return eventsTaken;
+  }
+
+  async #whenDue(
+    record: ClusterRecord,
+    report: Report,
+    eventsTaken: number,
+    signal: AbortSignal,
+  ): Promise<Omit<ReportAnswer, 'lamport'>> {
+    const { clock, wakeups } = this.#components;
+    const dueMs = clock.now() + (report.events.length > 0 ? 0 : report.waitMs);
+    const key = machineTopic(record.uid, report.machine);
+    const self = Symbol(key);
+    this.#newest.set(key, self);
+    wakeups.wake(key);
+    try {
+      for (;;) {
+        const machine = this.#machine(record, report);
+        const revision = this.#revision(record, machine);
+        const isChanged = revision !== report.revision;
+        if (isChanged && this.#commandAllowance.left(record, machine) >= 0) {
+          const commands = this.#withKeys(record, machine);
+          this.#commandAllowance.spend(record, machine, charactersOf(commands));
+          return { revision, eventsTaken, commands };
+        }
+        const leftMs = dueMs - clock.now();
+        const isReleased = signal.aborted || wakeups.closed || this.#newest.get(key) !== self;
+        if (isReleased || this.reputation.takeUnsent(key) || leftMs <= 0)
+          return { revision: report.revision, eventsTaken };
+        const waitMs = isChanged ? Math.min(leftMs, pollMs) : leftMs;
+        await wakeups.wait([rowsTopic(record.uid), silenceTopic(record.uid), key], waitMs, signal);
+      }
+    } finally {
+      if (this.#newest.get(key) === self) this.#newest.delete(key);
+    }
+  }
+
+  #withKeys(record: ClusterRecord, self: MachineRow): Command[] {
+    const passkeyOf = (machine: MachineId) =>
+      this.#components.passkey({ ...machine, clusterUid: record.uid });
+    return this.#commands(record, self).map((command) => {
+      if (command.kind === 'run-client') return { ...command, passkey: passkeyOf(self) };
+      if (command.kind === 'serve-tracker')
+        return {
+          ...command,
+          peers: command.peers.map((peer) => ({ host: peer.host, passkey: passkeyOf(peer) })),
+        };
+      if (command.kind !== 'form-ring') return command;
+      const { members } = command.configuration;
+      return { ...command, keys: this.#components.ringKeys({ clusterUid: record.uid, self, members }) };
+    });
+  }
+
+  #commands(record: ClusterRecord, machine: MachineRow): readonly PublicCommand[] {
+    const { clusters, networkContext } = this.#components;
+    return commandsFor(record, machine, networkContext(), clusters.now(), this.#silent(record, machine));
+  }
+
+  /** Returns the revision of `#commands`, from the cache if possible. */
+  #revision(record: ClusterRecord, machine: MachineRow): string {
+    const basis = {
+      epoch: record.commandEpoch,
+      networkContext: this.#components.networkContext(),
+      silent: this.#silent(record, machine),
+    };
+    const known = this.#revisions.get(machine);
+    if (
+      known?.epoch === basis.epoch &&
+      known.networkContext === basis.networkContext &&
+      known.silent === basis.silent
+    ) {
+      return known.name;
+    }
+    const name = revisionOf(this.#commands(record, machine), this.#components.hash);
+    this.#revisions.set(machine, { ...basis, name });
+    return name;
+  }
+
+  /** Only bootstrap nodes are notified of silent machines. */
+  #silent(record: ClusterRecord, { slot }: MachineRow): readonly Silent[] {
+    return record.slots.get(slot)?.role === 'bootstrap' ? this.#components.silence.of(record) : none;
+  }
+
+  #machine(record: ClusterRecord, report: Report) {
+    if (record.ended) throw gone(record);
+    const { slot, generation } = report.machine;
+    const machine = record.machines.get(machineKey(slot, generation));
+    if (machine !== undefined && !isOver(record, machine, report.attempt)) return machine;
+    const current = record.slots.get(slot)?.generation;
+    throw new ProblemError({
+      code: 'generation-over',
+      detail: `${slot}@${generation} has been replaced and must stop`,
+      ...(current === undefined ? {} : { current }),
+    });
+  }
+}
+
+/** Estimates the size as JSON, without copying large texts such as .torrent files and scripts. */
+function charactersOf(value: unknown): number {
+  if (typeof value !== 'object' || value === null) return String(value).length;
+  return Object.entries(value).reduce((sum, [key, inner]) => sum + key.length + charactersOf(inner), 0);
+}
+
+/** Drops invented and repeated torrents. A run would keep each of them in memory and in its samples. */
+function knownTorrents(record: ClusterRecord, { torrents }: Report, previous?: Report): Report['torrents'] {
+  // A removed torrent stays visible until the machine has dropped it.
+  const held = new Set(previous?.torrents.map(({ infoHash }) => infoHash));
+  const known = torrents.filter(({ infoHash }) => record.torrents.has(infoHash) || held.has(infoHash));
+  return [...new Map(known.map((torrent) => [torrent.infoHash, torrent])).values()];
+}

@@ -1,0 +1,115 @@
+/** `commandEpoch` invalidates cached commands. If it misses a change, agents receive their commands late. */
+import { createHash } from 'node:crypto';
+import { expect, it } from 'vitest';
+import { commandsFor, revisionOf } from '../decisions/commands.ts';
+import { currentMachine, type Decision } from '../decisions/decision.ts';
+import { decideDelete } from '../decisions/deletion.ts';
+import { decideFaultsDue, decideInjectFault } from '../decisions/faults.ts';
+import { decideLease } from '../decisions/healing/lease.ts';
+import { decideRedeployNode } from '../decisions/healing/operator.ts';
+import { decideAddNode, decideRemoveNode, decideRingStep } from '../decisions/healing/ring-change.ts';
+import { decideExit, decideLaunched, decideStopped } from '../decisions/machine-life.ts';
+import { decideReport } from '../decisions/report.ts';
+import { decideAddTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
+import { apply, networkContext, reportOf, serving, t0 } from '../testing/serving-cluster.ts';
+
+const hash = (text: string) => createHash('sha256').update(text).digest('hex');
+const infoHash = 'ab'.repeat(20);
+const reports = () => ({ configurationVersion: 99, term: 5 });
+const addresses = { listen: { host: '127.88.0.1', port: 100 }, ringPort: 101, healthPort: 102 };
+const torrent = {
+  infoHash,
+  name: 'n',
+  magnet: 'm',
+  lengthBytes: 1,
+  metainfo: 'bQ==',
+  seeds: [],
+  leeches: 'all' as const,
+};
+const report = reportOf('bootstrap-1', 1, 'serving');
+const inputFor = (slot: string) => ({ slot, heard: false, drainMs: 0, reportedTerm: 0 });
+
+it('advances on changes that affect commands, but not on routine commits', () => {
+  const state = serving({ network: {} });
+  const names = () =>
+    new Map(
+      [...state.machines.values()].map((machine) => [
+        `${machine.slot}@${machine.generation}`,
+        {
+          machine,
+          name: revisionOf(commandsFor(state, machine, networkContext, t0), hash),
+        },
+      ]),
+    );
+  const machineOf = (slot: string) => currentMachine(state, state.slots.get(slot)!);
+  const steps: readonly (readonly [string, moves: boolean, () => Decision<unknown>])[] = [
+    [
+      'a lease is renewed',
+      false,
+      () =>
+        decideLease(state, { action: 'renew', holder: machineOf('bootstrap-1') as never, term: 5 }, t0 + 9),
+    ],
+    [
+      'a fault is injected',
+      true,
+      () =>
+        decideInjectFault(
+          state,
+          {
+            fault: { kind: 'clock', nodes: ['peer-1'], skewMs: 5, forMs: 9 },
+            canPause: false,
+            knowsControlApi: false,
+            reportedTerm: 0,
+          },
+          t0,
+        ),
+    ],
+    ['a fault expires', true, () => decideFaultsDue(state, 0, t0 + 9)],
+    ['a bootstrap node stops', true, () => decideReport(state, { ...report, state: 'stopping' }, t0)],
+    ['a torrent is added', true, () => decideAddTorrent(state, torrent)],
+    ['a torrent is removed', true, () => decideRemoveTorrent(state, infoHash)],
+    ['a machine dies', true, () => decideExit(state, machineOf('bootstrap-2'), 'exit code 1', 0, t0)],
+    ['the dead machine is replaced', true, () => decideRedeployNode(state, inputFor('bootstrap-2'), t0)],
+    [
+      'the old machine is gone',
+      true,
+      () => decideStopped(state, [...state.effects.values()].find(({ kind }) => kind === 'stop')!, t0),
+    ],
+    [
+      'the new machine is launched',
+      false,
+      () =>
+        decideLaunched(state, [...state.effects.values()].find(({ kind }) => kind === 'launch')!, 'm', t0),
+    ],
+    ['a slot is added', true, () => decideAddNode(state, { role: 'bootstrap' }, addresses, t0)],
+    ['the new slot is removed', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, t0)],
+    ['a voter is demoted', true, () => decideRemoveNode(state, 'bootstrap-3', reports, 0, t0)],
+    ['the demoted member leaves the ring', true, () => decideRingStep(state, reports, 0, t0)],
+    [
+      'events are reported',
+      false,
+      () =>
+        decideReport(
+          state,
+          {
+            ...report,
+            machine: { slot: 'peer-1', generation: 1 },
+            events: [{ sequence: 1, lamport: 1, kind: 'elected', data: {} }],
+          },
+          t0,
+        ),
+    ],
+    ['the cluster is deleted', true, () => decideDelete(state, t0)],
+  ];
+  for (const [what, moves, decide] of steps) {
+    const [before, epoch] = [names(), state.commandEpoch];
+    apply(state, decide());
+    const changed = [...names()].filter(([key, { machine, name }]) => {
+      const known = before.get(key);
+      // The cache is keyed by row, so a machine whose own row changed needs no new epoch.
+      return known !== undefined && known.machine === machine && known.name !== name;
+    });
+    if (changed.length > 0) expect(state.commandEpoch, what).toBeGreaterThan(epoch);
+    expect(state.commandEpoch > epoch, what).toBe(moves);
+  }
+});

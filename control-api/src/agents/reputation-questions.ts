@@ -1,0 +1,84 @@
+/** Asks machines for their reputation tables, which are too large to be part of every report. */
+import { formatMachineId, type MachineId, type ReputationView } from '@skep/contract';
+import { peerNameOf } from '@skep/p2p-core/reputation';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { machineTopic, type Wakeups } from '../clusters/wakeups.ts';
+import { ProblemError } from '../http/problems.ts';
+
+const timeoutMs = 5_000;
+
+interface Question {
+  readonly ended: Promise<void>;
+  isSent: boolean;
+  answer?: ReputationView;
+}
+
+export class ReputationQuestions {
+  readonly #wakeups: Wakeups;
+  /** By the machine's topic. All callers that ask one machine at the same time share a question. */
+  readonly #open = new Map<string, Question>();
+
+  constructor(wakeups: Wakeups) {
+    this.#wakeups = wakeups;
+  }
+
+  /** Returns the machine's table, with slot names. Rejects with ProblemError `node-silent` after 5 s. */
+  async ask(record: ClusterRecord, machine: MachineId): Promise<ReputationView> {
+    const topic = machineTopic(record.uid, machine);
+    const question = this.#open.get(topic) ?? this.#start(topic);
+    await question.ended;
+    if (question.answer !== undefined) return withSlots(question.answer, record);
+    const detail = `${formatMachineId(machine)} did not answer in ${timeoutMs / 1_000} s. Check that it is serving, and try again.`;
+    throw new ProblemError({ code: 'node-silent', detail });
+  }
+
+  /** True once for each question, so that a machine that never answers still waits in its long polls. */
+  takeUnsent(topic: string): boolean {
+    const question = this.#open.get(topic);
+    if (question === undefined || question.isSent) return false;
+    question.isSent = true;
+    return true;
+  }
+
+  /** True while a caller waits for the machine's answer. */
+  isOpen(topic: string): boolean {
+    const question = this.#open.get(topic);
+    return question !== undefined && question.answer === undefined;
+  }
+
+  /** Ignores an answer that nobody waits for. */
+  answer(topic: string, answer: ReputationView): void {
+    const question = this.#open.get(topic);
+    if (question === undefined) return;
+    question.answer = answer;
+    this.#wakeups.wake(answerTopic(topic));
+  }
+
+  #start(topic: string): Question {
+    const ended = this.#wakeups
+      .wait([answerTopic(topic)], timeoutMs)
+      .then(() => void this.#open.delete(topic));
+    const question = { ended, isSent: false };
+    this.#open.set(topic, question);
+    this.#wakeups.wake(topic);
+    return question;
+  }
+}
+
+const answerTopic = (topic: string) => `reputation/${topic}`;
+
+/** Replaces any slot names that the machine sent, because it could invent them. */
+function withSlots(view: ReputationView, record: ClusterRecord): ReputationView {
+  const slots = new Map(
+    [...record.slots.values()].map(({ slot, addresses }) => [peerNameOf(addresses.listen), slot]),
+  );
+  const named = <Entry extends { address: string }>(entry: Entry) => ({
+    ...entry,
+    slot: slots.get(entry.address),
+  });
+  return {
+    ...view,
+    peers: view.peers.map((peer) => ({ ...named(peer), witnesses: peer.witnesses.map(named) })),
+    bans: view.bans.map(named),
+  };
+}

@@ -1,0 +1,79 @@
+/**
+ * Finds machines that stopped reporting. The control API sends the list to the ring, whose leader requests
+ * replacements.
+ *
+ * The ring does not probe index nodes or peers, so their silence is unconfirmed. If most of them are silent
+ * at once, a shared network or host is the likely cause. The control API then waits for `orphanMs`, after
+ * which the agents have shut themselves down.
+ *
+ * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
+ * starting. That is wrong if the member hung before the other members were replaced.
+ */
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Silent } from '../decisions/commands.ts';
+import type { MachineRow } from '../decisions/rows.ts';
+import type { Liveness } from './liveness.ts';
+import { maxReportGapMs } from './reachability.ts';
+
+const none: readonly Silent[] = [];
+/** The states in which a machine must report. Includes `stopping`, because a shutdown can hang. */
+const reporting: ReadonlySet<MachineRow['state']> = new Set(['joined', 'serving', 'stopping']);
+/** With fewer machines than this, a silent majority may be a coincidence. */
+const minMachinesForOutage = 4;
+/**
+ * Lower bound for the grace period, so that one lost response does not make a machine count as silent. The
+ * agent waits for the response until 5 s after the long poll should end, and up to 1 s more before it
+ * retries.
+ */
+const minGraceMs = 6_000;
+
+export class Silence {
+  readonly #liveness: Liveness;
+  readonly #silent = new WeakMap<ClusterRecord, readonly Silent[]>();
+
+  constructor(liveness: Liveness) {
+    this.#liveness = liveness;
+  }
+
+  /** The result of the last check. Returns the same array while the result is unchanged. */
+  of(record: ClusterRecord): readonly Silent[] {
+    return this.#silent.get(record) ?? none;
+  }
+
+  /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
+  check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
+    const { graceMs, heal, orphanMs } = record.about.spec;
+    const timeoutMs = Math.max(graceMs, minGraceMs) + maxReportGapMs(record);
+    let silent: Silent[] = [];
+    let unprobed = 0;
+    let silentUnprobed = 0;
+    // Iterate over machines instead of slots, which avoids building a key for each lookup. This loop runs
+    // four times a second for up to 10,000 machines.
+    for (const machine of record.machines.values()) {
+      if (!reporting.has(machine.state)) continue;
+      const slot = record.slots.get(machine.slot);
+      if (slot?.generation !== machine.generation || slot.leaving || slot.held) continue;
+      if (!heal.includes(slot.role)) continue;
+      const isProbed = slot.role === 'bootstrap';
+      if (!isProbed) unprobed += 1;
+      const reportedAtMs = this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs;
+      const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
+      if (now - sinceMs <= timeoutMs) continue;
+      silent.push({ slot: slot.slot, generation: slot.generation, sinceMs });
+      if (!isProbed) silentUnprobed += 1;
+    }
+    if (unprobed >= minMachinesForOutage && silentUnprobed * 2 > unprobed) {
+      silent = silent.filter(({ sinceMs }) => now - sinceMs > Math.max(orphanMs, timeoutMs));
+    }
+    const before = this.of(record);
+    const same =
+      silent.length === before.length &&
+      silent.every(({ slot, generation, sinceMs }, index) => {
+        const known = before[index]!;
+        return known.slot === slot && known.generation === generation && known.sinceMs === sinceMs;
+      });
+    if (same) return false;
+    this.#silent.set(record, silent);
+    return true;
+  }
+}

@@ -1,0 +1,74 @@
+/** Collects the pieces and transfers of the torrents that callers watch. They are too large for every report. */
+import { type Link, maxDetailedTorrents, type NodePieces, type TorrentDetail } from '@skep/contract';
+import { type Clock, formatAddress } from '@skep/p2p-core/host';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Wakeups } from '../clusters/wakeups.ts';
+import { ProblemError } from '../http/problems.ts';
+import type { Liveness } from './liveness.ts';
+
+/** Nodes report a torrent's detail for this long after the last call. */
+const watchMs = 15_000;
+const maxFirstWaitMs = 3_000;
+const maxLinks = 500;
+
+interface Watch {
+  readonly readyMs: number;
+  readonly untilMs: number;
+}
+
+export class SwarmWatch {
+  readonly #parts: { clock: Clock; liveness: Liveness; wakeups: Wakeups };
+  /** By infohash. The torrent with the newest call comes last. */
+  readonly #watches = new WeakMap<ClusterRecord, Map<string, Watch>>();
+
+  constructor(components: { clock: Clock; liveness: Liveness; wakeups: Wakeups }) {
+    this.#parts = components;
+  }
+
+  /** The torrents whose detail the nodes should report. */
+  wanted(record: ClusterRecord): string[] {
+    const nowMs = this.#parts.clock.now();
+    const watches = [...(this.#watches.get(record) ?? [])];
+    return watches.filter(([, { untilMs }]) => untilMs > nowMs).map(([infoHash]) => infoHash);
+  }
+
+  async pieces(record: ClusterRecord, infoHash: string): Promise<NodePieces[]> {
+    return (await this.#details(record, infoHash)).map(({ slot, pieces }) => ({ slot, ...pieces }));
+  }
+
+  async links(record: ClusterRecord, infoHash: string): Promise<Link[]> {
+    const details = await this.#details(record, infoHash);
+    const slots = new Map(
+      [...record.slots.values()].map((row) => [formatAddress(row.addresses.listen), row.slot]),
+    );
+    return details
+      .flatMap(({ slot: to, sources }) => sources.map((source) => ({ to, ...source })))
+      .sort((a, b) => b.bytesPerSecond - a.bytesPerSecond)
+      .slice(0, maxLinks)
+      .map(({ address, ...link }) => ({ from: slots.get(formatAddress(address)), ...link }));
+  }
+
+  async #details(record: ClusterRecord, infoHash: string): Promise<(TorrentDetail & { slot: string })[]> {
+    const { clock, liveness, wakeups } = this.#parts;
+    if (!record.torrents.has(infoHash))
+      throw new ProblemError({
+        code: 'not-found',
+        detail: `${record.about.name} has no torrent ${infoHash}`,
+      });
+    const nowMs = clock.now();
+    const watches = this.#watches.get(record) ?? new Map<string, Watch>();
+    this.#watches.set(record, watches);
+    const known = watches.get(infoHash);
+    // Each node learns of a new watch when its long poll ends, and then reports again at once.
+    const firstWaitMs = Math.min(maxFirstWaitMs, record.about.spec.reportIntervalMs + 500);
+    const readyMs = known !== undefined && known.untilMs > nowMs ? known.readyMs : nowMs + firstWaitMs;
+    watches.delete(infoHash);
+    watches.set(infoHash, { readyMs, untilMs: nowMs + watchMs });
+    if (watches.size > maxDetailedTorrents) watches.delete(watches.keys().next().value!);
+    await wakeups.wait([], readyMs - nowMs);
+    return [...record.slots.values()].flatMap((row) => {
+      const detail = liveness.of(record.uid, row)?.report.details?.find((each) => each.infoHash === infoHash);
+      return detail === undefined ? [] : [{ ...detail, slot: row.slot }];
+    });
+  }
+}

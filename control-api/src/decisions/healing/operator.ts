@@ -1,0 +1,91 @@
+/** Decisions for operator requests: cancel a redeployment, or replace a slot's machine. */
+import {
+  type Change,
+  type ClusterState,
+  currentMachine,
+  type Decision,
+  pendingLaunches,
+  put,
+  refuse,
+  remove,
+} from '../decision.ts';
+import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
+import { type RedeploymentInput, replace } from './redeployment.ts';
+import { cancelled, isFinished } from './redeployment-progress.ts';
+
+/**
+ * Cancels an unfinished redeployment. The old generation stays invalid, and the new machine is stopped. The
+ * slot is marked `held`, so it stays empty until an operator redeploys it. Otherwise the leader would request
+ * another redeployment immediately.
+ */
+export function decideCancelRedeployment(
+  state: ClusterState,
+  id: string,
+  now: number,
+): Decision<RedeploymentRow> {
+  const row = state.redeployments.get(id);
+  if (row === undefined) return refuse('not-found', `${state.about.name} has no redeployment ${id}`);
+  if (isFinished(row)) return { answer: row };
+  const over = cancelled(row, now);
+  const slot = state.slots.get(row.slot);
+  return {
+    answer: over,
+    changes: [
+      put.redeployment(over),
+      ...(slot === undefined ? [] : holdEmpty(state, slot, currentMachine(state, slot), now)),
+    ],
+    guards: ['about'],
+    events: [
+      {
+        kind: 'redeployment-cancelled',
+        slot: row.slot,
+        generation: row.toGeneration,
+        data: { by: 'operator' },
+      },
+    ],
+  };
+}
+
+/** Always adds a stop effect, because a launch may be in progress or have an unknown outcome. */
+function holdEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow, now: number): Change[] {
+  const { slot: name, generation, attempt } = machine;
+  return [
+    put.slot({ ...slot, held: true }),
+    put.machine({ ...machine, state: 'stopping', reason: 'its redeployment was cancelled' }),
+    ...pendingLaunches(state, machine).map((key) => remove('effects', key)),
+    put.effect({ kind: 'stop', slot: name, generation, attempt, notBeforeMs: now }),
+  ];
+}
+
+export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>;
+
+/** Replaces a slot's machine, dead or alive. This does not count against the redeployment budget. */
+export function decideRedeployNode(
+  state: ClusterState,
+  input: RedeployNodeInput,
+  now: number,
+): Decision<RedeploymentRow> {
+  const { about, lease } = state;
+  if (about.state === 'deleting') {
+    return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be redeployed`);
+  }
+  const slot = state.slots.get(input.slot);
+  if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${input.slot}`);
+  if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
+  const machine = currentMachine(state, slot);
+  if (machine.tokenSha256 === undefined && !slot.held) {
+    const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
+    if (inProgress !== undefined) return { answer: inProgress };
+    return refuse(
+      'not-healed',
+      `${slot.slot}@${slot.generation} is still being launched. Failed launches are retried automatically.`,
+    );
+  }
+  const by = {
+    by: { kind: 'operator' },
+    cause: 'operator',
+    reason: 'requested by an operator',
+    term: lease.term,
+  } as const;
+  return replace(state, slot, machine, { ...input, ...by }, now);
+}

@@ -1,0 +1,345 @@
+/**
+ * Adds and removes slots. For bootstrap slots this resizes the ring, one voter at a time.
+ *
+ * Majorities of two configurations always overlap if the configurations differ by one voter, but not if they
+ * differ by two. Take three consecutive configurations A, B and C. Two rules keep A and C from electing
+ * different leaders in the same term (Ongaro 2014, section 4.1, with reports instead of log entries):
+ * - The step from B to C waits until a majority of voters has reported B. These voters reject candidates that
+ *   still use A, so A can no longer elect a leader.
+ * - In C, members vote only above the highest reported term. If A has already elected a leader, a member that
+ *   voted in that election is among those that reported, so C cannot reuse that leader's term.
+ *
+ * A new member is a learner (it does not vote) until it is serving and has the current configuration.
+ *
+ * A leaving member first loses its vote and any leadership. It is then removed from the ring and stopped. Its
+ * slot is deleted once the launcher has confirmed that all its machines have stopped.
+ */
+import {
+  type ClusterSpec,
+  formatMachineId,
+  type MachineId,
+  maxBootstrap,
+  type NewNode,
+  type Report,
+  type RingConfiguration,
+  type Role,
+} from '@skep/contract';
+import { maxTermAtAge } from '@skep/p2p-core/ring';
+import type { SlotAddresses } from '../../ports/launcher.ts';
+import { firstMachine, newSlot, ringAddress } from '../cluster-creation.ts';
+import {
+  type Change,
+  type ClusterState,
+  currentMachine,
+  type Decided,
+  type DecidedEvent,
+  type Decision,
+  maxChanges,
+  pendingLaunches,
+  put,
+  type Refused,
+  refuse,
+  remove,
+} from '../decision.ts';
+import { type AboutRow, machineKey, type SlotRow } from '../rows.ts';
+import { cancelled, isFinished } from './redeployment-progress.ts';
+
+type Member = RingConfiguration['members'][number];
+
+/** Returns a member's reported ring state, or undefined if it has not reported recently. */
+export type RingReports = (
+  member: MachineId,
+) => Pick<NonNullable<Report['ring']>, 'configurationVersion' | 'term'> | undefined;
+
+const nothing: Decided<undefined> = { answer: undefined };
+
+/** Adds a slot. A bootstrap slot joins the ring immediately, as a learner. */
+export function decideAddNode(
+  state: ClusterState,
+  node: NewNode,
+  addresses: SlotAddresses,
+  now: number,
+): Decision<SlotRow> {
+  const { about, ring } = state;
+  if (about.state === 'deleting') {
+    return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
+  }
+  const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
+  if (unknown !== undefined) {
+    return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
+  }
+  // Another request may have been given the same addresses before either was committed.
+  if ([...state.slots.values()].some((slot) => overlap(slot.addresses, addresses))) {
+    return refuse('no-free-address', 'Another request took the address. Try again.');
+  }
+  if (node.role !== 'bootstrap') {
+    const { ordinal, next } = takeOrdinal(about, node.role);
+    const slot: SlotRow = {
+      ...newSlot(node.role, ordinal, addresses),
+      ...(node.bootstrap === undefined ? {} : { bootstrap: node.bootstrap }),
+    };
+    return {
+      answer: slot,
+      changes: [put.about(next), ...firstMachine(about.spec, slot, now)],
+      events: [{ kind: 'node-added', slot: slot.slot, generation: 1, data: {} }],
+    };
+  }
+  const inProgress = changing(state);
+  if (inProgress !== undefined) return inProgress;
+  if (ring.members.length >= maxBootstrap) {
+    return refuse(
+      'ring-size',
+      `${about.name} already has the maximum of ${ring.members.length} bootstrap slots`,
+    );
+  }
+  const { ordinal, next: numbered } = takeOrdinal(about, 'bootstrap');
+  const slot = newSlot('bootstrap', ordinal, addresses);
+  const member: Member = {
+    slot: slot.slot,
+    generation: 1,
+    address: ringAddress(addresses),
+    voter: false,
+    admittedAtTerm: 0,
+  };
+  const next = { version: ring.version + 1, members: [...ring.members, member] };
+  return {
+    answer: slot,
+    changes: [put.about(numbered), ...firstMachine(about.spec, slot, now), put.ring(next)],
+    events: [
+      { kind: 'node-added', slot: slot.slot, generation: 1, data: {} },
+      ringChanged(next, member, 'admitted'),
+    ],
+  };
+}
+
+/** Returns the next unused ordinal of a role, and the `about` row with its counter advanced. */
+export function takeOrdinal(
+  about: AboutRow,
+  role: Role,
+): { readonly ordinal: number; readonly next: AboutRow } {
+  const { spec } = about;
+  // Clusters stored before the index role existed have no `index` field.
+  const { index = 0 } = spec as Partial<ClusterSpec>;
+  switch (role) {
+    case 'bootstrap': {
+      const ordinal = about.nextBootstrap ?? spec.bootstrap + 1;
+      return { ordinal, next: { ...about, nextBootstrap: ordinal + 1 } };
+    }
+    case 'index': {
+      const ordinal = about.nextIndex ?? index + 1;
+      return { ordinal, next: { ...about, nextIndex: ordinal + 1 } };
+    }
+    case 'peer':
+      return { ordinal: about.nextPeer, next: { ...about, nextPeer: about.nextPeer + 1 } };
+  }
+}
+
+/** Starts removing a slot. Its machine gets `drainMs` to exit. Idempotent. */
+export function decideRemoveNode(
+  state: ClusterState,
+  name: string,
+  reports: RingReports,
+  drainMs: number,
+  now: number,
+): Decision<SlotRow> {
+  const { about, ring } = state;
+  if (about.state === 'deleting') {
+    return refuse('cluster-deleting', `${about.name} is already being deleted with all its nodes`);
+  }
+  const slot = state.slots.get(name);
+  if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${name}`);
+  if (slot.leaving) return { answer: slot };
+  const leaving: SlotRow = { ...slot, leaving: true };
+  const member = ring.members.find((candidate) => candidate.slot === name);
+  if (member === undefined) {
+    return { answer: leaving, changes: drainSlot(state, leaving, drainMs, now), guards: ['about'] };
+  }
+  // A learner never counts towards a majority, so it can be removed at any time.
+  if (!member.voter) {
+    const next = without(ring, name);
+    return {
+      answer: leaving,
+      changes: [put.ring(next), ...drainSlot(state, leaving, drainMs, now)],
+      guards: ['about'],
+      events: [ringChanged(next, member, 'removed')],
+    };
+  }
+  const inProgress = changing(state);
+  if (inProgress !== undefined) return inProgress;
+  const next = withVoter(state, name, false, reports, now);
+  if (votersOf(next).length === 0) {
+    return refuse('ring-size', `${name} is the last voter of ${about.name} and cannot be removed`);
+  }
+  const behind = reasonToWait(ring, next, reports);
+  if (behind !== undefined) return refuse('ring-changing', behind);
+  return {
+    answer: leaving,
+    changes: [put.slot(leaving), put.ring(next)],
+    guards: ['about'],
+    events: [ringChanged(next, member, 'demoted')],
+  };
+}
+
+/** Whether `decideRingStep` may have anything to do. */
+export function isChanging({ ring, slots }: ClusterState): boolean {
+  if (ring.members.some((member) => !member.voter)) return true;
+  for (const slot of slots.values()) if (slot.leaving) return true;
+  return false;
+}
+
+/** Takes the next step of a pending addition or removal, if that is safe now. */
+export function decideRingStep(
+  state: ClusterState,
+  reports: RingReports,
+  drainMs: number,
+  now: number,
+): Decided<undefined> {
+  const { about, ring, slots } = state;
+  if (about.state === 'deleting') return nothing;
+  const gone = [...slots.values()].find((slot) => slot.leaving && isEmptied(state, slot));
+  if (gone !== undefined) return deleteSlot(state, gone);
+  const member = ring.members.find((candidate) => !candidate.voter);
+  if (member === undefined) return nothing;
+  const slot = slots.get(member.slot)!;
+  if (slot.leaving) {
+    if (reasonToWait(ring, ring, reports) !== undefined) return nothing;
+    const next = without(ring, member.slot);
+    return {
+      answer: undefined,
+      changes: [put.ring(next), ...drainSlot(state, slot, drainMs, now)],
+      guards: ['about'],
+      events: [ringChanged(next, member, 'removed')],
+    };
+  }
+  const next = withVoter(state, member.slot, true, reports, now);
+  const ready = currentMachine(state, slot).state === 'serving' && hasAdopted(ring, member, reports);
+  if (!ready || reasonToWait(ring, next, reports) !== undefined) return nothing;
+  return {
+    answer: undefined,
+    changes: [put.ring(next)],
+    guards: ['about'],
+    events: [ringChanged(next, member, 'promoted')],
+  };
+}
+
+/**
+ * Returns a reason to wait, unless majorities of both the old and new voters have the current configuration.
+ */
+function reasonToWait(
+  ring: RingConfiguration,
+  next: RingConfiguration,
+  reports: RingReports,
+): string | undefined {
+  for (const voters of [votersOf(ring), votersOf(next)]) {
+    const ready = voters.filter((member) => hasAdopted(ring, member, reports)).length;
+    if (ready * 2 > voters.length) continue;
+    return `Only ${ready} of ${voters.length} voters have recently reported ring version ${ring.version}, which is not a majority. Try again when the ring has recovered.`;
+  }
+  return undefined;
+}
+
+function changing({ about, ring, slots }: ClusterState): Refused | undefined {
+  const member = ring.members.find((candidate) => !candidate.voter);
+  if (member === undefined) return undefined;
+  const way = slots.get(member.slot)?.leaving ? 'leaving' : 'joining';
+  return refuse(
+    'ring-changing',
+    `${formatMachineId(member)} is ${way} the ring of ${about.name}. The ring changes one slot at a time, so try again later.`,
+  );
+}
+
+/** Stops the slot's machine and cancels its pending launches and redeployment. */
+function drainSlot(state: ClusterState, slot: SlotRow, drainMs: number, now: number): Change[] {
+  const machine = currentMachine(state, slot);
+  const { slot: name, generation, attempt } = machine;
+  const drains = machine.tokenSha256 !== undefined && machine.state !== 'dead';
+  const redeployment = state.redeployments.get(machineKey(name, generation));
+  return [
+    put.slot(slot),
+    ...pendingLaunches(state, machine).map((key) => remove('effects', key)),
+    ...(redeployment === undefined || isFinished(redeployment)
+      ? []
+      : [put.redeployment(cancelled(redeployment, now))]),
+    ...(machine.gone
+      ? []
+      : [
+          put.machine({ ...machine, state: machine.state === 'dead' ? 'dead' : 'stopping' }),
+          put.effect({
+            kind: 'stop',
+            slot: name,
+            generation,
+            attempt,
+            notBeforeMs: drains ? now + drainMs : now,
+          }),
+        ]),
+  ];
+}
+
+/** Whether the slot is out of the ring, has no pending effects, and all its machines are confirmed gone. */
+function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow): boolean {
+  if (ring.members.some((member) => member.slot === slot)) return false;
+  for (const effect of effects.values()) if (effect.slot === slot) return false;
+  for (const machine of machines.values()) if (machine.slot === slot && !machine.gone) return false;
+  return true;
+}
+
+function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided<undefined> {
+  const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
+  if (machines.length >= maxChanges) {
+    const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, maxChanges);
+    return { answer: undefined, changes: old.map(([key]) => remove('machines', key)) };
+  }
+  return {
+    answer: undefined,
+    changes: [remove('slots', slot), ...machines.map(([key]) => remove('machines', key))],
+    events: [{ kind: 'node-removed', slot, generation, data: {} }],
+  };
+}
+
+function votersOf({ members }: RingConfiguration): readonly Member[] {
+  return members.filter((member) => member.voter);
+}
+
+function hasAdopted({ version }: RingConfiguration, member: Member, reports: RingReports): boolean {
+  return (reports(member)?.configurationVersion ?? 0) >= version;
+}
+
+/** Promotes or demotes one member. Afterwards, all members vote only above the highest known term. */
+function withVoter(
+  { about, ring, lease }: ClusterState,
+  slot: string,
+  voter: boolean,
+  reports: RingReports,
+  now: number,
+): RingConfiguration {
+  const terms = ring.members.map((member) => reports(member)?.term ?? 0);
+  const max = maxTermAtAge(now - about.createdAtMs);
+  const known = Math.max(lease.term, ...terms.filter((term) => term <= max));
+  return {
+    version: ring.version + 1,
+    members: ring.members.map((member) => ({
+      ...member,
+      admittedAtTerm: Math.max(known, member.admittedAtTerm),
+      voter: member.slot === slot ? voter : member.voter,
+    })),
+  };
+}
+
+function without({ version, members }: RingConfiguration, slot: string): RingConfiguration {
+  return { version: version + 1, members: members.filter((member) => member.slot !== slot) };
+}
+
+function ringChanged(
+  next: RingConfiguration,
+  { slot, generation }: Member,
+  change: 'admitted' | 'promoted' | 'demoted' | 'removed',
+): DecidedEvent {
+  const data = { change, version: next.version, members: next.members.length, voters: votersOf(next).length };
+  return { kind: 'ring-changed', slot, generation, data };
+}
+
+function overlap(one: SlotAddresses, other: SlotAddresses): boolean {
+  if (one.listen.host !== other.listen.host) return false;
+  const ports = new Set([one.listen.port, one.ringPort, one.healthPort]);
+  return [other.listen.port, other.ringPort, other.healthPort].some((port) => ports.has(port));
+}

@@ -1,0 +1,69 @@
+/**
+ * Writes a periodic heartbeat to the store, which shows the watchdog Lambda that the control API is alive.
+ */
+import { tableKeys } from '@skep/contract';
+import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Store } from '../ports/store.ts';
+
+export interface HeartbeatComponents {
+  readonly clock: Clock;
+  readonly store: Store;
+}
+
+export interface HeartbeatOptions {
+  readonly version: string;
+  /**
+   * Called after a gap so long that another control API may have taken over. Its errors go to `onError`.
+   */
+  readonly onReturn: () => Promise<void>;
+  readonly onError: (message: string) => void;
+}
+
+const everyMs = 10_000;
+/**
+ * A longer gap between heartbeats triggers `onReturn`. The limit is well below the one minute after which the
+ * watchdog Lambda considers the control API dead.
+ */
+const longSilenceMs = 40_000;
+
+export class Heartbeat {
+  readonly #components: HeartbeatComponents;
+  readonly #options: HeartbeatOptions;
+  #timer: Timer | undefined;
+  #stopped = false;
+  #isFailing = false;
+  #beatAtMs: number | undefined;
+
+  constructor(components: HeartbeatComponents, options: HeartbeatOptions) {
+    this.#components = components;
+    this.#options = options;
+  }
+
+  start(): void {
+    void this.#beat();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  async #beat(): Promise<void> {
+    const { clock, store } = this.#components;
+    const key = tableKeys.heartbeat;
+    try {
+      const expectedVersion = (await store.get(key))?.version ?? 0;
+      const put = { atMs: clock.wallTime(), version: this.#options.version };
+      // A conflict is harmless: another control API has just written the heartbeat.
+      await store.commit([{ key, expectedVersion, put }]);
+      const silentMs = clock.now() - (this.#beatAtMs ?? clock.now());
+      if (silentMs > longSilenceMs) await this.#options.onReturn();
+      this.#beatAtMs = clock.now();
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) this.#options.onError(`could not write the heartbeat: ${String(error)}`);
+      this.#isFailing = true;
+    }
+    if (!this.#stopped) this.#timer = clock.setTimer(everyMs, () => void this.#beat());
+  }
+}

@@ -1,0 +1,364 @@
+/**
+ * Executes effects (stored requests to launch, stop, kill, pause or resume a machine) through the launcher,
+ * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
+ * slot's effects run in order; different slots run concurrently.
+ */
+
+import type { Clock, Random, Timer } from '@skep/p2p-core/host';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Clusters } from '../clusters/clusters.ts';
+import { rowsTopic, type Wakeups } from '../clusters/wakeups.ts';
+import { kernelLinkOf } from '../decisions/clients.ts';
+import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
+import { decideDelete, isEnded } from '../decisions/deletion.ts';
+import { decideDone } from '../decisions/faults.ts';
+import {
+  decideExit,
+  decideGivenUp,
+  decideLaunchError,
+  decideLaunched,
+  decideStopped,
+} from '../decisions/machine-life.ts';
+import { placementCount } from '../decisions/placement.ts';
+import { type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
+import { ProblemError } from '../http/problems.ts';
+import {
+  LaunchError,
+  type Launcher,
+  type LaunchRequest,
+  type MachineExit,
+  type MachineRef,
+} from '../ports/launcher.ts';
+
+export interface ReconcilerComponents {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly clusters: Clusters;
+  readonly launcher: Launcher;
+  readonly wakeups: Wakeups;
+}
+
+export interface ReconcilerOptions {
+  readonly machineRef: (machine: Omit<MachineRef, 'token'>) => MachineRef;
+  readonly configFor: (state: ClusterState, machine: MachineRef) => LaunchRequest['config'];
+  /** Time that a machine gets to shut down before it is killed. */
+  readonly stopGraceMs: number;
+  /** How long a launched machine may take to join before the next attempt. */
+  readonly joinTimeoutMs: number;
+  readonly onError: (message: string) => void;
+}
+
+/** Max concurrent launches and stops, unless the launcher sets its own limit. */
+const defaultMaxConcurrency = 32;
+/** Retries a call that has failed. */
+const RETRY: Backoff = { firstMs: 100, maxMs: 10_000 };
+/** Delays the next launch attempt of a machine. */
+const RELAUNCH: Backoff = { firstMs: 100, maxMs: 30_000 };
+const tickMs = 500;
+/**
+ * The sweep removes the rows and journals of deleted clusters. It runs only every 10 s, so that event streams
+ * normally have time to read the `cluster-deleted` event first.
+ */
+const sweepEveryTicks = 20;
+
+export class Reconciler {
+  readonly #components: ReconcilerComponents;
+  readonly #options: ReconcilerOptions;
+  readonly #working = new Map<string, Promise<void>>();
+  readonly #queue: (() => void)[] = [];
+  #inProgress = 0;
+  #stopped = false;
+  #ticks = 0;
+  #timer: Timer | undefined;
+  #kickTimer: Timer | undefined;
+  readonly #kicked = new Set<ClusterRecord>();
+  #unsubscribe: (() => void)[] = [];
+
+  constructor(components: ReconcilerComponents, options: ReconcilerOptions) {
+    this.#components = components;
+    this.#options = options;
+  }
+
+  /** Adopts running machines, stops unknown ones, records missed exits and resumes pending effects. */
+  async start(): Promise<void> {
+    const { clusters, launcher } = this.#components;
+    this.#unsubscribe = [
+      launcher.watch((exit) => void this.#onExit(exit)),
+      clusters.onChange((record) => this.#kick(record)),
+    ];
+    await this.#adopt();
+    for (const record of clusters.all()) this.#kick(record);
+    this.#tick();
+  }
+
+  /** Starts no new work, and waits up to one second for work in progress. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    this.#kickTimer?.cancel();
+    for (const end of this.#unsubscribe) end();
+    for (const go of this.#queue.splice(0)) go();
+    const settled = Promise.allSettled([...this.#working.values()]);
+    await Promise.race([settled, sleep(this.#components.clock, 1_000)]);
+  }
+
+  async #adopt(): Promise<void> {
+    const { clusters, launcher } = this.#components;
+    const living = await launcher.list();
+    const tokens = new Set(living.map(({ machine }) => machine.token));
+    for (const { machine } of living) {
+      const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
+      if (record !== undefined && isWanted(record, machine)) continue;
+      this.#options.onError(
+        `stopping ${machine.slot}@${machine.generation}, which the store does not list as a live machine`,
+      );
+      this.#work(`unwanted/${machine.token}`, () => this.#limited(() => this.#stopMachine(machine)));
+    }
+    for (const record of clusters.all()) {
+      for (const slot of record.slots.values()) {
+        const machine = currentMachine(record, slot);
+        const ref = this.#ref(record, machine);
+        const launched = machine.name !== undefined || machine.tokenSha256 !== undefined;
+        if (!launched || machine.gone || tokens.has(ref.token)) continue;
+        await this.#onExit({ machine: ref, evidence: 'gone when the control API came back' });
+      }
+    }
+  }
+
+  #kick(record: ClusterRecord): void {
+    this.#components.wakeups.wake(rowsTopic(record.uid));
+    if (record.ended || this.#stopped) return;
+    this.#kicked.add(record);
+    this.#kickTimer ??= this.#components.clock.setTimer(0, () => {
+      this.#kickTimer = undefined;
+      const records = [...this.#kicked];
+      this.#kicked.clear();
+      for (const kicked of records) this.#reconcile(kicked);
+    });
+  }
+
+  #reconcile(record: ClusterRecord): void {
+    if (record.ended) return;
+    if (isEnded(record)) {
+      this.#work(`${record.uid}/end`, () => this.#end(record));
+      return;
+    }
+    if (record.about.state === 'deleting')
+      this.#work(`${record.uid}/delete`, () => this.#transact(record, decideDelete));
+    for (const slot of new Set([...record.effects.values()].map((effect) => effect.slot))) {
+      this.#work(`${record.uid}/${slot}`, () => this.#runEffects(record, slot));
+    }
+  }
+
+  /** Starts the worker, unless one with the same key is already running. */
+  #work(key: string, worker: () => Promise<void>): void {
+    if (this.#working.has(key) || this.#stopped) return;
+    const done = this.#retry(worker).finally(() => this.#working.delete(key));
+    this.#working.set(key, done);
+  }
+
+  async #runEffects(record: ClusterRecord, slot: string): Promise<void> {
+    for (;;) {
+      const effect = firstEffect(record, slot);
+      // Another process may have deleted the cluster.
+      if (effect === undefined || this.#stopped || record.ended) return;
+      if (effect.kind === 'launch') await this.#launch(record, effect);
+      else if (effect.kind === 'stop') await this.#stop(record, effect);
+      else await this.#applyFault(record, effect);
+    }
+  }
+
+  async #launch(record: ClusterRecord, effect: EffectRow): Promise<void> {
+    const { clusters, launcher } = this.#components;
+    if (!(await this.#until(record, effect, () => false))) return;
+    const machine = this.#ref(record, effect);
+    const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
+    try {
+      const { name } = await this.#limited(() =>
+        launcher.launch({
+          machine,
+          config: this.#options.configFor(record, machine),
+          ephemeral: record.about.spec.ephemeral,
+          link: kernelLinkOf(record.about.spec, record.slots.get(effect.slot)!),
+          ...(emptyDisk ? { emptyDisk } : {}),
+          ...(placement === undefined ? {} : { placement }),
+        }),
+      );
+      await this.#transact(record, (state, now) => decideLaunched(state, effect, name, now));
+    } catch (error) {
+      if (this.#stopped || record.ended) return;
+      const reason = messageOf(error);
+      const code = error instanceof LaunchError ? error.code : undefined;
+      if (code === 'called-off' || code === 'no-capacity') {
+        // No machine was created. If capacity is short, back off only after trying every placement, which is
+        // when `round` is a whole number.
+        const round = effect.attempt / (code === 'no-capacity' ? placementCount(record.about.spec) : 1);
+        const delayMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
+        await this.#giveUp(record, effect, reason, delayMs);
+        return;
+      }
+      await clusters.transact(record, (state) => decideLaunchError(state, effect, reason));
+      throw error;
+    }
+  }
+
+  async #stop(record: ClusterRecord, effect: EffectRow): Promise<void> {
+    const machine = this.#ref(record, effect);
+    let exited = false;
+    const unwatch = this.#components.launcher.watch((exit) => {
+      if (exit.machine.token !== machine.token) return;
+      exited = true;
+      this.#components.wakeups.wake(rowsTopic(record.uid));
+    });
+    try {
+      if (!(await this.#until(record, effect, () => exited))) return;
+    } finally {
+      unwatch();
+    }
+    await this.#limited(() => this.#stopMachine(machine));
+    await this.#transact(record, (state, now) => decideStopped(state, effect, now));
+  }
+
+  async #applyFault(record: ClusterRecord, effect: EffectRow): Promise<void> {
+    const { launcher } = this.#components;
+    const machine = this.#ref(record, effect);
+    if (effect.kind === 'kill') await launcher.kill(machine, { power: effect.power ?? false });
+    else if (effect.kind === 'pause') await launcher.pause?.(machine);
+    else await launcher.resume?.(machine);
+    await this.#transact(record, (state) => decideDone(state, effect));
+  }
+
+  #stopMachine(machine: MachineRef): Promise<void> {
+    return this.#components.launcher.stop(machine, { graceMs: this.#options.stopGraceMs });
+  }
+
+  /**
+   * Waits until the effect is due or `early` returns true. Returns false if the effect should no longer run.
+   */
+  async #until(record: ClusterRecord, effect: EffectRow, early: () => boolean): Promise<boolean> {
+    const { clusters, wakeups } = this.#components;
+    const key = effectKey(effect);
+    for (;;) {
+      if (this.#stopped || record.ended || !record.effects.has(key)) return false;
+      const leftMs = effect.notBeforeMs - clusters.now();
+      // Do not wait if the time left is far above the longest back-off. That means that the wall clock
+      // changed across a restart.
+      if (leftMs <= 0 || leftMs > RELAUNCH.maxMs * 2 || early()) return true;
+      await wakeups.wait([rowsTopic(record.uid)], leftMs);
+    }
+  }
+
+  async #end(record: ClusterRecord): Promise<void> {
+    const { launcher, clusters } = this.#components;
+    await launcher.forget(record.uid);
+    if (!this.#stopped) await clusters.end(record);
+  }
+
+  async #onExit(exit: MachineExit): Promise<void> {
+    const { clusters } = this.#components;
+    const record = clusters.all().find(({ uid }) => uid === exit.machine.clusterUid);
+    if (record === undefined) return;
+    const { machine, evidence } = exit;
+    const delayMs = this.#attemptBackOffMs(machine.attempt);
+    await this.#retry(async () => {
+      await clusters.transact(record, (state, now) => decideExit(state, machine, evidence, delayMs, now));
+    });
+  }
+
+  #tick(): void {
+    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+    const { clusters } = this.#components;
+    this.#ticks += 1;
+    if (this.#ticks % sweepEveryTicks === 0) this.#work('sweep', () => clusters.sweep());
+    for (const record of clusters.all()) {
+      if (record.about.state === 'deleting') {
+        this.#kick(record);
+        continue;
+      }
+      for (const slot of record.slots.values()) {
+        const machine = currentMachine(record, slot);
+        const unjoined = machine.name !== undefined && machine.tokenSha256 === undefined && !slot.held;
+        const { joinTimeoutMs } = this.#options;
+        if (!unjoined || clusters.now() - machine.sinceMs < joinTimeoutMs) continue;
+        this.#work(`${record.uid}/${slot.slot}/late`, () =>
+          this.#giveUp(record, machine, `did not join within ${joinTimeoutMs} ms`),
+        );
+      }
+    }
+  }
+
+  /** Starts the next attempt, unless this one has joined or been superseded. */
+  #giveUp(
+    record: ClusterRecord,
+    attempt: Attempt,
+    reason: string,
+    delayMs = this.#attemptBackOffMs(attempt.attempt),
+  ): Promise<void> {
+    return this.#transact(record, (state, now) => decideGivenUp(state, attempt, reason, delayMs, now));
+  }
+
+  async #transact(
+    record: ClusterRecord,
+    decide: (state: ClusterState, now: number) => Decision<undefined>,
+  ): Promise<void> {
+    if (!this.#stopped && !record.ended) await this.#components.clusters.transact(record, decide);
+  }
+
+  /**
+   * Retries with exponential back-off until the action succeeds, throws ProblemError, or the reconciler
+   * stops.
+   */
+  async #retry(action: () => Promise<void>): Promise<void> {
+    for (let failures = 0; !this.#stopped; failures++) {
+      try {
+        return await action();
+      } catch (error) {
+        if (error instanceof ProblemError) return;
+        if (failures === 0) this.#options.onError(`trying again: ${messageOf(error)}`);
+        await this.#components.wakeups.wait([], backoffMs(RETRY, failures, this.#components.random));
+      }
+    }
+  }
+
+  /** Runs the action within the launcher's concurrency limit. */
+  async #limited<T>(action: () => Promise<T>): Promise<T> {
+    const { maxConcurrency = defaultMaxConcurrency } = this.#components.launcher;
+    if (this.#inProgress >= maxConcurrency) await new Promise<void>((go) => this.#queue.push(go));
+    if (this.#stopped) throw new Error('the control API is stopping');
+    this.#inProgress += 1;
+    try {
+      return await action();
+    } finally {
+      this.#inProgress -= 1;
+      this.#queue.shift()?.();
+    }
+  }
+
+  #ref(record: ClusterRecord, { slot, generation, attempt }: Attempt): MachineRef {
+    return this.#options.machineRef({ clusterUid: record.uid, slot, generation, attempt });
+  }
+
+  #attemptBackOffMs(attempt: number): number {
+    return backoffMs(RELAUNCH, attempt, this.#components.random);
+  }
+}
+
+function firstEffect(record: ClusterRecord, slot: string): EffectRow | undefined {
+  let first: string | undefined;
+  for (const [key, effect] of record.effects) {
+    if (effect.slot === slot && (first === undefined || key < first)) first = key;
+  }
+  return first === undefined ? undefined : record.effects.get(first);
+}
+
+/** Whether the rows track this machine, either as a live attempt or through a pending stop. */
+function isWanted(record: ClusterRecord, machine: MachineRef): boolean {
+  const row = record.machines.get(machineKey(machine.slot, machine.generation));
+  const present = row?.attempt === machine.attempt && !row.gone;
+  return present || record.effects.has(effectKey({ ...machine, kind: 'stop' }));
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,88 @@
+/**
+ * Drives slot removal and ring resizing by passing recent reports to the decisions in
+ * decisions/ring-change.ts.
+ */
+import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Liveness } from '../agents/liveness.ts';
+import { maxReportGapMs } from '../agents/reachability.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Clusters } from '../clusters/clusters.ts';
+import {
+  decideRemoveNode,
+  decideRingStep,
+  isChanging,
+  type RingReports,
+} from '../decisions/healing/ring-change.ts';
+import type { SlotRow } from '../decisions/rows.ts';
+import { ProblemError } from '../http/problems.ts';
+
+const tickMs = 250;
+
+export interface RingChangesComponents {
+  readonly clock: Clock;
+  readonly clusters: Clusters;
+  readonly liveness: Liveness;
+}
+
+export interface RingChangesOptions {
+  /** Time that the machine of a removed slot gets to shut down. */
+  readonly drainMs: number;
+  readonly onError: (message: string) => void;
+}
+
+export class RingChanges {
+  readonly #components: RingChangesComponents;
+  readonly #options: RingChangesOptions;
+  readonly #busy = new Set<ClusterRecord>();
+  #timer: Timer | undefined;
+
+  constructor(components: RingChangesComponents, options: RingChangesOptions) {
+    this.#components = components;
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** Rejects with ProblemError if `decideRemoveNode` refuses. */
+  remove(record: ClusterRecord, slot: string): Promise<SlotRow> {
+    return this.#components.clusters.transact(record, (state, now) =>
+      decideRemoveNode(state, slot, this.#reports(record, now), this.#options.drainMs, now),
+    );
+  }
+
+  #tick(): void {
+    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+    for (const record of this.#components.clusters.all()) {
+      if (this.#busy.has(record) || !isChanging(record)) continue;
+      this.#busy.add(record);
+      this.#step(record)
+        .catch((error) => {
+          const expected = error instanceof ProblemError;
+          if (!expected) this.#options.onError(`could not change the ring, retrying: ${String(error)}`);
+        })
+        .finally(() => this.#busy.delete(record));
+    }
+  }
+
+  #step(record: ClusterRecord): Promise<undefined> {
+    return this.#components.clusters.transact(record, (state, now) =>
+      decideRingStep(state, this.#reports(record, now), this.#options.drainMs, now),
+    );
+  }
+
+  /** Ignores members that have not reported recently. */
+  #reports(record: ClusterRecord, now: number): RingReports {
+    const oldestMs = now - maxReportGapMs(record);
+    return (member) => {
+      const latest = this.#components.liveness.of(record.uid, member);
+      return latest === undefined || latest.atMs < oldestMs ? undefined : latest.report.ring;
+    };
+  }
+}

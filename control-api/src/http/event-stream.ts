@@ -1,0 +1,128 @@
+/**
+ * Streams a cluster's events and nodes as server-sent events. The stream reads the journal on demand, so a
+ * slow client needs no buffer and misses no events.
+ */
+import type { NodeChanges } from '@skep/contract';
+import type { Clock } from '@skep/p2p-core/host';
+import type { Liveness } from '../agents/liveness.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { viewTopic, type Wakeups } from '../clusters/wakeups.ts';
+import type { Journal } from '../ports/journal.ts';
+import { leaseView, nodeViews } from './views.ts';
+
+export interface EventStreamComponents {
+  readonly clock: Clock;
+  readonly journal: Journal;
+  readonly liveness: Liveness;
+  readonly wakeups: Wakeups;
+  readonly now: () => number;
+}
+
+const eventsPerPull = 500;
+const samplesPerPull = 2_000;
+const encoder = new TextEncoder();
+
+/**
+ * Sends the events after sequence number `after`, and the changes to the nodes and the lease. With `samplesAfterMs`,
+ * it also sends the samples after that time.
+ */
+export function eventStream(
+  components: EventStreamComponents,
+  record: ClusterRecord,
+  after: number,
+  samplesAfterMs?: number,
+): ReadableStream<Uint8Array> {
+  const { clock, journal, liveness, wakeups, now } = components;
+  // A page that draws samples must soon notice that the control API hangs.
+  const keepAliveMs = samplesAfterMs === undefined ? 15_000 : 2_000;
+  const closing = new AbortController();
+  const topic = viewTopic(record.uid);
+  /** Set when the journal grows. A wakeup alone would be lost if it came during a read. */
+  let unread = false;
+  const unsubscribe = journal.subscribe(record.uid, () => {
+    unread = true;
+    wakeups.wake(topic);
+  });
+  let cursor = after;
+  let shown = new Map<string, string>();
+  let shownLease = '';
+  let shownAtMs = Number.NEGATIVE_INFINITY;
+  let sentAtMs = clock.now();
+  let hasMoreSamples = false;
+
+  function nodeChanges(): string {
+    const nodes = nodeViews(record, liveness, now());
+    const lease = leaseView(record.lease, now());
+    // Compare the nodes without `heardAgoMs`, which changes constantly.
+    const texts = new Map(nodes.map((node) => [node.slot, JSON.stringify({ ...node, heardAgoMs: 0 })]));
+    const changed = nodes.filter(({ slot }) => texts.get(slot) !== shown.get(slot));
+    const removed = [...shown.keys()].filter((slot) => !texts.has(slot));
+    if (changed.length + removed.length === 0 && JSON.stringify(lease) === shownLease) return '';
+    shown = texts;
+    shownLease = JSON.stringify(lease);
+    return format('nodes', JSON.stringify({ nowMs: now(), lease, changed, removed } satisfies NodeChanges));
+  }
+
+  function newSamples(): string {
+    if (samplesAfterMs === undefined) return '';
+    const samples = liveness.history(record.uid)?.after(samplesAfterMs, samplesPerPull) ?? [];
+    samplesAfterMs = samples.at(-1)?.atMs ?? samplesAfterMs;
+    hasMoreSamples = samples.length === samplesPerPull;
+    return samples.length === 0 ? '' : format('samples', JSON.stringify(samples));
+  }
+
+  async function next(): Promise<string | undefined> {
+    while (!closing.signal.aborted && !wakeups.closed) {
+      unread = false;
+      const events = await journal.read(record.uid, cursor, eventsPerPull);
+      const newest = events.at(-1);
+      if (newest !== undefined) {
+        cursor = newest.sequence;
+        return events.map((event) => format('event', JSON.stringify(event), event.sequence)).join('');
+      }
+      if (unread) continue;
+      if (record.ended) return undefined;
+      const sinceShownMs = clock.now() - shownAtMs;
+      // Comparing the nodes takes time, so a large cluster does it less often.
+      const nodesIntervalMs = Math.max(250, record.slots.size);
+      const isDue = sinceShownMs >= nodesIntervalMs;
+      const text = (isDue ? nodeChanges() : '') + (isDue || hasMoreSamples ? newSamples() : '');
+      if (isDue && text !== '') shownAtMs = clock.now();
+      if (text !== '') return text;
+      const quietMs = clock.now() - sentAtMs;
+      if (quietMs >= keepAliveMs) return ': still here\n\n';
+      const untilNodesMs = sinceShownMs < nodesIntervalMs ? nodesIntervalMs - sinceShownMs : keepAliveMs;
+      // A wait that is only a rounding error would never advance a simulated clock.
+      const waitMs = Math.max(1, Math.min(untilNodesMs, keepAliveMs - quietMs));
+      await wakeups.wait([topic], waitMs, closing.signal);
+    }
+    return undefined;
+  }
+
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        const text = await next().catch((error) => {
+          unsubscribe();
+          throw error;
+        });
+        sentAtMs = clock.now();
+        if (text !== undefined) {
+          controller.enqueue(encoder.encode(text));
+          return;
+        }
+        unsubscribe();
+        if (!closing.signal.aborted) controller.close();
+      },
+      cancel() {
+        closing.abort();
+        unsubscribe();
+      },
+    },
+    { highWaterMark: 0 },
+  );
+}
+
+function format(event: string, data: string, id?: number): string {
+  return `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: ${data}\n\n`;
+}

@@ -1,0 +1,166 @@
+/** The handlers for uploads, imports, copies, file downloads and the seedbox. */
+import type { FileList, fileEndpoints, TorrentSource } from '@skep/contract';
+import { fromBase64, toBase64, toHex } from '@skep/p2p-core/bytes';
+import { HostError } from '@skep/p2p-core/host';
+import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { gone } from '../clusters/clusters.ts';
+import { storeTorrent } from '../clusters/store-torrent.ts';
+import { decideRemoveTorrent, decideSetSettings } from '../decisions/torrents.ts';
+import { fileResponse, offeredFiles } from '../seedbox/content.ts';
+import type { Gateway } from '../seedbox/gateway.ts';
+import type { Seedbox } from '../seedbox/seedbox.ts';
+import { type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
+import type { Uploads } from '../seedbox/uploads.ts';
+import { equalSecrets } from './credentials.ts';
+import type { HandlerComponents, Handlers } from './handlers.ts';
+import { ProblemError } from './problems.ts';
+import { reportedTorrentView, torrentView } from './views.ts';
+
+/** The caller closes these. The control API refuses the calls that need a missing one. */
+export interface FileComponents {
+  /** Only `skep ui` has a seedbox. A control API with a seedbox refuses clusters. */
+  readonly seedbox?: Seedbox;
+  readonly gateway?: Gateway;
+  readonly uploads?: Uploads;
+}
+
+const ticketMs = 3_600_000;
+const maxListedFiles = 1_000;
+const noStorage = 'This control API cannot store files. Use the process, docker or aws runner.';
+
+export function createFileHandlers(
+  components: HandlerComponents,
+  masterSecret: Uint8Array,
+): Pick<Handlers, keyof typeof fileEndpoints> {
+  const { host, clusters, liveness } = components;
+  const seedbox = () =>
+    components.seedbox ?? refuse('This control API has no seedbox. Start one with `skep ui`.');
+  const gateway = () => components.gateway ?? refuse(noStorage);
+  const uploads = () => components.uploads ?? refuse(noStorage);
+  const find = (name: string): ClusterRecord => {
+    const record = clusters.byName(name);
+    if (record === undefined) throw gone(name);
+    return record;
+  };
+  const findWithoutMix = (name: string): ClusterRecord => {
+    const record = find(name);
+    if (record.about.spec.clients === undefined) return record;
+    return refuse(
+      `${name} runs a mix of clients, which supports neither imports nor torrent settings. Use a cluster without \`clients\`.`,
+    );
+  };
+  const withSource = async <T>(
+    source: TorrentSource,
+    { signal }: Request,
+    use: (resolved: ResolvedSource) => Promise<T>,
+  ) =>
+    source.kind === 'upload'
+      ? uploads().take(source.upload, use)
+      : use(await resolveSource(host, source, signal));
+  /** A ticket names one file and an expiry time, followed by their signature. */
+  const ticketFor = (...claim: (string | number | undefined)[]) => {
+    const signature = host.compute.hmacSha256(
+      masterSecret,
+      new TextEncoder().encode(`file ${claim.join('.')}`),
+    );
+    return [...claim, toHex(signature)].join('.');
+  };
+  const listFiles = async (from: Seedbox, infoHash: string): Promise<FileList> => {
+    const { haveBytes, lengthBytes, message } = from.view(infoHash);
+    const stored = await from.content(infoHash);
+    const untilMs = Math.round(host.clock.wallTime() + ticketMs);
+    const files = (stored ? offeredFiles(stored) : [])
+      .slice(0, maxListedFiles)
+      .map(([index, { path, length }]) => ({
+        path,
+        lengthBytes: length,
+        url: `/v1/files/${ticketFor(infoHash, index, untilMs)}`,
+      }));
+    return { progress: haveBytes / (lengthBytes || 1), error: message, files };
+  };
+
+  return {
+    async uploadPart({ params, body }) {
+      return {
+        lengthBytes: await uploads().store(params.upload, body.name, body.offset, fromBase64(body.data)),
+      };
+    },
+
+    async importTorrent({ params, body, request }) {
+      const record = findWithoutMix(params.cluster);
+      if (body.kind === 'path') gateway();
+      return withSource(body, request, async (source) => {
+        const { metainfo, contentRoot, ...about } = source;
+        const file = metainfo && toBase64(encodeMetainfo(metainfo));
+        // The row comes first, because the gateway deletes torrents that no cluster has.
+        const row = await storeTorrent(clusters, record, {
+          ...about,
+          metainfo: file,
+          seeds: [],
+          leeches: 'all',
+        });
+        try {
+          if (contentRoot !== undefined) await gateway().share(source, body.kind === 'upload');
+        } catch (error) {
+          await clusters.transact(record, (state) => decideRemoveTorrent(state, row.infoHash));
+          throw error;
+        }
+        return torrentView(row);
+      });
+    },
+
+    async setTorrentSettings({ params, body }) {
+      const record = findWithoutMix(params.cluster);
+      const row = await clusters.transact(record, (state) => decideSetSettings(state, params.infoHash, body));
+      return reportedTorrentView(record, row, liveness);
+    },
+
+    async copyTorrent({ params: { cluster, infoHash } }) {
+      const record = find(cluster);
+      const row = record.torrents.get(infoHash);
+      if (row === undefined) throw notFound(`${cluster} has no torrent ${infoHash}`);
+      const list = await listFiles(await gateway().copy(record, row), infoHash);
+      if (list.progress === 1 || !row.settings?.stopped) return list;
+      return { ...list, error: 'The torrent is stopped. Resume it to copy its files.' };
+    },
+
+    async getFile({ params: { ticket } }) {
+      const [infoHash = '', index, untilMs] = ticket.split('.');
+      if (
+        !equalSecrets(ticket, ticketFor(infoHash, index, untilMs)) ||
+        Number(untilMs) < host.clock.wallTime()
+      )
+        throw new ProblemError({
+          code: 'forbidden',
+          detail: 'This link is invalid or has expired. List the files again.',
+        });
+      const from = components.seedbox ?? (await gateway().seedbox());
+      const stored = from.modeOf(infoHash) && (await from.content(infoHash));
+      if (stored === undefined) throw notFound('The server no longer has this file. List the files again.');
+      return fileResponse(host, stored, Number(index)).catch((error) => {
+        throw error instanceof HostError
+          ? notFound(`The file has changed or is gone (${error.message}).`)
+          : error;
+      });
+    },
+
+    async addDownload({ body, request }) {
+      const target = seedbox();
+      return withSource(body, request, (source) => target.add(source, { copies: body.kind === 'upload' }));
+    },
+    listDownloads: async () => seedbox().list(),
+    setDownloadSettings: async ({ params, body }) => seedbox().set(params.infoHash, body),
+    removeDownload: async ({ params }) => void (await seedbox().remove(params.infoHash)),
+    getDownloadPieces: async ({ params }) => seedbox().pieces(params.infoHash),
+    listDownloadFiles: async ({ params }) => listFiles(seedbox(), params.infoHash),
+    getSeedboxSettings: async () => seedbox().settings,
+    setSeedboxSettings: async ({ body }) => seedbox().configure(body),
+  };
+}
+
+function refuse(detail: string): never {
+  throw new ProblemError({ code: 'files-not-possible', detail });
+}
+
+const notFound = (detail: string) => new ProblemError({ code: 'not-found', detail });

@@ -1,0 +1,447 @@
+/** The endpoint handlers. `routes.ts` validates and authorises each request before it calls them. */
+
+import {
+  type ClusterSpec,
+  chooseShaping,
+  clientRefusal,
+  type EndpointName,
+  type Endpoints,
+  formatMachineId,
+  type MachineId,
+  reputationRefusal,
+} from '@skep/contract';
+import { fromBase64, toHex } from '@skep/p2p-core/bytes';
+import type { Host } from '@skep/p2p-core/host';
+import type * as z from 'zod';
+import type { AgentReports } from '../agents/agent-reports.ts';
+import { searchCluster } from '../agents/search.ts';
+import type { SelfTests } from '../agents/self-tests.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { type Clusters, gone } from '../clusters/clusters.ts';
+import type { Faults } from '../clusters/faults.ts';
+import { storeTorrent } from '../clusters/store-torrent.ts';
+import { machineActor } from '../decisions/actor.ts';
+import { decideCreateCluster, slotZones } from '../decisions/cluster-creation.ts';
+import { currentMachine, type Decision } from '../decisions/decision.ts';
+import { decideDelete } from '../decisions/deletion.ts';
+import { decideLease } from '../decisions/healing/lease.ts';
+import { decideCancelRedeployment } from '../decisions/healing/operator.ts';
+import { decideAddNode } from '../decisions/healing/ring-change.ts';
+import { decideBlock } from '../decisions/index-nodes.ts';
+import { decideJoin } from '../decisions/join.ts';
+import type { Attempt, MachineRow, SlotRow } from '../decisions/rows.ts';
+import { decideRemoveTorrent, decideSetLeeches } from '../decisions/torrents.ts';
+import type { Healing } from '../healing/healing.ts';
+import type { RingChanges } from '../healing/ring-changes.ts';
+import { spaceTimeDiagram } from '../page/space-time.ts';
+import type { Journal } from '../ports/journal.ts';
+import { LaunchError, type Launcher, machineRef, type SlotAddresses } from '../ports/launcher.ts';
+import type { Store } from '../ports/store.ts';
+import type { Studies } from '../ports/studies.ts';
+import { describeTorrent, readMetainfo } from '../seedbox/sources.ts';
+import type { Allowance } from './allowance.ts';
+import { equalSecrets, joinSecret } from './credentials.ts';
+import { type EventStreamComponents, eventStream } from './event-stream.ts';
+import { createFileHandlers, type FileComponents } from './file-handlers.ts';
+import { createMetricsHandler } from './metrics-handler.ts';
+import { ProblemError, tooMany } from './problems.ts';
+import { createStudyHandlers } from './study-handlers.ts';
+import {
+  clusterView,
+  faultView,
+  leaseView,
+  nodeView,
+  nodeViews,
+  redeploymentView,
+  reportedTorrentView,
+  selfTestRun,
+  torrentView,
+} from './views.ts';
+import { createWatchHandlers, type WatchComponents } from './watch-handlers.ts';
+
+type Output<T> = T extends z.ZodType ? z.output<T> : undefined;
+type Part<E, K extends string> = E extends { readonly [P in K]: infer S } ? Output<S> : undefined;
+
+/** A validated, authorised request. */
+export interface Call<E = unknown> {
+  readonly params: Part<E, 'params'>;
+  readonly query: Part<E, 'query'>;
+  readonly body: Part<E, 'body'>;
+  /** The calling machine. Set only for agent endpoints. */
+  readonly machine: MachineRow | undefined;
+  readonly isAdmin: boolean;
+  readonly request: Request;
+}
+
+type Answer<E> = E extends { readonly response: infer R }
+  ? R extends z.ZodType
+    ? z.input<R>
+    : R extends 'none'
+      ? undefined
+      : Response
+  : never;
+
+/** Each handler returns its endpoint's response type or rejects with ProblemError. */
+export type Handlers = {
+  readonly [N in EndpointName]: (call: Call<Endpoints[N]>) => Promise<Answer<Endpoints[N]>>;
+};
+
+export interface HandlerComponents extends FileComponents, WatchComponents {
+  readonly host: Host;
+  readonly store: Store;
+  readonly journal: Journal;
+  readonly launcher: Launcher;
+  readonly clusters: Clusters;
+  readonly healing: Healing;
+  readonly ringChanges: RingChanges;
+  readonly faults: Faults;
+  readonly selfTests: SelfTests;
+  readonly reports: AgentReports;
+  readonly commitAllowances: Readonly<Record<'lease' | 'redeployment', Allowance>>;
+  /** Limits how many characters each machine adds to the journal. */
+  readonly journalAllowance: Allowance;
+  readonly studies: Studies | undefined;
+  readonly streams: EventStreamComponents;
+}
+
+export interface HandlerOptions {
+  readonly version: string;
+  readonly viewerToken?: string;
+  readonly masterSecret: Uint8Array;
+  /** Adds an empty `network` to clusters that have none, so that they support every kind of fault. */
+  readonly alwaysShaped?: boolean;
+}
+
+/** The journal allowance charged for one refusal event. */
+const refusalCharacters = 200;
+
+export function createHandlers(components: HandlerComponents, options: HandlerOptions): Handlers {
+  const { host, store, journal, launcher, clusters, liveness } = components;
+  const { healing, ringChanges, faults, selfTests, reports, commitAllowances, journalAllowance } = components;
+  const now = () => clusters.now();
+  const find = (name: string): ClusterRecord => {
+    const record = clusters.byName(name);
+    if (record === undefined) throw gone(name);
+    return record;
+  };
+  const allocate = async (
+    zones: readonly (string | undefined)[],
+    spec: ClusterSpec,
+    clusterUid: string,
+  ): Promise<readonly SlotAddresses[]> => {
+    const taken = clusters
+      .all()
+      .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses));
+    try {
+      const ownHosts = spec.network !== undefined || spec.clients !== undefined;
+      return await launcher.allocate(zones.length, taken, { clusterUid, ownHosts, zones });
+    } catch (error) {
+      if (!(error instanceof LaunchError)) throw error;
+      throw new ProblemError({ code: 'no-free-address', detail: error.message }, { cause: error });
+    }
+  };
+  const refOf = (record: ClusterRecord, { slot, generation, attempt }: Attempt) =>
+    machineRef(host.compute, { clusterUid: record.uid, slot, generation, attempt });
+
+  /**
+   * Rate-limits a machine's commits and refusal events, so that rejected requests cannot fill the journal.
+   */
+  const withinAllowance = <A>(
+    record: ClusterRecord,
+    machine: MachineRow,
+    decision: Decision<A>,
+    commits: Allowance,
+  ) => {
+    if ((decision.changes?.length ?? 0) > 0) {
+      if (commits.left(record, machine) < 1) throw tooMany(machine);
+      commits.spend(record, machine, 1);
+    }
+    const isGranted = !('refusal' in decision) && (decision.changes?.length ?? 0) > 0;
+    if (isGranted || (decision.events?.length ?? 0) === 0) return decision;
+    if (journalAllowance.left(record, machine) <= 0) return { ...decision, events: [] };
+    journalAllowance.spend(record, machine, refusalCharacters);
+    return decision;
+  };
+
+  return {
+    ...createStudyHandlers(components.studies),
+    ...createFileHandlers(components, options.masterSecret),
+    ...createWatchHandlers(components, find),
+    getMetrics: createMetricsHandler(components),
+    async health() {
+      await store.get('name/');
+      return { ok: true, version: options.version, wallTimeMs: host.clock.wallTime() };
+    },
+    async getViewerToken() {
+      return options.viewerToken === undefined ? {} : { token: options.viewerToken };
+    },
+
+    async createCluster({ body }) {
+      if (components.seedbox !== undefined) {
+        const detail = 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.';
+        throw new ProblemError({ code: 'clusters-not-possible', detail });
+      }
+      const support = body.clients && launcher.clientSupport?.();
+      const refusal = clientRefusal(body, support) ?? reputationRefusal(body, launcher)?.message;
+      if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
+      const spec = {
+        ...(options.alwaysShaped && { network: { latencyMs: 0 } }),
+        ...body,
+        ...(body.clients && { shaping: chooseShaping(body, support) }),
+      };
+      const known = clusters.byName(spec.name);
+      if (known !== undefined) {
+        const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';
+        throw new ProblemError({
+          code: 'cluster-exists',
+          detail: `Cluster ${spec.name} already exists${deleting} or choose another name.`,
+        });
+      }
+      const uid = toHex(host.random.bytes(16));
+      const addresses = await allocate(slotZones(spec), spec, uid);
+      const record = await clusters.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, now()));
+      return clusterView(record, liveness, now());
+    },
+
+    async listClusters({ query }) {
+      const nodes = query.nodes === 'none' ? [] : undefined;
+      return clusters.all().map((record) => clusterView(record, liveness, now(), nodes));
+    },
+
+    async getCluster({ params }) {
+      return clusterView(find(params.cluster), liveness, now());
+    },
+
+    async deleteCluster({ params }) {
+      await clusters.transact(find(params.cluster), decideDelete);
+      return { name: params.cluster };
+    },
+
+    async listNodes({ params }) {
+      return nodeViews(find(params.cluster), liveness, now());
+    },
+
+    async addNode({ params, body }) {
+      const record = find(params.cluster);
+      const [addresses] = await allocate([undefined], record.about.spec, record.uid);
+      const slot = await clusters.transact(record, (state, at) => decideAddNode(state, body, addresses!, at));
+      return nodeView(record, slot, liveness, now());
+    },
+
+    async removeNode({ params }) {
+      const record = find(params.cluster);
+      const slot = await ringChanges.remove(record, params.slot);
+      return nodeView(record, slot, liveness, now());
+    },
+
+    async killNode({ params }) {
+      const record = find(params.cluster);
+      const slot = slotOf(record, params.slot);
+      const machine = currentMachine(record, slot);
+      const killedMs = now();
+      await launcher.kill(refOf(record, machine));
+      const event = {
+        kind: 'node-killed',
+        slot: slot.slot,
+        generation: machine.generation,
+        data: {},
+      } as const;
+      // The kill has happened, so it must not fail for the lack of its event.
+      await clusters
+        .transact(record, (_, at) => ({ answer: undefined, events: [{ ...event, ageMs: at - killedMs }] }))
+        .catch(() => undefined);
+      return nodeView(record, slot, liveness, now());
+    },
+
+    async nodeLogs({ params, query }) {
+      const record = find(params.cluster);
+      const slot = slotOf(record, params.slot);
+      const generation = query.generation ?? slot.generation;
+      const machine = record.machines.get(`${slot.slot}@${generation}`);
+      if (machine === undefined) {
+        const detail = `Unknown machine ${slot.slot}@${generation}. The slot is in generation ${slot.generation}.`;
+        throw new ProblemError({ code: 'node-not-found', detail });
+      }
+      const text = await launcher.logs(refOf(record, machine), query.tailBytes);
+      return new Response(text, { headers: { 'content-type': 'text/plain; charset=utf-8' } });
+    },
+
+    async getReputation({ params }) {
+      const record = find(params.cluster);
+      return reports.reputation.ask(record, slotOf(record, params.slot));
+    },
+
+    async join({ params, body }) {
+      const record = find(params.cluster);
+      const ref = refOf(record, { ...body.machine, attempt: body.attempt });
+      const expected = joinSecret(host.compute, options.masterSecret, ref);
+      const matches = equalSecrets(expected, body.joinSecret);
+      await clusters.transact(record, (state, at) => decideJoin(state, body, matches, at));
+      return { machine: body.machine };
+    },
+
+    async report({ params, body, machine, request }) {
+      requireOwnMachine(machine, body.machine);
+      return reports.answer(find(params.cluster), body, request.signal);
+    },
+
+    async getLease({ params }) {
+      return leaseView(find(params.cluster).lease, now());
+    },
+
+    async requestLease({ params, body, machine }) {
+      requireOwnMachine(machine, body.holder);
+      const record = find(params.cluster);
+      return clusters.transact(record, (state, at) =>
+        withinAllowance(record, machine!, decideLease(state, body, at), commitAllowances.lease),
+      );
+    },
+
+    async requestRedeployment({ params, body, machine }) {
+      const record = find(params.cluster);
+      const caller = machine!;
+      const { generation, role } = slotOf(record, caller.slot);
+      if (role !== 'bootstrap') {
+        const detail = `${caller.slot} is not a bootstrap node, so it cannot request redeployments`;
+        throw new ProblemError({ code: 'forbidden', detail });
+      }
+      if (generation !== caller.generation) {
+        const detail = `${formatMachineId(caller)} has been replaced: ${caller.slot} is in generation ${generation}`;
+        throw new ProblemError({ code: 'generation-over', detail, current: generation });
+      }
+      const ask = { ...body, by: machineActor(caller) };
+      const row = await healing.redeploy(record, ask, (decision) =>
+        withinAllowance(record, caller, decision, commitAllowances.redeployment),
+      );
+      return redeploymentView(row);
+    },
+
+    async listRedeployments({ params }) {
+      const rows = [...find(params.cluster).redeployments.values()];
+      return rows.sort((one, other) => other.times.acceptedMs - one.times.acceptedMs).map(redeploymentView);
+    },
+
+    async cancelRedeployment({ params }) {
+      const row = await clusters.transact(find(params.cluster), (state, at) =>
+        decideCancelRedeployment(state, params.redeployment, at),
+      );
+      return redeploymentView(row);
+    },
+
+    async redeployNode({ params }) {
+      const row = await healing.redeployNode(find(params.cluster), params.slot);
+      return redeploymentView(row);
+    },
+
+    async addTorrent({ params, body }) {
+      const record = find(params.cluster);
+      const metainfo = readMetainfo(host, fromBase64(body.metainfo));
+      const { info } = metainfo;
+      if (info.files.length > 1 && body.seeds.some((seed) => !('contentRoot' in seed))) {
+        throw new ProblemError({
+          code: 'bad-request',
+          detail: `${info.name} has several files, so its seeds need a contentRoot`,
+        });
+      }
+      return torrentView(await storeTorrent(clusters, record, { ...body, ...describeTorrent(metainfo) }));
+    },
+
+    async listTorrents({ params }) {
+      const record = find(params.cluster);
+      return [...record.torrents.values()].map((row) => reportedTorrentView(record, row, liveness));
+    },
+
+    async setLeeches({ params, body }) {
+      const row = await clusters.transact(find(params.cluster), (state) =>
+        decideSetLeeches(state, params.infoHash, body.leeches),
+      );
+      return torrentView(row);
+    },
+
+    async removeTorrent({ params }) {
+      await clusters.transact(find(params.cluster), (state) => decideRemoveTorrent(state, params.infoHash));
+      return undefined;
+    },
+
+    async search({ params, query }) {
+      return searchCluster(components, find(params.cluster), query, now());
+    },
+
+    async listBlocked({ params }) {
+      return [...(find(params.cluster).about.blocked ?? [])];
+    },
+
+    async blockTorrent({ params }) {
+      return clusters.transact(find(params.cluster), (state) => decideBlock(state, params.infoHash, true));
+    },
+
+    async unblockTorrent({ params }) {
+      return clusters.transact(find(params.cluster), (state) => decideBlock(state, params.infoHash, false));
+    },
+
+    async injectFault({ params, body }) {
+      return faultView(await faults.inject(find(params.cluster), body));
+    },
+
+    async listFaults({ params }) {
+      const rows = [...find(params.cluster).faults.values()];
+      return rows.sort((one, other) => Number(other.id) - Number(one.id)).map(faultView);
+    },
+
+    async cancelFault({ params }) {
+      return faultView(await faults.cancel(find(params.cluster), params.fault));
+    },
+
+    async runTests({ params }) {
+      const record = find(params.cluster);
+      return selfTestRun(record, await selfTests.run(record));
+    },
+
+    async runScript({ params, body }) {
+      const record = find(params.cluster);
+      return selfTestRun(record, await selfTests.runScript(record, params.test, body));
+    },
+
+    async getTests({ params }) {
+      const record = find(params.cluster);
+      return selfTestRun(record, selfTests.get(record, params.test));
+    },
+
+    async listEvents({ params, query }) {
+      return [...(await journal.read(find(params.cluster).uid, query.after, query.limit))];
+    },
+
+    async drawEvents({ params, query }) {
+      const { uid } = find(params.cluster);
+      const { sequence: newest } = await journal.head(uid);
+      const after = query.after ?? Math.max(0, newest - query.limit);
+      const events = await journal.read(uid, after, query.limit);
+      const [first, last] = [events.at(0)?.sequence, events.at(-1)?.sequence];
+      const which = first === undefined ? 'no events' : `events ${first} to ${last} of ${newest}`;
+      return new Response(spaceTimeDiagram(events, params.cluster, which), {
+        headers: { 'content-type': 'image/svg+xml; charset=utf-8' },
+      });
+    },
+
+    async streamEvents({ params, query, request }) {
+      const record = find(params.cluster);
+      const resumed = Number(request.headers.get('last-event-id') ?? Number.NaN);
+      const after = Number.isSafeInteger(resumed) && resumed >= 0 ? resumed : (query.after ?? 0);
+      return new Response(eventStream(components.streams, record, after, query.samplesAfter), {
+        headers: { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' },
+      });
+    },
+  };
+}
+
+function slotOf(record: ClusterRecord, name: string): SlotRow {
+  const slot = record.slots.get(name);
+  if (slot !== undefined) return slot;
+  throw new ProblemError({ code: 'node-not-found', detail: `${record.about.name} has no slot ${name}` });
+}
+
+function requireOwnMachine(caller: MachineRow | undefined, named: MachineId): void {
+  if (caller?.slot === named.slot && caller.generation === named.generation) return;
+  const detail = `This token does not belong to ${formatMachineId(named)}. An agent can act only for its own machine.`;
+  throw new ProblemError({ code: 'forbidden', detail });
+}

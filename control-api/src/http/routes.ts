@@ -1,0 +1,227 @@
+/**
+ * Builds the routes from the endpoint table. Each route authorises the caller, validates the request and
+ * calls its handler. Every error becomes a problem document.
+ */
+import {
+  type Access,
+  type Endpoint,
+  type EndpointName,
+  endpoints,
+  lamportHeader,
+  lamportOf,
+  StudyRefusal,
+} from '@skep/contract';
+import { openApiDocument } from '@skep/contract/openapi/document';
+import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
+import { Hono } from 'hono';
+import type { Clusters } from '../clusters/clusters.ts';
+import type { MachineRow } from '../decisions/rows.ts';
+import { inChunks, type Pages, type SwaggerUiFile, swaggerUiFiles } from '../page/pages.ts';
+import { StoreError } from '../ports/store.ts';
+import { Allowance } from './allowance.ts';
+import { equalSecrets, hashText } from './credentials.ts';
+import type { Call, Handlers } from './handlers.ts';
+import { ProblemError, problemResponse, tooMany } from './problems.ts';
+import { parseRequest } from './requests.ts';
+import type { SignIns } from './sign-ins.ts';
+
+export interface RouteComponents {
+  readonly clock: Clock;
+  readonly compute: Compute;
+  readonly clusters: Clusters;
+  readonly handlers: Handlers;
+  readonly signIns: SignIns;
+  readonly pages: Pages | undefined;
+}
+
+export interface RouteOptions {
+  readonly version: string;
+  /** Omits the pages and the OpenAPI document, so that only the health check is public. */
+  readonly isClosed?: boolean;
+  readonly adminToken: string;
+  readonly viewerToken?: string | undefined;
+  /** Receives internal errors and store errors. */
+  readonly onError: (message: string) => void;
+}
+
+const defaultBodyBytes = 1024 * 1024;
+const bodyBytes: Partial<Record<EndpointName, number>> = {
+  // Small, because the body is read before the sender is authenticated.
+  join: 4 * 1024,
+  signIn: 1024,
+  requestLease: 4 * 1024,
+  requestRedeployment: 4 * 1024,
+  // Large, because the body contains a .torrent file in base64.
+  addTorrent: 16 * 1024 * 1024,
+  importTorrent: 16 * 1024 * 1024,
+  addDownload: 16 * 1024 * 1024,
+  uploadPart: 5 * 1024 * 1024,
+};
+/**
+ * Rate limit per machine, in bytes. Each request costs `requestCost` plus the size of its body. This allows
+ * 50 small requests or two 1 MB reports per second, and a burst of ten times as many. A correct agent sends
+ * only a few requests per second.
+ */
+const requestAllowance = { perSecond: 2_000_000, burst: 20_000_000 };
+const requestCost = 40_000;
+/** Callers whose requests and responses carry Lamport timestamps. */
+const usesLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
+
+export function createRoutes(components: RouteComponents, options: RouteOptions): HttpHandler {
+  const { clusters, handlers, pages } = components;
+  const app = new Hono();
+  const failure = createErrorHandler(options.onError);
+  const authorise = authoriser(components, options);
+  const requests = new Allowance(components.clock, requestAllowance);
+  const methods = new Map<string, string[]>();
+
+  for (const [name, endpoint] of Object.entries(endpoints) as [EndpointName, Endpoint][]) {
+    const path = endpoint.path.replace(/\{(\w+)\}/g, ':$1');
+    const handler = handlers[name] as unknown as (call: Call) => Promise<unknown>;
+    methods.set(path, [...(methods.get(path) ?? []), endpoint.method]);
+    app.on(endpoint.method, path, async (context) => {
+      const request = context.req.raw;
+      const params = context.req.param() as Record<string, string>;
+      const { machine, isAdmin = false } = authorise(endpoint.access, request, params.cluster);
+      const record = clusters.byName(params.cluster ?? '');
+      const spend = (cost: number): void => {
+        if (record === undefined || machine === undefined) return;
+        const left = requests.left(record, machine);
+        requests.spend(record, machine, cost);
+        if (left < 0) throw tooMany(machine, -left / requestAllowance.perSecond);
+      };
+      const act = async (): Promise<Response> => {
+        spend(requestCost);
+        const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
+        const limits = { maxBodyBytes, charge: spend, isUntrusted: machine !== undefined };
+        const parsed = await parseRequest(endpoint, request, params, limits);
+        // Check again: the cluster or the machine may have been replaced while the body arrived.
+        const caller = machine && authorise(endpoint.access, request, params.cluster).machine;
+        const answer = await handler({ ...parsed, machine: caller, isAdmin, request } as unknown as Call);
+        return respond(endpoint, answer);
+      };
+      if (record === undefined || !usesLamport.has(endpoint.access)) return act();
+      // A joining agent's timestamp is merged only after its join secret has been verified.
+      const stamp = lamportOf(request.headers);
+      if (machine !== undefined) clusters.receiveLamport(record, stamp);
+      const response = await act().catch(failure);
+      if (machine === undefined && response.ok) clusters.receiveLamport(record, stamp);
+      response.headers.set(lamportHeader, String(clusters.sendLamport(record)));
+      return response;
+    });
+  }
+  for (const [path, answer] of options.isClosed ? [] : documentsOf(options.version, pages)) {
+    app.get(path, answer);
+    methods.set(path, ['GET']);
+  }
+  for (const [path, allowed] of methods) {
+    app.all(path, (context) =>
+      problemResponse(
+        {
+          code: 'method-not-allowed',
+          detail: `${context.req.method} is not allowed here. Use ${allowed.join(' or ')}.`,
+        },
+        { allow: allowed.join(', ') },
+      ),
+    );
+  }
+  app.notFound((context) =>
+    problemResponse({ code: 'not-found', detail: `Unknown path ${context.req.path}. See /docs.` }),
+  );
+  app.onError(failure);
+  return (request) => app.fetch(request);
+}
+
+/** The static documents. They are public because they contain no cluster data. */
+function documentsOf(
+  version: string,
+  pages: Pages | undefined,
+): readonly (readonly [path: string, answer: () => Response | Promise<Response>])[] {
+  let document: Uint8Array | undefined;
+  const openApi = () => {
+    document ??= new TextEncoder().encode(JSON.stringify(openApiDocument(version)));
+    return new Response(inChunks(document), { headers: { 'content-type': 'application/json' } });
+  };
+  return [
+    ['/openapi.json', openApi],
+    ...(pages === undefined
+      ? []
+      : ([
+          ['/', pages.dashboard],
+          ['/docs', pages.docs],
+          ...Object.keys(swaggerUiFiles).map(
+            (name) => [`/docs/${name}`, () => pages.swaggerUi(name as SwaggerUiFile)] as const,
+          ),
+        ] as const)),
+  ];
+}
+
+/** Converts errors to problem documents, and reports internal and store errors to `onError`. */
+function createErrorHandler(onError: (message: string) => void): (error: Error) => Response {
+  return (error) => {
+    if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
+    if (error instanceof StudyRefusal) return problemResponse(error.problem);
+    if (error instanceof StoreError) {
+      onError(error.message);
+      return problemResponse({
+        code: 'store-unavailable',
+        detail: `The store failed (${error.message}). Check it, then try again.`,
+      });
+    }
+    onError(error.stack ?? error.message);
+    return problemResponse({
+      code: 'internal',
+      detail: 'The control API failed unexpectedly. Please report this with its log.',
+    });
+  };
+}
+
+/** `machine` is set for agent endpoints. */
+type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
+
+const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i.exec(authorization)?.[1];
+
+/** Creates the access check. It throws ProblemError on failure. */
+function authoriser({ compute, clusters, signIns }: RouteComponents, options: RouteOptions) {
+  const admin = hashText(compute, options.adminToken);
+  const viewer = options.viewerToken === undefined ? undefined : hashText(compute, options.viewerToken);
+  return (access: Access, request: Request, cluster: string | undefined): Caller => {
+    if (access === 'anyone' || access === 'joiner') return {};
+    const token = bearerToken(request.headers.get('authorization') ?? '');
+    if (token === undefined) throw unauthorized('send a token as `authorization: Bearer …`');
+    const hash = hashText(compute, token);
+    const isAdmin = equalSecrets(hash, admin) || signIns.hasSession(hash);
+    const isViewer = viewer !== undefined && equalSecrets(hash, viewer);
+    if (access === 'agent') {
+      if (isAdmin || isViewer) throw forbidden('this endpoint requires an agent token');
+      const record = clusters.byName(cluster ?? '');
+      // Respond with `not-found` instead of `unauthorized`, so that the agent learns that its cluster was
+      // deleted.
+      if (record === undefined) throw noCluster(cluster ?? '');
+      const machine = record.machineByToken(hash);
+      if (machine === undefined) throw unauthorized('Unknown token. Join the cluster first.');
+      return { machine };
+    }
+    if (isAdmin || (isViewer && access === 'viewer')) return { isAdmin };
+    if (isViewer) throw forbidden('The viewer token is read-only. Use the admin token.');
+    throw unauthorized('unknown token');
+  };
+}
+
+function respond(endpoint: Endpoint, answer: unknown): Response {
+  const headers = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
+  if (endpoint.response === 'none') return new Response(null, { status: endpoint.status, headers });
+  if (answer instanceof Response) {
+    for (const [name, value] of Object.entries(headers)) answer.headers.set(name, value);
+    return answer;
+  }
+  return new Response(JSON.stringify(answer), {
+    status: endpoint.status,
+    headers: { ...headers, 'content-type': 'application/json' },
+  });
+}
+
+const unauthorized = (detail: string) => new ProblemError({ code: 'unauthorized', detail });
+const forbidden = (detail: string) => new ProblemError({ code: 'forbidden', detail });
+const noCluster = (name: string) =>
+  new ProblemError({ code: 'not-found', detail: `there is no cluster ${name}` });

@@ -1,0 +1,44 @@
+/** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
+import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
+import type { Studies } from '../ports/studies.ts';
+import type { Handlers } from './handlers.ts';
+import { ProblemError } from './problems.ts';
+
+export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, keyof typeof studyEndpoints> {
+  const studies = (): Studies => {
+    if (port !== undefined) return port;
+    const detail = 'This control API cannot create clusters for runs. Use the process, docker or aws runner.';
+    throw new ProblemError({ code: 'runs-not-possible', detail });
+  };
+  return {
+    createStudy: async ({ body }) => studies().createStudy(body),
+    listStudies: async ({ query }) => pageOf(port?.studies() ?? [], query),
+    getStudy: async ({ params }) => studies().study(params.study),
+    cancelStudy: async ({ params }) => studies().cancelStudy(params.study),
+    getStudyAnswer: async ({ params }) => studies().answer(params.study),
+    getStudyReport: async ({ params }) =>
+      document('text/html', await studies().studyFile(params.study, 'report')),
+    getStudyTable: async ({ params }) =>
+      document('text/csv', await studies().studyFile(params.study, 'table')),
+    listScenarios: async () => port?.scenarios() ?? [],
+    createRun: async ({ body }) => studies().createRun(body),
+    listRuns: async ({ query }) => pageOf(port?.runs(query.study) ?? [], query),
+    getRun: async ({ params }) => studies().run(params.run),
+    cancelRun: async ({ params }) => studies().cancelRun(params.run),
+    listRunEvents: async ({ params, query }) => studies().events(params.run, query),
+    listRunSamples: async ({ params, query }) => studies().samples(params.run, query),
+    getRunReport: async ({ params }) => document('text/html', await studies().runReport(params.run)),
+  };
+}
+
+function pageOf<T>(all: readonly T[], { cursor, limit }: PageQuery): Page<T> {
+  const next = cursor + limit;
+  return { items: all.slice(cursor, next), ...(next < all.length && { next }) };
+}
+
+/** Results quote the nodes' output, so a browser must not give them the rights of the dashboard. */
+function document(type: string, text: string): Response {
+  return new Response(text, {
+    headers: { 'content-type': `${type}; charset=utf-8`, 'content-security-policy': 'sandbox' },
+  });
+}

@@ -1,0 +1,32 @@
+/** The handlers of the endpoints with which the dashboard signs in and watches a cluster. */
+
+import type { Session, watchEndpoints } from '@skep/contract';
+import type { Liveness } from '../agents/liveness.ts';
+import type { SwarmWatch } from '../agents/swarm-watch.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Handlers } from './handlers.ts';
+import type { SignIns } from './sign-ins.ts';
+
+export interface WatchComponents {
+  readonly liveness: Liveness;
+  readonly signIns: SignIns;
+  readonly swarmWatch: SwarmWatch;
+  readonly features: Omit<Session, 'role'>;
+}
+
+export function createWatchHandlers(
+  { liveness, signIns, swarmWatch, features }: WatchComponents,
+  find: (cluster: string) => ClusterRecord,
+): Pick<Handlers, Exclude<keyof typeof watchEndpoints, 'getMetrics'>> {
+  return {
+    getSession: async ({ isAdmin }) => ({ role: isAdmin ? 'admin' : 'viewer', ...features }),
+    createSignInCode: async () => ({ code: signIns.createCode() }),
+    signIn: async ({ body }) => ({ token: signIns.redeem(body.code) }),
+    signOut: async ({ request }) =>
+      void signIns.end(request.headers.get('authorization')!.split(' ').at(-1)!),
+    listSamples: async ({ params, query }) =>
+      liveness.history(find(params.cluster).uid)?.after(query.after, query.limit, query.step) ?? [],
+    listPieces: async ({ params }) => swarmWatch.pieces(find(params.cluster), params.infoHash),
+    listLinks: async ({ params }) => swarmWatch.links(find(params.cluster), params.infoHash),
+  };
+}

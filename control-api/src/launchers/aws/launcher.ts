@@ -1,0 +1,340 @@
+/**
+ * Runs machines as EC2 instances. The launcher calls the deployment's Lambda functions, because only they
+ * have the EC2 permissions, and learns of exits from EC2 events. It has no durable state, so it can restart
+ * or run next to another launcher at any time.
+ */
+import type { LambdaClient } from '@aws-sdk/client-lambda';
+import type { SQSClient } from '@aws-sdk/client-sqs';
+import {
+  ClusterUid,
+  ConsoleAnswer,
+  type DeployRequest,
+  LaunchAnswer,
+  type LaunchOutcome,
+  ListAnswer,
+  type ListedInstance,
+  type MachineOrder,
+  type NodeSubnet,
+  TeardownAnswer,
+  type TeardownRequest,
+} from '@skep/contract';
+import type { Clock, Timer } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
+import type * as z from 'zod';
+import {
+  LaunchError,
+  type LaunchedMachine,
+  type Launcher,
+  type LaunchRequest,
+  type MachineExit,
+  type MachineRef,
+  type SlotAddresses,
+} from '../../ports/launcher.ts';
+import { WatchedMachines } from '../watched-machines.ts';
+import { AwsAddresses } from './addresses.ts';
+import { Batcher } from './batcher.ts';
+import { InstanceEvents } from './events.ts';
+import { AwsFunctions } from './functions.ts';
+
+export interface AwsLauncherComponents {
+  readonly clock: Clock;
+  /** The client's timeout must be at least as long as the timeout of the functions. */
+  readonly lambda: LambdaClient;
+  readonly sqs: SQSClient;
+}
+
+export interface AwsLauncherOptions {
+  readonly deployFunction: string;
+  readonly teardownFunction: string;
+  /** URL of the SQS queue that receives events about stopped and terminated instances. */
+  readonly eventsQueue: string;
+  readonly subnets: readonly NodeSubnet[];
+  /** Receives errors from background work. */
+  readonly onError?: (message: string) => void;
+}
+
+interface Known {
+  readonly machine: MachineRef;
+  readonly instanceId: string;
+  readonly sinceMs: number;
+}
+
+const batchDelayMs = 5;
+/** Max launches per Lambda call. Further launches go into parallel calls. */
+const maxLaunchBatch = 25;
+/**
+ * EC2 allows two RunInstances calls per second:
+ * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
+ */
+const launchEveryMs = 500;
+const maxStopBatch = 100;
+/** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
+const stopWaitMs = 8_000;
+const forgetWaitMs = 60_000;
+/** EC2's instance list can lag behind its events, so each event is checked up to this many times. */
+const maxChecks = 5;
+const recheckMs = 1_000;
+/** Interval between checks of all watched instances, in case an event is lost. */
+const sweepMs = 60_000;
+/** Max events to keep for unknown instances. An event can arrive before the launch returns. */
+const maxUnknownExits = 1_000;
+const maxListed = 200;
+/** EC2 keeps only this much console output. */
+const maxConsoleBytes = 65_536;
+
+export class AwsLauncher implements Launcher {
+  /**
+   * An instance takes almost a minute to terminate, so a low limit would make large clusters slow to delete.
+   */
+  readonly maxConcurrency = 100;
+  readonly #clock: Clock;
+  readonly #options: AwsLauncherOptions;
+  readonly #functions: AwsFunctions;
+  readonly #addresses: AwsAddresses;
+  readonly #events: InstanceEvents;
+  readonly #launches: Batcher<LaunchRequest, LaunchOutcome>;
+  readonly #stops: Batcher<MachineRef, boolean>;
+  /** Machines that are believed to be alive, by token. `#tokens` maps instance IDs to these tokens. */
+  readonly #known = new WatchedMachines<Known>();
+  readonly #tokens = new Map<string, string>();
+  readonly #unknownExits = new Set<string>();
+  /** Termination errors that have already been reported. */
+  readonly #reportedErrors = new Set<string>();
+  #sweepTimer: Timer | undefined;
+  #closed = false;
+
+  constructor(components: AwsLauncherComponents, options: AwsLauncherOptions) {
+    const { clock, sqs } = components;
+    this.#clock = clock;
+    this.#options = options;
+    this.#functions = new AwsFunctions(components);
+    this.#addresses = new AwsAddresses({ clock }, options);
+    this.#launches = new Batcher(
+      { clock, keyOf: ({ machine }) => machine.token, runBatch: (requests) => this.#launchAll(requests) },
+      { batchDelayMs, maxBatchSize: maxLaunchBatch, everyMs: launchEveryMs },
+    );
+    this.#stops = new Batcher(
+      { clock, keyOf: ({ token }) => token, runBatch: (machines) => this.#stopAll(machines) },
+      { batchDelayMs, maxBatchSize: maxStopBatch },
+    );
+    this.#events = new InstanceEvents(
+      { clock, sqs, onExits: (instanceIds) => this.#onExits(instanceIds) },
+      { queueUrl: options.eventsQueue, onError: (message) => this.#reportError(message) },
+    );
+    this.#sweepLater();
+  }
+
+  /** Stops watching. The machines keep running. */
+  close(): void {
+    this.#closed = true;
+    this.#events.close();
+    this.#sweepTimer?.cancel();
+    this.#known.close();
+  }
+
+  async allocate(
+    count: number,
+    taken: readonly SlotAddresses[],
+    { zones = [] }: { zones?: readonly (string | undefined)[] },
+  ): Promise<readonly SlotAddresses[]> {
+    return this.#addresses.allocate(count, taken, zones);
+  }
+
+  /** Every machine starts with an empty disk, which is deleted with the instance. */
+  async launch(request: LaunchRequest): Promise<LaunchedMachine> {
+    const { machine } = request;
+    const outcome = await this.#launches.add(request).catch((error: Error) => {
+      throw new LaunchError('not-launched', error.message, { cause: error });
+    });
+    switch (outcome.outcome) {
+      case 'launched':
+        this.#adopt(machine, outcome.instanceId);
+        if (this.#unknownExits.delete(outcome.instanceId)) this.#checkInBackground(outcome.instanceId);
+        return { machine, name: outcome.instanceId };
+      case 'exited': {
+        const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';
+        // Adopt the machine first, because only exits of watched machines are reported.
+        this.#adopt(machine, name);
+        this.#exited(machine.token, outcome.evidence);
+        return { machine, name };
+      }
+      default:
+        throw new LaunchError(outcome.outcome, outcome.message);
+    }
+  }
+
+  /** Ignores `graceMs`, because EC2 applies its own shutdown timeout. */
+  async stop(machine: MachineRef): Promise<void> {
+    while (!(await this.#stops.add(machine))) {
+      if (this.#closed) throw new Error('the launcher was closed while the machine was still shutting down');
+    }
+    this.#exited(machine.token, 'terminated by teardown');
+  }
+
+  /** Ignores `power`, because the disk is always deleted with the instance. */
+  async kill(machine: MachineRef): Promise<void> {
+    // Skip teardown if the machine does not exist, because teardown would cancel its future launch.
+    if (!this.#known.has(machine.token)) await this.list(machine.clusterUid);
+    if (this.#known.has(machine.token))
+      await this.#tearDown({ scope: 'machines', machines: [machine], waitMs: 0 });
+  }
+
+  async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
+    if (clusterUid !== undefined && !ClusterUid.safeParse(clusterUid).success) return [];
+    const listed = await this.#listed(clusterUid === undefined ? {} : { clusterUid });
+    return listed.filter(isAlive).map(({ machine, instanceId }) => {
+      this.#adopt(machine, instanceId);
+      return { machine, name: instanceId };
+    });
+  }
+
+  watch(onExit: (exit: MachineExit) => void): () => void {
+    return this.#known.listen(onExit);
+  }
+
+  /** Returns the tail of the console output, which EC2 updates every few minutes. */
+  async logs(machine: MachineRef, tailBytes: number): Promise<string> {
+    const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, maxConsoleBytes) } as const;
+    const { text } = await this.#deploy(asked, ConsoleAnswer);
+    return text;
+  }
+
+  async forget(clusterUid: string): Promise<void> {
+    for (;;) {
+      const { state } = await this.#tearDown({ scope: 'cluster', clusterUid, waitMs: forgetWaitMs });
+      if (state === 'gone') return;
+      if (this.#closed) throw new Error('the launcher was closed while the cluster was still shutting down');
+    }
+  }
+
+  async #launchAll(requests: readonly LaunchRequest[]): Promise<readonly LaunchOutcome[]> {
+    const machines = requests.map(orderOf);
+    const { outcomes } = await this.#deploy({ action: 'launch', machines }, LaunchAnswer);
+    const byToken = new Map(outcomes.map((outcome) => [outcome.token, outcome]));
+    return requests.map(({ machine: { token } }) => {
+      const missing = `${this.#options.deployFunction} returned no outcome for this machine`;
+      return byToken.get(token) ?? { token, outcome: 'not-launched', message: missing };
+    });
+  }
+
+  /** Returns, for each machine, whether the teardown function has confirmed its termination. */
+  async #stopAll(machines: readonly MachineRef[]): Promise<readonly boolean[]> {
+    const { gone, left } = await this.#tearDown({
+      scope: 'machines',
+      machines: [...machines],
+      waitMs: stopWaitMs,
+    });
+    for (const each of left.filter((message) => /could not be terminated/.test(message)))
+      this.#reportErrorOnce(each);
+    return machines.map(({ token }) => gone.includes(token));
+  }
+
+  #deploy<Answer extends z.ZodType>(request: DeployRequest, answer: Answer): Promise<z.infer<Answer>> {
+    return this.#functions.call(this.#options.deployFunction, request, answer);
+  }
+
+  #tearDown(request: TeardownRequest): Promise<TeardownAnswer> {
+    return this.#functions.call(this.#options.teardownFunction, request, TeardownAnswer);
+  }
+
+  async #listed(which: { clusterUid?: string; instanceIds?: string[] }): Promise<ListedInstance[]> {
+    return (await this.#deploy({ action: 'list', ...which }, ListAnswer)).instances;
+  }
+
+  async #onExits(instanceIds: readonly string[]): Promise<void> {
+    for (const instanceId of instanceIds) {
+      if (this.#tokens.has(instanceId)) continue;
+      this.#unknownExits.add(instanceId);
+      if (this.#unknownExits.size > maxUnknownExits) this.#unknownExits.delete([...this.#unknownExits][0]!);
+    }
+    await this.#check(instanceIds.filter((instanceId) => this.#tokens.has(instanceId)));
+  }
+
+  #checkInBackground(instanceId: string): void {
+    this.#check([instanceId]).catch((error: Error) => {
+      this.#reportError(`cannot check whether ${instanceId} has exited (${error.message}); will retry`);
+    });
+  }
+
+  /** Reports the instances that have exited. Checks the others again, because the list may be out of date. */
+  async #check(instanceIds: readonly string[]): Promise<void> {
+    let open = [...instanceIds];
+    for (let check = 1; open.length > 0 && !this.#closed; check++) {
+      const alive = await this.#reportExits(open);
+      open = open.filter((instanceId) => alive.has(instanceId));
+      if (check === maxChecks) return;
+      if (open.length > 0) {
+        await sleep(this.#clock, recheckMs);
+      }
+    }
+  }
+
+  /** Reports the instances that have exited and returns those that are alive. */
+  async #reportExits(instanceIds: readonly string[]): Promise<ReadonlySet<string>> {
+    const listed = await this.#listed({ instanceIds: [...instanceIds] });
+    const alive = new Set(listed.filter(isAlive).map(({ instanceId }) => instanceId));
+    for (const instanceId of instanceIds) {
+      const token = this.#tokens.get(instanceId);
+      if (token === undefined || alive.has(instanceId)) continue;
+      const state = listed.find((each) => each.instanceId === instanceId)?.state ?? 'terminated';
+      this.#exited(token, `its instance ${instanceId} is ${state}`);
+    }
+    return alive;
+  }
+
+  #sweepLater(): void {
+    this.#sweepTimer = this.#clock.setTimer(sweepMs, async () => {
+      try {
+        await this.#sweep();
+      } catch (error) {
+        this.#reportError(`the periodic check of instances failed: ${(error as Error).message}`);
+      }
+      if (!this.#closed) this.#sweepLater();
+    });
+  }
+
+  async #sweep(): Promise<void> {
+    // Skip new instances, which EC2 may not list yet.
+    const settled = [...this.#known.values()].filter(({ sinceMs }) => this.#clock.now() - sinceMs >= sweepMs);
+    const instanceIds = settled.map(({ instanceId }) => instanceId);
+    for (let start = 0; start < instanceIds.length; start += maxListed) {
+      await this.#reportExits(instanceIds.slice(start, start + maxListed));
+    }
+  }
+
+  #adopt(machine: MachineRef, instanceId: string): void {
+    if (this.#known.has(machine.token)) return;
+    this.#known.set(machine.token, { machine, instanceId, sinceMs: this.#clock.now() });
+    this.#tokens.set(instanceId, machine.token);
+  }
+
+  #exited(token: string, evidence: string): void {
+    const known = this.#known.get(token);
+    if (known === undefined) return;
+    this.#tokens.delete(known.instanceId);
+    this.#known.exited(known.machine, evidence);
+  }
+
+  #reportErrorOnce(message: string): void {
+    if (this.#reportedErrors.has(message)) return;
+    this.#reportedErrors.add(message);
+    this.#reportError(message);
+  }
+
+  #reportError(message: string): void {
+    if (!this.#closed) this.#options.onError?.(message);
+  }
+}
+
+function orderOf({ machine, config, placement, emptyDisk }: LaunchRequest): MachineOrder {
+  return {
+    machine,
+    config,
+    ...(placement === undefined ? {} : { placement }),
+    ...(emptyDisk === undefined ? {} : { emptyDisk }),
+  };
+}
+
+function isAlive({ state }: ListedInstance): boolean {
+  return state === 'pending' || state === 'running';
+}

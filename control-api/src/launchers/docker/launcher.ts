@@ -1,0 +1,353 @@
+/**
+ * Runs machines as Docker containers. All durable state is in Docker's own objects:
+ * - Each token maps to one container name, and Docker rejects duplicate names.
+ * - An exited container is kept as the record that its token was used.
+ * - A token that is stopped before its launch gets a tombstone, a container that never starts.
+ * - Each slot has a volume, which it keeps across generations.
+ * - Each cluster has a network, in which each slot has a fixed address.
+ */
+import type { ClientSupport } from '@skep/contract';
+import type { Host } from '@skep/p2p-core/host';
+import { KeyedQueue } from '@skep/p2p-core/timing';
+import {
+  LaunchError,
+  type LaunchedMachine,
+  type Launcher,
+  type LaunchRequest,
+  type MachineExit,
+  type MachineRef,
+  type SlotAddresses,
+} from '../../ports/launcher.ts';
+import { WatchedMachines } from '../watched-machines.ts';
+import { DockerAddresses, subnetOf } from './addresses.ts';
+import {
+  type ContainerLimits,
+  type ContainerParts,
+  cleanerOf,
+  configFiles,
+  containerOf,
+  diskDirectory,
+  evidenceOf,
+  tombstoneOf,
+} from './containers.ts';
+import { DeathWatch } from './deaths.ts';
+import { type ContainerDetails, type DockerEngine, isAlive } from './engine.ts';
+import { asLaunch, EngineError } from './engine-error.ts';
+import { containerName, type Labels, labels, machineOf, networkName } from './naming.ts';
+import { removeLabelled } from './remains.ts';
+import { probeKernel, shapeLink } from './traffic-control.ts';
+
+export interface DockerLauncherOptions {
+  /** Identifies this control API's containers on a shared engine. It must stay the same across restarts. */
+  readonly owner: string;
+  readonly image: string;
+  readonly limits?: ContainerLimits;
+  /** Environment variables for the agents in addition to SKEP_CONFIG, as `NAME=VALUE`. */
+  readonly environment?: readonly string[];
+  /** Files and directories to mount read-only, at the same paths as on the Docker host. */
+  readonly content?: readonly string[];
+  /** Returns this computer's IPv4 ranges, which clusters must not use. */
+  readonly ownRanges?: () => readonly string[];
+  /**
+   * Makes the control API also listen on the gateway address of a cluster's network. If omitted, machines use
+   * the `apiUrl` from the launch request. Rejects with `HostError`.
+   */
+  readonly serveAt?: (address: string) => Promise<ServedAt>;
+}
+
+export interface ServedAt {
+  readonly url: string;
+  close(): Promise<void>;
+}
+
+const shownIdLength = 12;
+
+export class DockerLauncher implements Launcher {
+  readonly #host: Host;
+  readonly #engine: DockerEngine;
+  readonly #options: DockerLauncherOptions;
+  readonly #parts: ContainerParts;
+  readonly #addresses: DockerAddresses;
+  readonly #deaths: DeathWatch;
+  readonly #watched = new WatchedMachines<MachineRef>();
+  /** Serializes the operations on each token. */
+  readonly #queue = new KeyedQueue();
+  /** The control API's listener in each cluster's network, by cluster UID. Undefined without `serveAt`. */
+  readonly #networks = new Map<string, Promise<ServedAt | undefined>>();
+  /** The gateway addresses that the control API listens on. */
+  readonly #apiHosts = new Set<string>();
+
+  constructor(components: { host: Host; engine: DockerEngine }, options: DockerLauncherOptions) {
+    this.#host = components.host;
+    this.#engine = components.engine;
+    this.#options = options;
+    const { owner, image, limits = {}, environment = [], content = [] } = options;
+    this.#parts = { owner, image, limits, environment, content };
+    this.#addresses = new DockerAddresses(components.host, {
+      inUse: async () => [
+        ...(options.ownRanges?.() ?? []),
+        ...(await this.#engine.networks()).flatMap(({ subnets }) => subnets),
+      ],
+      subnetOfCluster: async (clusterUid) => (await this.#networkOf(clusterUid))?.subnets[0],
+    });
+    this.#deaths = new DeathWatch(
+      { clock: components.host.clock, engine: components.engine },
+      {
+        withLabels: this.#ownerLabels(),
+        onDeath: ({ labels: found }) => void this.#onDeath(found),
+        onConnected: () => void this.#checkMissedExits().catch(() => undefined),
+      },
+    );
+  }
+
+  /**
+   * Checks that Docker responds and has the image, then starts listening in the networks of existing
+   * clusters. Rejects with `EngineError`.
+   */
+  async start(): Promise<void> {
+    const { image } = this.#options;
+    if (!(await this.#engine.hasImage(image))) {
+      throw new EngineError(
+        `there is no Docker image ${image}: build it with \`docker build -t ${image} .\``,
+        404,
+      );
+    }
+    for (const { labels: found, subnets } of await this.#engine.networks(this.#ownerLabels())) {
+      const clusterUid = found[labels.cluster];
+      const [subnet] = subnets;
+      if (clusterUid !== undefined && subnet !== undefined)
+        await this.#network(clusterUid, subnet.split('/')[0]!);
+    }
+  }
+
+  /** Stops watching. The machines keep running. */
+  close(): void {
+    this.#deaths.close();
+    this.#watched.close();
+  }
+
+  allocate(
+    count: number,
+    taken: readonly SlotAddresses[],
+    { clusterUid }: { clusterUid: string },
+  ): Promise<readonly SlotAddresses[]> {
+    return this.#addresses.allocate(count, taken, clusterUid);
+  }
+
+  clientSupport(): ClientSupport {
+    return { loopback: false, kernel: probeKernel() };
+  }
+
+  launch(request: LaunchRequest): Promise<LaunchedMachine> {
+    return this.#queue.run(request.machine.token, () => asLaunch(() => this.#launch(request)));
+  }
+
+  async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
+    const { machine, link } = request;
+    const { listen, hasClients } = request.config;
+    for (;;) {
+      const found = await this.#engine.find(containerName(machine));
+      if (found?.labels[labels.calledOff] !== undefined) {
+        throw new LaunchError(
+          'called-off',
+          `${machine.slot}@${machine.generation} was stopped before it was launched`,
+        );
+      }
+      if (found !== undefined && found.state !== 'created') {
+        if (link !== undefined && isAlive(found.state)) await shapeLink(found.pid, listen.host, link);
+        return this.#adopt(machine, found);
+      }
+      const served = await this.#network(machine.clusterUid, listen.host, hasClients);
+      // An interrupted launch can leave a container that never started. Reuse it and write its configuration
+      // again.
+      const id = found?.id ?? (await this.#create(request));
+      if (id === undefined) continue;
+      const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
+      await this.#engine.putFiles(id, diskDirectory, configFiles({ ...request, config }, this.#parts.limits));
+      await this.#engine.start(id).catch(async (error: unknown) => {
+        if (!String(error).includes('Address already in use')) throw error;
+        await this.#engine.freeLeakedAddresses(networkName(machine.clusterUid));
+        await this.#engine.start(id);
+      });
+    }
+  }
+
+  async #create(request: LaunchRequest): Promise<string | undefined> {
+    const { machine } = request;
+    const disk = await this.#diskFor(request);
+    const { clusterUid, slot } = machine;
+    await this.#engine.createVolume(disk, { ...this.#ownerLabels(clusterUid), [labels.slot]: slot });
+    return this.#engine.create(containerName(machine), containerOf(this.#parts, request, disk));
+  }
+
+  /**
+   * Returns the volume of the slot's previous machine, or a new name if there is none or `emptyDisk` is set.
+   */
+  async #diskFor({ machine, emptyDisk }: LaunchRequest): Promise<string> {
+    const { clusterUid, slot } = machine;
+    const before = emptyDisk
+      ? []
+      : (await this.#engine.containers({ ...this.#ownerLabels(clusterUid), [labels.slot]: slot })).flatMap(
+          ({ labels: found }) => {
+            const disk = found[labels.disk];
+            return disk === undefined ? [] : [{ disk, at: launchOrder(found) }];
+          },
+        );
+    const last = before.sort((a, b) => b.at - a.at)[0];
+    return last?.disk ?? containerName(machine);
+  }
+
+  stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
+    return this.#queue.run(machine.token, async () => {
+      for (;;) {
+        const found = await this.#engine.find(containerName(machine));
+        if (found === undefined) {
+          if (await this.#engine.create(containerName(machine), tombstoneOf(this.#parts, machine))) return;
+        } else if (isAlive(found.state)) await this.#engine.stop(found.id, graceMs);
+        else if (found.state !== 'created') return this.#watched.exited(machine, 'stopped');
+        else if (found.labels[labels.calledOff] !== undefined) return;
+        // Remove the container that never started, so that the next iteration can create a tombstone. If it
+        // has started in the meantime, Docker keeps it and the next iteration stops it.
+        else await this.#engine.remove(found.id);
+      }
+    });
+  }
+
+  /** Ignores `power`, because killing a container does not lose unsynced writes. */
+  kill(machine: MachineRef): Promise<void> {
+    return this.#engine.kill(containerName(machine));
+  }
+
+  pause(machine: MachineRef): Promise<void> {
+    return this.#engine.pause(containerName(machine));
+  }
+
+  resume(machine: MachineRef): Promise<void> {
+    return this.#engine.resume(containerName(machine));
+  }
+
+  async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
+    const found = await this.#engine.containers(this.#ownerLabels(clusterUid));
+    return found.flatMap((container) => {
+      const machine = machineOf(this.#host.compute, container.labels);
+      return machine !== undefined && isAlive(container.state) ? [this.#adopt(machine, container)] : [];
+    });
+  }
+
+  watch(onExit: (exit: MachineExit) => void): () => void {
+    this.#deaths.start();
+    return this.#watched.listen(onExit);
+  }
+
+  logs(machine: MachineRef, tailBytes: number): Promise<string> {
+    return this.#engine.logs(containerName(machine), tailBytes);
+  }
+
+  apiHosts(): readonly string[] {
+    return [...this.#apiHosts];
+  }
+
+  async forget(clusterUid: string): Promise<void> {
+    const withLabels = this.#ownerLabels(clusterUid);
+    await removeLabelled(this.#engine, withLabels).catch(async () => {
+      for (const disk of await this.#engine.volumes(withLabels))
+        await this.#engine.run(cleanerOf(this.#options.image, disk, withLabels));
+      await removeLabelled(this.#engine, withLabels);
+    });
+    const served = await this.#networks.get(clusterUid);
+    this.#networks.delete(clusterUid);
+    await served?.close();
+  }
+
+  // ---- exits
+
+  #adopt(machine: MachineRef, { id, state }: Pick<ContainerDetails, 'id' | 'state'>): LaunchedMachine {
+    this.#watched.set(machine.token, machine);
+    if (!isAlive(state)) void this.#reportIfExited(machine);
+    return { machine, name: id.slice(0, shownIdLength) };
+  }
+
+  async #onDeath(found: Labels): Promise<void> {
+    const machine = machineOf(this.#host.compute, found);
+    if (machine !== undefined && this.#watched.has(machine.token)) await this.#reportIfExited(machine);
+  }
+
+  /** Detects exits that happened while the event stream was down. */
+  async #checkMissedExits(): Promise<void> {
+    const living = new Set((await this.list()).map(({ machine }) => machine.token));
+    for (const machine of [...this.#watched.values()]) {
+      if (!living.has(machine.token)) await this.#reportIfExited(machine);
+    }
+  }
+
+  /** Reports the machine's exit and its cause, unless the container is still alive. */
+  async #reportIfExited(machine: MachineRef): Promise<void> {
+    try {
+      const found = await this.#engine.find(containerName(machine));
+      if (found === undefined) this.#watched.exited(machine, 'its container was removed');
+      else if (!isAlive(found.state)) this.#watched.exited(machine, evidenceOf(found));
+    } catch {
+      // Docker is unreachable. All watched machines are checked when the event stream reconnects.
+    }
+  }
+
+  // ---- networks
+
+  async #networkOf(clusterUid: string) {
+    return (await this.#engine.networks(this.#ownerLabels(clusterUid)))[0];
+  }
+
+  /**
+   * Creates the network that contains `address` and makes the control API listen in it, once per cluster.
+   * An internal network has no route to other computers.
+   */
+  #network(clusterUid: string, address: string, isInternal = false): Promise<ServedAt | undefined> {
+    const known = this.#networks.get(clusterUid) ?? this.#openNetwork(clusterUid, address, isInternal);
+    this.#networks.set(clusterUid, known);
+    known.catch(() => this.#networks.delete(clusterUid));
+    return known;
+  }
+
+  async #openNetwork(
+    clusterUid: string,
+    address: string,
+    isInternal: boolean,
+  ): Promise<ServedAt | undefined> {
+    const { cidr, gateway, dynamicRange } = subnetOf(address);
+    if ((await this.#networkOf(clusterUid)) === undefined) {
+      await this.#engine.createNetwork({
+        Name: networkName(clusterUid),
+        Driver: 'bridge',
+        Internal: isInternal,
+        Labels: this.#ownerLabels(clusterUid),
+        IPAM: { Driver: 'default', Config: [{ Subnet: cidr, Gateway: gateway, IPRange: dynamicRange }] },
+      });
+    }
+    const served = await this.#options.serveAt?.(gateway).catch((error: unknown) => {
+      throw new EngineError(
+        `the control API cannot listen on ${gateway}, the gateway of ${networkName(clusterUid)}: run the Docker engine on this computer, or run the control API in a container as compose.yaml does`,
+        undefined,
+        { cause: error },
+      );
+    });
+    if (served === undefined) return undefined;
+    this.#apiHosts.add(gateway);
+    return {
+      url: served.url,
+      close: () => {
+        this.#apiHosts.delete(gateway);
+        return served.close();
+      },
+    };
+  }
+
+  #ownerLabels(clusterUid?: string): Record<string, string> {
+    const { owner } = this.#options;
+    return { [labels.owner]: owner, ...(clusterUid === undefined ? {} : { [labels.cluster]: clusterUid }) };
+  }
+}
+
+/** Sort key that orders a slot's machines by generation, then by attempt. */
+function launchOrder(found: Labels): number {
+  return Number(found[labels.generation]) * 1e6 + Number(found[labels.attempt]);
+}

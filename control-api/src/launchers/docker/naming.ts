@@ -1,0 +1,58 @@
+/**
+ * Names and labels of a cluster's Docker objects. A container's name depends only on its machine. Docker
+ * rejects duplicate names, which guarantees at most one container per token.
+ */
+import type { Compute } from '@skep/p2p-core/host';
+import { type MachineRef, machineRef } from '../../ports/launcher.ts';
+
+export const labels = {
+  /** The control API that owns the object. Several control APIs can share one engine. */
+  owner: 'skep.control-api',
+  cluster: 'skep.cluster',
+  clusterName: 'skep.cluster-name',
+  slot: 'skep.slot',
+  generation: 'skep.generation',
+  attempt: 'skep.attempt',
+  token: 'skep.token',
+  /** Name of the volume that is the slot's disk. */
+  disk: 'skep.disk',
+  /** Marks a tombstone: a container that never starts and blocks the launch of its token. */
+  calledOff: 'skep.called-off',
+} as const;
+
+export type Labels = Readonly<Record<string, string>>;
+
+/** Long enough to distinguish clusters, and short enough to read. */
+const shownUidLength = 12;
+
+export function networkName(clusterUid: string): string {
+  return `skep-${clusterUid.slice(0, shownUidLength)}`;
+}
+
+/** `skep-0123456789ab-peer-1-2.1`: cluster, slot, generation, attempt. */
+export function containerName({ clusterUid, slot, generation, attempt }: Omit<MachineRef, 'token'>): string {
+  return `${networkName(clusterUid)}-${slot}-${generation}.${attempt}`;
+}
+
+export function machineLabels(owner: string, machine: MachineRef): Labels {
+  return {
+    [labels.owner]: owner,
+    [labels.cluster]: machine.clusterUid,
+    [labels.slot]: machine.slot,
+    [labels.generation]: String(machine.generation),
+    [labels.attempt]: String(machine.attempt),
+    [labels.token]: machine.token,
+  };
+}
+
+/** Returns the machine that the labels identify, or undefined if they are missing or inconsistent. */
+export function machineOf(compute: Pick<Compute, 'hash'>, from: Labels): MachineRef | undefined {
+  const clusterUid = from[labels.cluster];
+  const slot = from[labels.slot];
+  const generation = Number(from[labels.generation]);
+  const attempt = Number(from[labels.attempt]);
+  if (clusterUid === undefined || slot === undefined) return undefined;
+  if (!Number.isSafeInteger(generation) || !Number.isSafeInteger(attempt)) return undefined;
+  const machine = machineRef(compute, { clusterUid, slot, generation, attempt });
+  return machine.token === from[labels.token] ? machine : undefined;
+}

@@ -1,0 +1,32 @@
+/** Removes Docker objects by label, including objects that a dead control API left behind. */
+import { DockerEngine } from './engine.ts';
+import { type Labels, labels } from './naming.ts';
+
+/** Removes all containers, volumes and networks with these labels. Can fail partway with `EngineError`. */
+export async function removeLabelled(engine: DockerEngine, withLabels: Labels): Promise<void> {
+  const containers = await engine.containers(withLabels);
+  await Promise.all(containers.map(({ id }) => engine.remove(id, { force: true })));
+  const [volumes, networks] = await Promise.all([engine.volumes(withLabels), engine.networks(withLabels)]);
+  const removals = [
+    ...volumes.map((name) => engine.removeVolume(name)),
+    ...networks.map(({ id }) =>
+      engine.removeNetwork(id).catch(async () => {
+        await engine.freeLeakedAddresses(id);
+        await engine.removeNetwork(id);
+      }),
+    ),
+  ];
+  // Finish all removals before reporting a failure, so that the caller sees only the objects that remain.
+  await Promise.allSettled(removals);
+  await Promise.all(removals);
+}
+
+/** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches. */
+export async function removeRemains(matchesOwner: (owner: string) => boolean): Promise<void> {
+  const engine = new DockerEngine();
+  const made = [...(await engine.containers()), ...(await engine.networks())];
+  const owners = new Set(made.flatMap(({ labels: found }) => found[labels.owner] ?? []));
+  for (const owner of owners) {
+    if (matchesOwner(owner)) await removeLabelled(engine, { [labels.owner]: owner });
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Allocates slot addresses on this computer. By default, slots share one loopback address and use different
+ * ports. In clusters with network conditions or partitions, each slot gets its own loopback address. Linux
+ * provides all of 127.0.0.0/8 without setup.
+ */
+import { type Address, type Clock, type Random, randomInt } from '@skep/p2p-core/host';
+import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
+import { findFreePorts, isPortFree } from './ports.ts';
+
+const portsPerSlot = 3;
+const ownNetwork = '127.77';
+const maxOwnHosts = 250 * 250;
+/** New addresses are reserved for this long, because the caller needs time to record them as taken. */
+const reservationMs = 60_000;
+
+interface Reservation {
+  readonly ports: readonly number[];
+  readonly hosts: readonly string[];
+  readonly untilMs: number;
+}
+
+/** The ring and health ports lie this far and twice this far above, so one firewall rule covers the public ports. */
+const fixedSlots = 100;
+
+/** Returns the lowest addresses from `first` on that no slot has. Rejects if a program uses one of their ports. */
+export async function fixedAddresses(
+  first: Address,
+  count: number,
+  taken: readonly SlotAddresses[],
+): Promise<SlotAddresses[]> {
+  const { host } = first;
+  const ports = Array.from({ length: fixedSlots }, (_, at) => first.port + at)
+    .filter((port) => !taken.some(({ listen }) => listen.port === port))
+    .slice(0, count);
+  if (ports.length < count)
+    throw new LaunchError('no-free-address', `fixed ports allow only ${fixedSlots} nodes: use fewer nodes`);
+  const slots = ports.map((port) => ({
+    listen: { host, port },
+    ringPort: port + fixedSlots,
+    healthPort: port + 2 * fixedSlots,
+  }));
+  for (const port of slots.flatMap(({ listen, ringPort, healthPort }) => [
+    listen.port,
+    ringPort,
+    healthPort,
+  ])) {
+    if (!(await isPortFree(host, port)))
+      throw new LaunchError(
+        'no-free-address',
+        `port ${port} on ${host} is in use: choose another first port`,
+      );
+  }
+  return slots;
+}
+
+export class ProcessAddresses {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #host: string;
+  readonly #reservedPorts = new Set<number>();
+  #reservations: Reservation[] = [];
+
+  constructor(components: { clock: Clock; random: Random }, host: string) {
+    this.#clock = components.clock;
+    this.#random = components.random;
+    this.#host = host;
+  }
+
+  /** See `Launcher.allocate`. */
+  async allocate(
+    count: number,
+    taken: readonly SlotAddresses[],
+    ownHosts: boolean,
+  ): Promise<readonly SlotAddresses[]> {
+    this.#dropExpired();
+    const hosts = ownHosts ? this.#ownHosts(count, taken) : [];
+    const reservation = { hosts, ports: [] as number[], untilMs: this.#clock.now() + reservationMs };
+    // Reserve the hosts before the await, so that concurrent calls get different ones.
+    this.#reservations.push(reservation);
+    const takenPorts = new Set(
+      taken.flatMap(({ listen, ringPort, healthPort }) => [listen.port, ringPort, healthPort]),
+    );
+    // Probe only the first host. A port that is free there is almost always free on the others.
+    const host = hosts[0] ?? this.#host;
+    const ports = await findFreePorts(
+      this.#random,
+      host,
+      count * portsPerSlot,
+      this.#reservedPorts,
+      takenPorts,
+    );
+    if (ports === undefined) {
+      throw new LaunchError(
+        'no-free-address',
+        ownHosts
+          ? `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports. On systems other than Linux, which have only 127.0.0.1, create the cluster without network conditions`
+          : `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports`,
+      );
+    }
+    reservation.ports.push(...ports);
+    return Array.from({ length: count }, (_, index) => {
+      const [listen, ring, health] = ports.slice(index * portsPerSlot);
+      return {
+        listen: { host: hosts[index] ?? this.#host, port: listen! },
+        ringPort: ring!,
+        healthPort: health!,
+      };
+    });
+  }
+
+  /**
+   * Picks hosts at random, so that they rarely collide with those of another control API on this computer.
+   */
+  #ownHosts(count: number, taken: readonly SlotAddresses[]): string[] {
+    const used = new Set([
+      ...taken.map(({ listen }) => listen.host),
+      ...this.#reservations.flatMap(({ hosts }) => hosts),
+    ]);
+    if (used.size + count > maxOwnHosts / 2) {
+      throw new LaunchError(
+        'no-free-address',
+        `cannot find ${count} free addresses in ${ownNetwork}.0.0/16: make the cluster smaller`,
+      );
+    }
+    const hosts: string[] = [];
+    while (hosts.length < count) {
+      const index = randomInt(this.#random, maxOwnHosts);
+      const host = `${ownNetwork}.${Math.floor(index / 250) + 1}.${(index % 250) + 1}`;
+      if (used.has(host)) continue;
+      used.add(host);
+      hosts.push(host);
+    }
+    return hosts;
+  }
+
+  #dropExpired(): void {
+    const now = this.#clock.now();
+    const isOld = ({ untilMs }: Reservation) => untilMs <= now;
+    for (const port of this.#reservations.filter(isOld).flatMap(({ ports }) => ports))
+      this.#reservedPorts.delete(port);
+    this.#reservations = this.#reservations.filter((reservation) => !isOld(reservation));
+  }
+}

@@ -1,0 +1,361 @@
+/**
+ * Runs machines as detached processes on this computer. They outlive the control API, which adopts them again
+ * after a restart.
+ *
+ * At most one process ever becomes a token's machine. On startup, an agent claims its token by creating
+ * `machine.json`, and exits with code 17 if the file exists. To cancel a launch, the launcher creates the
+ * file itself. A machine is identified by pid and start time, because the system reuses pids.
+ */
+
+import { spawn } from 'node:child_process';
+import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
+import type { AgentConfig, ClientSupport } from '@skep/contract';
+import type { Address, Host, Timer } from '@skep/p2p-core/host';
+import {
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/p2p-core/process-identity';
+import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/p2p-core/timing';
+import {
+  LaunchError,
+  type LaunchedMachine,
+  type Launcher,
+  type LaunchRequest,
+  type MachineExit,
+  type MachineRef,
+  machineRef,
+  type SlotAddresses,
+} from '../../ports/launcher.ts';
+import { WatchedMachines } from '../watched-machines.ts';
+import { fixedAddresses, ProcessAddresses } from './addresses.ts';
+import { type MachineName, ProcessDirectories } from './directories.ts';
+import { isStartedWith } from './environments.ts';
+import { rotateLog } from './logs.ts';
+import { signalDescendants } from './tree.ts';
+
+export interface ProcessLauncherOptions {
+  /** Root directory for the machines' configurations, logs and data. */
+  readonly directory: string;
+  /** Path of the agent script for Node to run. */
+  readonly agentProgram: string;
+  /** @default 127.0.0.1 */
+  readonly host?: string;
+  /** Gives slots consecutive ports from this address on, instead of random ports on `host`. */
+  readonly firstNode?: Address;
+  /**
+   * Directory to remove if the control API dies without cleaning up an ephemeral cluster. The agents then
+   * exit after `orphanMs` without contact, and the last agent removes the directory.
+   */
+  readonly ephemeralRoot?: string;
+  /** Environment variables for the agents, in addition to SKEP_CONFIG. */
+  readonly environment?: Readonly<Record<string, string | undefined>>;
+}
+
+/** The state of a token's `machine.json`. */
+type Claim = 'none' | 'called-off' | 'unreadable' | ProcessIdentity;
+
+interface Watched {
+  readonly machine: MachineRef;
+  readonly process: ProcessIdentity;
+  /** The exit code or signal. Known only for child processes of this launcher. */
+  evidence?: string;
+}
+
+const pollMs = 150;
+const claimPollMs = 5;
+const EXIT_POLL: Backoff = { firstMs: 2, maxMs: 50 };
+/** How long a launch waits for the agent to claim its token. */
+const claimTimeoutMs = 15_000;
+const logCheckEveryPolls = 40;
+const ownerOnly = 0o600;
+/** V8 would let its space for new objects grow to dozens of MB in each agent. */
+const agentFlags = ['--max-semi-space-size=2'];
+
+export class ProcessLauncher implements Launcher {
+  readonly hasExtraAddresses = true;
+  readonly #host: Host;
+  readonly #options: ProcessLauncherOptions;
+  readonly #addresses: ProcessAddresses;
+  readonly #directories: ProcessDirectories;
+  readonly #watched = new WatchedMachines<Watched>();
+  /** Running child processes by token, including duplicates that found the token already claimed. */
+  readonly #children = new Map<string, Set<ProcessIdentity>>();
+  /** Serializes the operations on each token. */
+  readonly #queue = new KeyedQueue();
+  /** Agents that start later find the compiled code of the first ones in Node's cache. */
+  readonly #starts = new Semaphore(2 * availableParallelism());
+  #polls = 0;
+  #timer: Timer | undefined;
+
+  constructor(components: { host: Host }, options: ProcessLauncherOptions) {
+    this.#host = components.host;
+    this.#options = options;
+    this.#addresses = new ProcessAddresses(components.host, options.host ?? '127.0.0.1');
+    this.#directories = new ProcessDirectories(options.directory);
+  }
+
+  /** Stops watching. The machines keep running. */
+  close(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#watched.close();
+  }
+
+  allocate(
+    count: number,
+    taken: readonly SlotAddresses[],
+    { ownHosts = false }: { clusterUid: string; ownHosts?: boolean },
+  ): Promise<readonly SlotAddresses[]> {
+    const { firstNode } = this.#options;
+    if (firstNode !== undefined && !ownHosts) return fixedAddresses(firstNode, count, taken);
+    return this.#addresses.allocate(count, taken, ownHosts);
+  }
+
+  launch(request: LaunchRequest): Promise<LaunchedMachine> {
+    return this.#queue.run(request.machine.token, async () => {
+      const { machine } = request;
+      const known = this.#claim(machine);
+      // If a process died while writing the claim, no other process can claim this token.
+      if (known === 'called-off' || (known === 'unreadable' && !this.#hasProcess(machine))) {
+        throw new LaunchError(
+          'called-off',
+          `${machine.slot}@${machine.generation} was stopped before it was launched`,
+        );
+      }
+      if (typeof known === 'object') return this.#adopt(machine, known);
+      await this.#prepare(request);
+      const claimed = await this.#starts.run(() => this.#spawn(machine));
+      return this.#adopt(machine, claimed);
+    });
+  }
+
+  stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
+    return this.#queue.run(machine.token, async () => {
+      const claim = await this.#claimOrCallOff(machine);
+      if (claim !== 'called-off') await this.#terminate(claim, graceMs);
+      // Also stop duplicate child processes, which found the token already claimed.
+      for (const child of this.#children.get(machine.token) ?? []) await this.#terminate(child, graceMs);
+      this.#watched.exited(machine, 'stopped');
+    });
+  }
+
+  /** Processes share this computer's loopback interface, which Skep must not shape. */
+  clientSupport(): ClientSupport {
+    return { loopback: true, kernel: 'none' };
+  }
+
+  /** Ignores `power`, because killing a process does not lose unsynced writes. */
+  async kill(machine: MachineRef): Promise<void> {
+    this.#signal(machine, 'SIGKILL');
+  }
+
+  async pause(machine: MachineRef): Promise<void> {
+    this.#signal(machine, 'SIGSTOP');
+  }
+
+  async resume(machine: MachineRef): Promise<void> {
+    this.#signal(machine, 'SIGCONT');
+  }
+
+  async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
+    const living: LaunchedMachine[] = [];
+    for (const name of this.#directories.machines(clusterUid)) {
+      const machine = machineRef(this.#host.compute, name);
+      const claim = this.#claim(machine);
+      if (typeof claim === 'object' && isAlive(claim)) living.push(this.#adopt(machine, claim));
+    }
+    return living;
+  }
+
+  watch(onExit: (exit: MachineExit) => void): () => void {
+    return this.#watched.listen(onExit);
+  }
+
+  async logs(machine: MachineRef, tailBytes: number): Promise<string> {
+    let file: number;
+    try {
+      file = openSync(this.#directories.log(machine), 'r');
+    } catch {
+      return '';
+    }
+    try {
+      const { size } = fstatSync(file);
+      const tail = new Uint8Array(Math.min(size, tailBytes));
+      const length = readSync(file, tail, 0, tail.length, size - tail.length);
+      return new TextDecoder().decode(tail.subarray(0, length));
+    } finally {
+      closeSync(file);
+    }
+  }
+
+  async forget(clusterUid: string): Promise<void> {
+    await rm(this.#directories.cluster(clusterUid), { recursive: true, force: true });
+  }
+
+  #signal(machine: MachineRef, signal: NodeJS.Signals): void {
+    const claim = this.#claim(machine);
+    if (typeof claim !== 'object' || !signalProcess(claim, signal)) return;
+    if (signal === 'SIGSTOP' || signal === 'SIGCONT') signalDescendants(claim.pid, signal);
+  }
+
+  /** Creates the machine's directories and configuration file. Idempotent. */
+  async #prepare({ machine, config, ephemeral, emptyDisk }: LaunchRequest): Promise<void> {
+    const path = this.#directories.config(machine);
+    const dataDirectory = this.#directories.data(machine);
+    // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
+    // process may be using it.
+    if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
+    await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
+    await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
+    const fullConfig = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
+    // Write and rename, so that an agent that is already starting never reads a partial file.
+    await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: ownerOnly });
+    await rename(`${path}.new`, path);
+  }
+
+  #ephemeral(machine: MachineRef): Pick<AgentConfig, 'ephemeralDirectory' | 'ephemeralRoot'> {
+    const { ephemeralRoot } = this.#options;
+    const ephemeralDirectory = this.#directories.slot(machine);
+    return { ephemeralDirectory, ...(ephemeralRoot ? { ephemeralRoot } : {}) };
+  }
+
+  /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
+  async #spawn(machine: MachineRef): Promise<ProcessIdentity> {
+    const log = openSync(this.#directories.log(machine), 'a', ownerOnly);
+    const child = spawn(process.execPath, [...agentFlags, this.#options.agentProgram], {
+      cwd: this.#directories.machine(machine),
+      detached: true,
+      stdio: ['ignore', log, log],
+      env: { ...this.#options.environment, SKEP_CONFIG: this.#directories.config(machine) },
+    });
+    closeSync(log);
+    child.unref();
+    const self = child.pid === undefined ? undefined : identifyProcess(child.pid);
+    let ended: string | undefined;
+    const siblings = this.#children.get(machine.token) ?? new Set();
+    this.#children.set(machine.token, siblings);
+    if (self !== undefined) siblings.add(self);
+    const onEnd = (evidence: string): void => {
+      ended = evidence;
+      if (self !== undefined) siblings.delete(self);
+      if (siblings.size === 0) this.#children.delete(machine.token);
+      const watched = this.#watched.get(machine.token);
+      if (watched?.process.pid === child.pid) this.#watched.exited(machine, evidence);
+    };
+    child.once('error', (error) => onEnd(error.message));
+    child.once('exit', (code, signal) =>
+      onEnd(signal === null ? `exit code ${code}` : `killed by ${signal}`),
+    );
+
+    const deadline = this.#host.clock.now() + claimTimeoutMs;
+    for (;;) {
+      // Read `ended` before the claim. In the other order, a child could claim and exit between the two
+      // reads.
+      const exitReason = ended;
+      const claim = this.#claim(machine);
+      if (typeof claim === 'object') {
+        if (claim.pid === child.pid && exitReason !== undefined)
+          this.#rememberEvidence(machine, claim, exitReason);
+        return claim;
+      }
+      if (exitReason !== undefined) {
+        throw new LaunchError(
+          'not-launched',
+          `the agent exited during startup (${exitReason}); see its log for the reason`,
+        );
+      }
+      if (this.#host.clock.now() > deadline) {
+        throw new LaunchError('not-launched', `the agent did not start within ${claimTimeoutMs} ms`);
+      }
+      await sleep(this.#host.clock, claimPollMs);
+    }
+  }
+
+  /** Returns the process that claimed the token. If there is none, cancels the launch permanently. */
+  async #claimOrCallOff(machine: MachineRef): Promise<'called-off' | ProcessIdentity> {
+    await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
+    for (;;) {
+      const claim = this.#claim(machine);
+      if (claim === 'called-off' || typeof claim === 'object') return claim;
+      if (claim === 'none') {
+        try {
+          writeFileSync(this.#directories.claim(machine), '{"calledOff":true}', {
+            flag: 'wx',
+            mode: ownerOnly,
+          });
+          return 'called-off';
+        } catch (error) {
+          if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+        }
+      }
+      // The claim file is incomplete. Its writer is either still writing or has died.
+      if (claim === 'unreadable' && !this.#hasProcess(machine)) return 'called-off';
+      await sleep(this.#host.clock, claimPollMs);
+    }
+  }
+
+  #claim(machine: MachineName): Claim {
+    let text: string;
+    try {
+      text = readFileSync(this.#directories.claim(machine), 'utf8');
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 'none';
+      throw error;
+    }
+    try {
+      const { pid, startTime, calledOff } = JSON.parse(text) as Record<string, unknown>;
+      if (calledOff === true) return 'called-off';
+      if (Number.isSafeInteger(pid) && Number(pid) > 1)
+        return { pid: Number(pid), startTime: String(startTime) };
+    } catch {
+      // The file is only partly written.
+    }
+    return 'unreadable';
+  }
+
+  /** Whether any running process was started with this machine's configuration. */
+  #hasProcess(machine: MachineRef): boolean {
+    if ((this.#children.get(machine.token)?.size ?? 0) > 0) return true;
+    return isStartedWith(`SKEP_CONFIG=${this.#directories.config(machine)}`);
+  }
+
+  async #terminate(target: ProcessIdentity, graceMs: number): Promise<void> {
+    const { clock } = this.#host;
+    const killAtMs = clock.now() + graceMs;
+    if (graceMs > 0) {
+      signalProcess(target, 'SIGTERM');
+      // A paused process handles SIGTERM only after it resumes.
+      signalProcess(target, 'SIGCONT');
+    }
+    for (let polls = 0; isAlive(target); polls++) {
+      if (clock.now() >= killAtMs) signalProcess(target, 'SIGKILL');
+      await sleep(clock, backoffMs(EXIT_POLL, polls));
+    }
+  }
+
+  #adopt(machine: MachineRef, process: ProcessIdentity): LaunchedMachine {
+    if (!this.#watched.has(machine.token)) this.#watched.set(machine.token, { machine, process });
+    this.#timer ??= this.#host.clock.setTimer(pollMs, () => this.#poll());
+    return { machine, name: String(process.pid) };
+  }
+
+  #rememberEvidence(machine: MachineRef, process: ProcessIdentity, evidence: string): void {
+    this.#watched.set(machine.token, { machine, process, evidence });
+  }
+
+  /** Detects exits of adopted machines, which send no exit event, and rotates the logs of all machines. */
+  #poll(): void {
+    this.#timer = undefined;
+    this.#polls += 1;
+    for (const { process, machine, evidence } of this.#watched.values()) {
+      if (evidence !== undefined || !isAlive(process))
+        this.#watched.exited(machine, evidence ?? 'its process is gone');
+      else if (this.#polls % logCheckEveryPolls === 0) rotateLog(this.#directories.log(machine));
+    }
+    if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(pollMs, () => this.#poll());
+  }
+}

@@ -1,0 +1,84 @@
+/** Drives the state machine in lookup.ts: sends its queries and reports the results to it. */
+import type { Address } from '../../../host/host.ts';
+import { familyOf } from '../endpoint.ts';
+import { type KrpcResponse, listedContacts, type QueryBody } from '../krpc.ts';
+import { readId } from '../node-id.ts';
+import type { Rpc } from '../rpc.ts';
+import type { Candidate, Lookup, LookupOptions } from './lookup.ts';
+
+export interface LookupTask {
+  /** 20 bytes. */
+  readonly target: Uint8Array;
+  /** get_peers collects nodes, peers and tokens, and get collects items in place of peers (BEP 44). */
+  readonly method: 'find_node' | 'get_peers' | 'get';
+  /** With get_peers, ask for Bloom filters of the peers (BEP 33). */
+  readonly scrape?: true;
+  /** Start addresses in addition to those from the routing table. */
+  readonly seeds?: readonly Address[];
+  /** Max total queries. Default 100. */
+  readonly maxQueries?: number;
+  readonly avoids?: LookupOptions['avoids'];
+  /** Include each node's token in the result. Default false. */
+  readonly keepsTokens?: boolean;
+  /**
+   * If this returns true, the lookup waits until the nearest slow nodes respond or time out. After one response from
+   * the local network, every node on the internet counts as slow.
+   */
+  isPatient?(): boolean;
+  /** Receives each response, which is valid only during the call. */
+  onResponse?(response: KrpcResponse): void;
+  /** Receives the nearest nodes that responded. Not called if cancelled. */
+  onDone(nearest: Candidate[]): void;
+}
+
+export class RunningLookup {
+  readonly #rpc: Rpc;
+  readonly #lookup: Lookup;
+  readonly #task: LookupTask;
+  readonly #query: QueryBody;
+  #isFinished = false;
+
+  constructor({ rpc, lookup }: { rpc: Rpc; lookup: Lookup }, task: LookupTask, query: QueryBody) {
+    this.#rpc = rpc;
+    this.#lookup = lookup;
+    this.#task = task;
+    this.#query = query;
+  }
+
+  /** Sends as many queries as the lookup allows, and calls `onDone` if it has finished. */
+  advance(): void {
+    if (this.#isFinished) return;
+    const lookup = this.#lookup;
+    for (let next = lookup.next(); next !== undefined; next = lookup.next()) this.#ask(next);
+    if (!lookup.done || (this.#task.isPatient?.() && lookup.hasSlowNodes)) return;
+    this.#isFinished = true;
+    this.#task.onDone(lookup.nearest());
+  }
+
+  /** Stops further queries and callbacks. */
+  cancel(): void {
+    this.#isFinished = true;
+  }
+
+  #ask(candidate: Candidate): void {
+    const lookup = this.#lookup;
+    const isSent = this.#rpc.query(candidate.address, this.#query, {
+      onResponse: (response) => {
+        if (this.#isFinished) return;
+        const listed = listedContacts(response, familyOf(candidate.address.host));
+        lookup.answered(candidate, readId(response.id), listed, response.token);
+        this.#task.onResponse?.(response);
+        this.advance();
+      },
+      onSlow: () => {
+        lookup.slow(candidate);
+        this.advance();
+      },
+      onFailure: () => {
+        lookup.failed(candidate);
+        this.advance();
+      },
+    });
+    if (!isSent) lookup.failed(candidate);
+  }
+}

@@ -1,0 +1,229 @@
+/**
+ * Coordinates a torrent's downloads, uploads and choking. It is created once the metadata is known and the
+ * files have been checked.
+ */
+import type { Host, HostError } from '../../host/host.ts';
+import { pieceHashAt, type TorrentInfo } from '../../metainfo/index.ts';
+import { isLocalhost } from '../../reputation/peer-name.ts';
+import type { Reputation } from '../../reputation/reputation.ts';
+import { Downloads } from '../download/downloads.ts';
+import { Picker } from '../download/picker.ts';
+import type { DepartedPeer } from '../download/picks.ts';
+import type { PieceBudget } from '../download/piece-budget.ts';
+import type { RateLimit } from '../rate.ts';
+import type { TorrentError } from '../status.ts';
+import type { PieceStore } from '../storage/piece-store.ts';
+import { dataLengths } from '../storage/stored-pieces.ts';
+import type { ChokePolicy } from '../upload/choke-policy.ts';
+import { Choker } from '../upload/choker.ts';
+import type { LongQueues } from '../upload/request-queue.ts';
+import { Uploads } from '../upload/uploads.ts';
+import { Haves } from './haves.ts';
+import type { Peer } from './peer.ts';
+
+/** Max number of pieces that are being fetched or stored. `PieceBudget` limits their memory. */
+const MAX_BUFFERED_PIECES = 512;
+/** Interval between checks for stalled peers. */
+const CHECK_INTERVAL_MS = 2_000;
+
+export interface TransferEvents {
+  /** A piece was stored. */
+  onPiece(): void;
+  /** The last piece was stored. */
+  onComplete(): void;
+  /** The peer's address sent every block of a corrupt piece. */
+  onCulprit(peer: Peer | DepartedPeer): void;
+  /** A piece could not be stored. `downloads.resume` retries it. */
+  onStoreError(error: HostError | TorrentError): void;
+}
+
+export interface TransferComponents {
+  readonly host: Host;
+  readonly info: TorrentInfo;
+  readonly store: PieceStore;
+  readonly chokePolicy: ChokePolicy;
+  readonly reputation: Reputation;
+  /** Whether to suggest pieces while seeding. */
+  readonly suggests: boolean;
+  readonly uploadLimit: RateLimit;
+  readonly downloadLimit: RateLimit;
+  readonly pieceBudget: PieceBudget;
+  readonly longQueues: LongQueues;
+  /** All connected peers, including those that have not joined yet. */
+  readonly peers: ReadonlySet<Peer>;
+  readonly events: TransferEvents;
+}
+
+export class Transfer {
+  readonly info: TorrentInfo;
+  readonly store: PieceStore;
+  readonly picker: Picker<Peer>;
+  readonly downloads: Downloads<Peer>;
+  readonly uploads: Uploads<Peer>;
+  readonly #parts: TransferComponents;
+  readonly #choker: Choker<Peer>;
+  readonly #haves: Haves;
+  #nextCheckMs = 0;
+
+  constructor(components: TransferComponents) {
+    const { host, info, store, suggests, uploadLimit, downloadLimit, reputation, events } = components;
+    const { clock, random, payload } = host;
+    const budget = components.pieceBudget;
+    this.#parts = components;
+    this.info = info;
+    this.store = store;
+    const allocate = (dataBytes: number, index: number) => {
+      const piece = payload.allocatePiece(Math.max(dataBytes, pieceHashAt(info, index).length));
+      // No peer is asked for the padding at the end, but the hash may cover it.
+      if (piece.length > dataBytes)
+        payload.fillPiece(piece, dataBytes, new Uint8Array(piece.length - dataBytes));
+      return piece;
+    };
+    const picker = new Picker<Peer>(
+      { random, allocate, budget, have: store.have },
+      {
+        pieceCount: info.pieceCount,
+        pieceLength: info.pieceLength,
+        length: info.length,
+        dataLengths: dataLengths(info),
+        wanted: store.have.wanted,
+        maxPieces: MAX_BUFFERED_PIECES,
+      },
+    );
+    this.picker = picker;
+    this.uploads = new Uploads({
+      clock,
+      random,
+      info,
+      store,
+      picker,
+      suggests,
+      limit: uploadLimit,
+      longQueues: components.longQueues,
+      onSent: (peer, sent) => reputation.recordTransfer(peer.name, { sent }),
+    });
+    this.downloads = new Downloads({
+      clock,
+      picker,
+      store,
+      limit: downloadLimit,
+      events: {
+        onVerified: (index, contributors) => {
+          for (const [{ owner }, received] of contributors)
+            reputation.recordTransfer(owner.name, { received });
+          this.#onVerified(index);
+        },
+        onCorrupt: (_index, culprits) => {
+          for (const peer of culprits) events.onCulprit(peer);
+        },
+        onStoreError: (error) => events.onStoreError(error),
+      },
+    });
+    const groupOf = ({ address, name }: Peer) =>
+      isLocalhost(address.host) ? name : reputation.groupOf(address.host);
+    this.#choker = new Choker(
+      { random, groupOf, policy: components.chokePolicy },
+      { uploadBytesPerSecond: uploadLimit.rateBytesPerSecond },
+    );
+    this.#haves = new Haves({
+      clock,
+      peers: components.peers,
+      hasRoom: () => this.#choker.hasRoom(clock.now()),
+    });
+  }
+
+  /** Adds a peer with the pieces that it has announced so far. Announce our pieces to it before this call. */
+  join(peer: Peer): void {
+    this.#haves.introduced(peer);
+    peer.join(this);
+    this.fillSlots();
+  }
+
+  leave(peer: Peer): void {
+    this.#choker.removePeer(peer);
+    this.uploads.drop(peer);
+    this.downloads.removePeer(peer);
+    this.fillSlots();
+  }
+
+  /** Keeps the upload slots full, but not overfull. Call this when a peer's interest changes. */
+  fillSlots(): void {
+    const { host, peers } = this.#parts;
+    const nowMs = host.clock.now();
+    for (const peer of this.#choker.trim(nowMs)) this.uploads.choke(peer);
+    for (const peer of this.#choker.fill(peers, nowMs)) this.#unchoke(peer);
+  }
+
+  onLimitsChanged(): void {
+    this.#choker.setUploadLimit(this.#parts.uploadLimit.rateBytesPerSecond);
+    this.uploads.onLimitChanged();
+    this.downloads.onLimitChanged();
+  }
+
+  /** Downloads pieces again that were lost from disk. */
+  refetch(pieces: readonly number[]): void {
+    for (const index of pieces) this.picker.vanished(index);
+    for (const peer of this.#parts.peers) this.downloads.updateInterest(peer);
+    this.downloads.fillAll();
+  }
+
+  /** Call this every second. */
+  tick(nowMs: number): void {
+    const { peers } = this.#parts;
+    if (nowMs >= this.#nextCheckMs) {
+      this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
+      this.downloads.tick(nowMs);
+      // `not-interested` is delayed until here, because most peers soon have a new piece.
+      for (const peer of this.#parts.peers) {
+        this.downloads.updateInterest(peer);
+        this.uploads.trackReads(peer, nowMs);
+      }
+    }
+    this.#haves.tick(nowMs);
+    this.uploads.tick();
+    if (this.#choker.isDue(nowMs)) this.#updatePriorities();
+    if (this.#choker.tick(peers, this.picker.isComplete, nowMs)) this.#applyChoking();
+    this.fillSlots();
+  }
+
+  /** Stops uploads and haves. Call `downloads.close` separately to wait for pending writes. */
+  close(): void {
+    this.uploads.close();
+    this.#haves.close();
+  }
+
+  /** Connections from one address divide its credit, so that opening more of them gains nothing. */
+  #updatePriorities(): void {
+    const { peers, reputation } = this.#parts;
+    for (const [name, connections] of Map.groupBy(peers, (peer) => peer.name)) {
+      const priority =
+        reputation.priorityOf(name, { isSeeding: this.picker.isComplete }) / connections.length;
+      for (const peer of connections) peer.setUnchokePriority(priority);
+    }
+  }
+
+  #applyChoking(): void {
+    this.uploads.renewSuggestions();
+    for (const peer of this.#parts.peers) {
+      if (this.#choker.unchoked.has(peer)) this.#unchoke(peer);
+      else this.uploads.choke(peer);
+    }
+  }
+
+  #unchoke(peer: Peer): void {
+    if (!peer.upload.amChoking) return;
+    // Send pending haves first, so that the peer can choose from all of our pieces.
+    this.#haves.flush([peer]);
+    this.uploads.unchoke(peer);
+  }
+
+  #onVerified(index: number): void {
+    const { peers, events } = this.#parts;
+    this.#haves.add(index);
+    events.onPiece();
+    if (!this.picker.isComplete) return;
+    for (const peer of peers) this.downloads.updateInterest(peer);
+    this.#haves.flush(peers);
+    events.onComplete();
+  }
+}

@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest';
+import type { FileStat } from '../../host/host.ts';
+import {
+  type FileEvent,
+  type FileRecord,
+  type FileState,
+  nextState,
+  OWN,
+  recordToSave,
+} from './file-state.ts';
+
+const first: FileRecord = { kind: 'synced', identity: '7:first' };
+const later: FileRecord = { kind: 'synced', identity: '7:later' };
+const changed = (before: FileRecord): FileState => ({ kind: 'changed', before });
+const foreign = (before?: FileRecord): FileState => ({ kind: 'foreign', before });
+
+const events: FileEvent[] = [
+  { kind: 'resumed', record: later },
+  { kind: 'modified', record: later },
+  { kind: 'removed' },
+  { kind: 'differs' },
+  { kind: 'cleared' },
+];
+
+test.each<[string, FileState, FileState[]]>([
+  ['own', OWN, [changed(later), changed(later), OWN, foreign(), OWN]],
+  ['changed', changed(first), [changed(later), changed(first), OWN, foreign(first), changed(first)]],
+  ['foreign', foreign(), [foreign(later), foreign(later), foreign(), foreign(), OWN]],
+  [
+    'changed, then foreign',
+    foreign(first),
+    [foreign(later), foreign(first), foreign(), foreign(first), changed(first)],
+  ],
+])('a file that is %s has a next state for every event', (_, state, expected) => {
+  expect(events.map((event) => nextState(state, event))).toEqual(expected);
+});
+
+const stat: FileStat = {
+  kind: 'file',
+  sizeBytes: 1,
+  modifiedMs: 0,
+  isExecutable: false,
+  identity: '7:later',
+};
+
+test.each<[string, FileState, FileStat | undefined, boolean, FileRecord | undefined]>([
+  ['the identity of an own file', OWN, stat, false, later],
+  ['that an own file is missing', OWN, undefined, false, { kind: 'missing' }],
+  ['the earlier identity of an incomplete changed file', changed(first), stat, false, first],
+  ['the new identity of a complete changed file', changed(first), stat, true, later],
+  ['nothing about a foreign file', foreign(first), stat, true, undefined],
+])('the resume state records %s', (_, state, now, isComplete, expected) => {
+  expect(recordToSave(state, now, isComplete)).toEqual(expected);
+});

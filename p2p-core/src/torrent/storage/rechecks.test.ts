@@ -1,0 +1,46 @@
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { isDone, LocalSwarm } from '../../testing/local-swarm.ts';
+
+const swarm = new LocalSwarm();
+
+/** Starts a node whose files have a new identity at every look. Each look takes `stepMs` on its clock. */
+async function nodeWithChangingFiles(stepMs: number) {
+  const host = swarm.makeHost();
+  const stat = host.files.stat.bind(host.files);
+  let looks = 0;
+  vi.spyOn(host.clock, 'now').mockImplementation(() => looks * stepMs);
+  vi.spyOn(host.files, 'stat').mockImplementation(async (path) => {
+    const found = await stat(path);
+    return found && { ...found, identity: `${found.identity}:${looks++}` };
+  });
+  return { node: await swarm.makeNode({}, host), looks: () => looks };
+}
+
+test('a seed starts although the times of a file keep changing', async () => {
+  const { node } = await nodeWithChangingFiles(500);
+  const torrent = await swarm.seed(node, await swarm.makeContent({ a: 100 }));
+  expect(torrent.status().progress).toBe(1);
+});
+
+test.each([
+  ['first', 'seed'],
+  ['final', 'copy'],
+])('the %s check of a download names a file that keeps changing', async (_, folder) => {
+  const metainfo = await swarm.makeContent({ a: 100 });
+  const seeder = await swarm.makeNode();
+  await swarm.seed(seeder, metainfo);
+  const { node } = await nodeWithChangingFiles(500);
+  const contentRoot = join(swarm.scratch, folder);
+  const torrent = await node.add({ metainfo, contentRoot, mode: 'download', peers: [seeder.listen] });
+  await expect(torrent.waitFor(isDone)).rejects.toThrow('keeps changing content/a');
+});
+
+test('a torrent can stop while a file keeps changing', async () => {
+  const metainfo = await swarm.makeContent({ a: 100 });
+  const { node, looks } = await nodeWithChangingFiles(0);
+  const torrent = await node.add({ metainfo, contentRoot: join(swarm.scratch, 'seed'), mode: 'seed' });
+  await expect.poll(looks, { timeout: 10_000 }).toBeGreaterThan(5);
+  await torrent.stop();
+  expect(torrent.status().state).toBe('stopped');
+});

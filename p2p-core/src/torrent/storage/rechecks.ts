@@ -1,0 +1,50 @@
+/** Repeats the check of files that change while Skep hashes them, but not for ever. */
+import type { Clock } from '../../host/host.ts';
+import { contentKeepsChanging } from '../status.ts';
+import type { PieceStore } from './piece-store.ts';
+import type { ContentChange } from './piece-store-types.ts';
+
+const FREE_REREAD_MS = 250;
+const MIN_RECHECKS = 5;
+/** On a disk with coarse file times, a new file appears to change for a few seconds. */
+const MIN_RECHECK_MS = 6_000;
+
+/** Returns a function to call before each repeated check. It returns false when it is time to give up. */
+export function limitRechecks(clock: Clock): () => boolean {
+  let count = 0;
+  let firstMs: number | undefined;
+  return () => {
+    firstMs ??= clock.now();
+    return ++count <= MIN_RECHECKS || clock.now() - firstMs < MIN_RECHECK_MS;
+  };
+}
+
+interface FinishedDownload {
+  readonly tookMs: number;
+  /** False once a piece is lost, or the torrent fails or stops. */
+  isDownloaded(): boolean;
+  onChange(change: ContentChange | undefined): void;
+  createFiles(): Promise<void>;
+}
+
+/** Checks and repairs the files after the last piece. Rejects with TorrentError if they keep changing. */
+export async function runFinalCheck(
+  clock: Clock,
+  store: PieceStore,
+  download: FinishedDownload,
+): Promise<void> {
+  const mayRecheck = limitRechecks(clock);
+  // Read the written pieces back only if that adds little to the download time.
+  const checkWritten = store.rereadMs < Math.max(FREE_REREAD_MS, download.tookMs / 10);
+  let change = await store.scan({ checkWritten, checkExisting: true });
+  for (;;) {
+    download.onChange(change);
+    if (!download.isDownloaded()) return;
+    const paths = await store.pathsToRepair();
+    if (!download.isDownloaded() || (change === undefined && paths.length === 0)) return;
+    if (!mayRecheck()) throw contentKeepsChanging(change?.files ?? paths);
+    if (paths.length > 0) await download.createFiles();
+    if (!download.isDownloaded()) return;
+    change = await store.scan({});
+  }
+}

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { LocalSwarm } from '../../testing/local-swarm.ts';
+import type { ChokePolicy } from './choke-policy.ts';
+
+const swarm = new LocalSwarm();
+
+test("a node's torrents use the policy from its options", async () => {
+  const isSeeding = Promise.withResolvers<boolean>();
+  const chokePolicy: ChokePolicy = {
+    rank(peers, round) {
+      isSeeding.resolve(round.isSeeding);
+      return peers;
+    },
+  };
+  await swarm.seed(await swarm.makeNode({ chokePolicy }), await swarm.makeContent({ a: 100 }));
+  expect(await isSeeding.promise).toBe(true);
+});

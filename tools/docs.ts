@@ -1,0 +1,164 @@
+/** `npm run docs`: rewrites the generated sections of docs/reference. Text outside the markers is kept. */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  ClusterSpec,
+  type Endpoint,
+  type EndpointName,
+  endpoints,
+  eventTables,
+  Fault,
+  type Metric,
+  NodeSelector,
+  ProblemCode,
+  runMetrics,
+  Scenario,
+  sampledMetrics,
+  scenarioJsonSchema,
+} from '@skep/contract';
+import { problemType } from '@skep/contract/api/problem-types';
+import { ownProblems } from '@skep/contract/openapi/problems';
+import type { Command } from 'commander';
+import * as z from 'zod';
+import { exitCodeHelp } from '../cli/src/exit-codes.ts';
+import { createProgram } from '../cli/src/program.ts';
+
+type Schema = z.core.JSONSchema.JSONSchema;
+
+const width = 110;
+const code = (text: unknown) => `\`${text}\``;
+const codeBlock = (text: string) => `\`\`\`text\n${text.trim()}\n\`\`\``;
+
+function wrap(text: string, firstIndent = ''): string {
+  const line = new RegExp(`\\S.{0,${width - firstIndent.length - 1}}(?= |$)|\\S+`, 'g');
+  return firstIndent + text.match(line)!.join(`\n${' '.repeat(firstIndent.length)}`);
+}
+
+/** The help texts of all commands below `parent`. */
+function commandSections(parent: Command, prefix: string): string[] {
+  return parent.commands.flatMap((command) => {
+    const name = `${prefix} ${command.name()}`;
+    const chunks: string[] = [];
+    command.configureOutput({ writeOut: (text) => chunks.push(text), getOutHelpWidth: () => width });
+    command.outputHelp();
+    const help = codeBlock(chunks.join('').replace(exitCodeHelp, ''));
+    return [`### ${name}\n\n${help}`, ...commandSections(command, name)];
+  });
+}
+
+function endpointItem(name: EndpointName): string {
+  const { method, path, access, summary, query, body, status }: Endpoint = endpoints[name];
+  const facts = [`Access: ${access}.`];
+  if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
+  if (body?.meta()?.id) facts.push(`Body: ${code(body.meta()?.id)}.`);
+  facts.push(`Status: ${status}.`);
+  const errors = ownProblems[name].map((problem) => `${code(problem)} (${problemType(problem).status})`);
+  if (errors.length > 0) facts.push(`Errors: ${errors.toSorted().join(', ')}.`);
+  return `- **${code(`${method} ${path}`)}**\\\n${wrap(summary, '  ')}\\\n${wrap(facts.join(' '), '  ')}`;
+}
+
+function metricList(metrics: Readonly<Record<string, Metric>>): string {
+  const items = Object.entries(metrics).map(([name, { unit, better, description }]) =>
+    wrap(
+      `${code(name)} (${unit}${better === 'neither' ? '' : `; ${better} is better`}): ${description}`,
+      '- ',
+    ),
+  );
+  return items.join('\n');
+}
+
+function eventList(table: Readonly<Record<string, z.ZodType>>): string {
+  const items = Object.entries(table).map(([kind, data]) => {
+    const { properties = {}, required = [] } = z.toJSONSchema(data);
+    const fields = Object.keys(properties).map((name) => code(required.includes(name) ? name : `${name}?`));
+    return wrap(
+      `**${code(kind)}**${fields.length > 0 ? ` (${fields.join(', ')})` : ''}: ${data.description}`,
+      '- ',
+    );
+  });
+  return items.join('\n');
+}
+
+/** A nested list of all fields in a schema. */
+function fieldList(type: z.ZodType): string {
+  const root = z.toJSONSchema(type, { io: 'input' });
+
+  function resolve({ $ref, ...schema }: Schema): Schema {
+    return $ref === undefined ? schema : { ...resolve(root.$defs![$ref.split('/').at(-1)!]!), ...schema };
+  }
+
+  function children(schema: Schema, indent: string): string[] {
+    const { properties, required, anyOf = [], oneOf = [], items, additionalProperties } = resolve(schema);
+    if (properties === undefined && typeof additionalProperties === 'object') {
+      return children({ properties: { '<name>': additionalProperties } }, indent);
+    }
+    if (properties === undefined) {
+      // A field is not required if another form of the value can omit it.
+      const forms = anyOf.map((form) => ({ ...form, required: [] }));
+      return [...forms, ...oneOf, ...(items ? [items as Schema] : [])].flatMap((part) =>
+        children(part, indent),
+      );
+    }
+    // Node selectors occur in every fault, so scenario.md explains them once.
+    if ('some' in properties) return [];
+    return Object.entries(properties).flatMap(([name, property]) => {
+      const field = resolve(property as Schema);
+      const description = field.description?.replace(` ${NodeSelector.description}`, '');
+      if (name === 'kind') return wrap(`**${code(`kind: ${field.const}`)}**: ${description}`, `${indent}- `);
+      const own = 'kind' in properties ? `${indent}  ` : indent;
+      const facts = [required?.includes(name) && 'required', ...constraints(field)]
+        .filter(Boolean)
+        .join('; ');
+      const text = `${code(name)}${facts && ` (${facts})`}${description ? `: ${description}` : ''}`;
+      return [wrap(text, `${own}- `), ...children(field, `${own}  `)];
+    });
+  }
+
+  return children(root, '').join('\n');
+}
+
+function constraints({ type, enum: choices, minimum, maximum, default: fallback }: Schema): string[] {
+  const facts = type === 'array' ? ['list'] : [];
+  if (choices) facts.push(choices.map(code).join(', '));
+  if (minimum !== undefined) {
+    const isBounded = maximum !== undefined && maximum < Number.MAX_SAFE_INTEGER;
+    facts.push(isBounded ? `${minimum} to ${maximum}` : `at least ${minimum}`);
+  }
+  if (fallback !== undefined && typeof fallback !== 'object') facts.push(`default ${fallback}`);
+  return facts;
+}
+
+/** Returns the up-to-date text of each reference page, by path. */
+export async function renderReference(): Promise<Map<string, string>> {
+  const program = await createProgram(async () => undefined, []);
+  const sections: Record<string, string> = {
+    commands: commandSections(program, 'skep').join('\n\n'),
+    'exit-status': codeBlock(exitCodeHelp),
+    endpoints: (Object.keys(endpoints) as EndpointName[]).map(endpointItem).join('\n'),
+    'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
+    'sampled-metrics': metricList(sampledMetrics),
+    'run-metrics': metricList(runMetrics),
+    faults: fieldList(Fault),
+    'cluster-spec': fieldList(ClusterSpec),
+    scenario: fieldList(Scenario),
+    ...Object.fromEntries(Object.entries(eventTables).map(([name, table]) => [name, eventList(table)])),
+  };
+  const fill = (_: string, start: string, name: string) => {
+    if (sections[name] === undefined) throw new Error(`Unknown generated section: ${name}`);
+    return `${start}\n\n${sections[name]}\n\n`;
+  };
+  const marked = /(<!-- generated by npm run docs: (\S+) -->).*?(?=<!-- end -->)/gs;
+  const folder = join(import.meta.dirname, '../docs/reference');
+  const paths = readdirSync(folder)
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => join(folder, name));
+  const pages = new Map(paths.map((path) => [path, readFileSync(path, 'utf8').replace(marked, fill)]));
+  return pages.set(
+    join(folder, 'scenario.schema.json'),
+    `${JSON.stringify(scenarioJsonSchema(), undefined, 2)}\n`,
+  );
+}
+
+if (import.meta.main) {
+  for (const [path, text] of await renderReference()) writeFileSync(path, text);
+}
