@@ -20,17 +20,17 @@ import { problemType } from '@skep/contract/api/problem-types';
 import { ownProblems } from '@skep/contract/openapi/problems';
 import type { Command } from 'commander';
 import * as z from 'zod';
-import { exitCodeHelp } from '../cli/src/exit-codes.ts';
+import { EXIT_CODE_HELP } from '../cli/src/exit-codes.ts';
 import { createProgram } from '../cli/src/program.ts';
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
-const width = 110;
+const WIDTH = 110;
 const code = (text: unknown) => `\`${text}\``;
 const codeBlock = (text: string) => `\`\`\`text\n${text.trim()}\n\`\`\``;
 
 function wrap(text: string, firstIndent = ''): string {
-  const line = new RegExp(`\\S.{0,${width - firstIndent.length - 1}}(?= |$)|\\S+`, 'g');
+  const line = new RegExp(`\\S.{0,${WIDTH - firstIndent.length - 1}}(?= |$)|\\S+`, 'g');
   return firstIndent + text.match(line)!.join(`\n${' '.repeat(firstIndent.length)}`);
 }
 
@@ -39,9 +39,9 @@ function commandSections(parent: Command, prefix: string): string[] {
   return parent.commands.flatMap((command) => {
     const name = `${prefix} ${command.name()}`;
     const chunks: string[] = [];
-    command.configureOutput({ writeOut: (text) => chunks.push(text), getOutHelpWidth: () => width });
+    command.configureOutput({ writeOut: (text) => chunks.push(text), getOutHelpWidth: () => WIDTH });
     command.outputHelp();
-    const help = codeBlock(chunks.join('').replace(exitCodeHelp, ''));
+    const help = codeBlock(chunks.join('').replace(EXIT_CODE_HELP, ''));
     return [`### ${name}\n\n${help}`, ...commandSections(command, name)];
   });
 }
@@ -133,7 +133,7 @@ export async function renderReference(): Promise<Map<string, string>> {
   const program = await createProgram(async () => undefined, []);
   const sections: Record<string, string> = {
     commands: commandSections(program, 'skep').join('\n\n'),
-    'exit-status': codeBlock(exitCodeHelp),
+    'exit-status': codeBlock(EXIT_CODE_HELP),
     endpoints: (Object.keys(endpoints) as EndpointName[]).map(endpointItem).join('\n'),
     'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
     'sampled-metrics': metricList(sampledMetrics),

@@ -32,8 +32,8 @@ interface Workspace {
   };
 }
 
-const output = './dist/package/';
-const savedManifest = 'package.source.json';
+const OUTPUT = './dist/package/';
+const SAVED_MANIFEST = 'package.source.json';
 
 /**
  * Workspaces that a package must share with the user's code. A simulated Host throws p2p-core's errors, and
@@ -53,18 +53,18 @@ async function prepare(): Promise<void> {
     ? await packCommand(manifest.bin, dependencies)
     : await packLibrary(manifest, workspaces);
   cpSync(join(root, 'LICENSE'), 'LICENSE');
-  cpSync('package.json', savedManifest);
+  cpSync('package.json', SAVED_MANIFEST);
   writeJson('package.json', { ...manifest, dependencies, ...fields, files: ['dist/package'] });
 }
 
 /** Returns the fields that change in package.json. The build contains most of the dependencies. */
 async function packCommand(bin: Record<string, string>, dependencies: Record<string, string>) {
-  await buildCommand(resolve(output));
-  cpSync('bin', `${output}bin`, { recursive: true });
+  await buildCommand(resolve(OUTPUT));
+  cpSync('bin', `${OUTPUT}bin`, { recursive: true });
   const needed = Object.entries(dependencies).filter(([name]) =>
     external.some((prefix) => name.startsWith(prefix)),
   );
-  return { exports: {}, bin: compiledPaths(bin, output), dependencies: Object.fromEntries(needed) };
+  return { exports: {}, bin: compiledPaths(bin, OUTPUT), dependencies: Object.fromEntries(needed) };
 }
 
 /** Returns the fields that change in package.json. */
@@ -72,19 +72,19 @@ async function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable
   // No @skep package is on a registry, so the library contains the workspaces that it needs.
   for (const workspace of workspaces) {
     const { name } = workspace.manifest;
-    compile(workspace, resolve(output, name === manifest.name ? '.' : `node_modules/${name}`));
+    compile(workspace, resolve(OUTPUT, name === manifest.name ? '.' : `node_modules/${name}`));
   }
-  const exports = compiledPaths(manifest.exports, output);
+  const exports = compiledPaths(manifest.exports, OUTPUT);
   if (manifest.name === '@skep/infra') {
     await addDeploymentFiles();
-    exports['./cdk.json'] = `${output}cdk.json`;
+    exports['./cdk.json'] = `${OUTPUT}cdk.json`;
   }
   return { exports };
 }
 
 function restore(): void {
-  if (existsSync(savedManifest)) renameSync(savedManifest, 'package.json');
-  for (const path of ['LICENSE', output]) rmSync(path, { recursive: true, force: true });
+  if (existsSync(SAVED_MANIFEST)) renameSync(SAVED_MANIFEST, 'package.json');
+  for (const path of ['LICENSE', OUTPUT]) rmSync(path, { recursive: true, force: true });
 }
 
 /** Returns the workspaces that go into a package, and all their third-party dependencies. */
@@ -158,10 +158,10 @@ function compiledPaths(paths: Record<string, string>, prefix: string): Record<st
 async function addDeploymentFiles(): Promise<void> {
   const { FileSystem } = await import('aws-cdk-lib');
   const { sourceFilter } = await import('@skep/infra/image-builder');
-  const source = resolve(output, 'image-source');
+  const source = resolve(OUTPUT, 'image-source');
   mkdirSync(source);
   FileSystem.copyDirectory(root, source, sourceFilter(root));
-  writeJson(join(output, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node bin/skep.js' });
+  writeJson(join(OUTPUT, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node bin/skep.js' });
 }
 
 if (process.cwd() === root) throw new Error('Run this script through npm, for example: npm pack -w skep');

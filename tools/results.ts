@@ -23,7 +23,7 @@ import { readResults } from '@skep/experiments/node';
 
 const root = join(import.meta.dirname, '..');
 const pages = join(root, 'docs/results');
-const notice = '<!-- Written by npm run results. Do not edit. -->';
+const NOTICE = '<!-- Written by npm run results. Do not edit. -->';
 /** These studies take hours, so they run only by name. */
 const longStudies = ['reputation'];
 
@@ -102,7 +102,7 @@ function wrap(text: string): string {
 }
 
 function writePage(name: string, blocks: readonly string[]): void {
-  writeFileSync(join(pages, `${name}.md`), `${[...blocks.filter(Boolean), notice].join('\n\n')}\n`);
+  writeFileSync(join(pages, `${name}.md`), `${[...blocks.filter(Boolean), NOTICE].join('\n\n')}\n`);
 }
 
 function publish(folder: string, scratch: string): void {

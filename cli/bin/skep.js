@@ -8,7 +8,7 @@ import { constants, homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-const neededMajor = 24;
+const NEEDED_MAJOR = 24;
 /** Caches compiled code for this process and its children, so that each node need not compile it again. */
 function keepCompiledCode() {
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'skep');
@@ -54,7 +54,7 @@ function handOver(program) {
   });
 }
 
-if (Number.parseInt(process.versions.node, 10) >= neededMajor) {
+if (Number.parseInt(process.versions.node, 10) >= NEEDED_MAJOR) {
   keepCompiledCode();
   await import(pathToFileURL(join(await buildFolder(), 'skep.mjs')).href);
 } else {
@@ -63,7 +63,7 @@ if (Number.parseInt(process.versions.node, 10) >= neededMajor) {
     handOver(program);
   } else {
     console.error(
-      `skep: Skep needs Node ${neededMajor} or newer, but this is ${process.version}. Upgrade Node, or run npm install in your clone of Skep to get a local copy.`,
+      `skep: Skep needs Node ${NEEDED_MAJOR} or newer, but this is ${process.version}. Upgrade Node, or run npm install in your clone of Skep to get a local copy.`,
     );
     process.exitCode = 1;
   }

@@ -8,7 +8,7 @@ import { createProgram } from './program.ts';
 import type { Interrupts } from './terminal/interrupts.ts';
 import { createOutput } from './terminal/output.ts';
 
-const exitDelayMs = 20;
+const EXIT_DELAY_MS = 20;
 const outcome: Outcome = { exitCode: exitCodes.ok };
 let running: Interrupts | undefined;
 let isOutputLost = false;
@@ -55,7 +55,7 @@ function exit(code: number): void {
   // `process.exit` hangs if V8's compiler thread is waiting for a garbage collection. So let the process end by
   // itself, or at least give that thread time to finish.
   process.exitCode = code;
-  setTimeout(() => process.exit(code), exitDelayMs).unref();
+  setTimeout(() => process.exit(code), EXIT_DELAY_MS).unref();
 }
 
 // Flush the output, then exit even if handles are still open.

@@ -23,7 +23,7 @@ export interface Outcome {
   exitCode: number;
 }
 
-const overdueMs = 5_000;
+const OVERDUE_MS = 5_000;
 
 /** Returns a `Perform` that listens to this process's signals and stores the exit status in `outcome`. */
 export function performer(
@@ -53,7 +53,7 @@ export function performer(
 /** Rejects a few seconds after the second interrupt, so that the process exits even if the command hangs. */
 async function overdue({ clock }: Host, { hurry }: Interrupts): Promise<never> {
   await aborted(hurry);
-  await sleep(clock, overdueMs, new AbortController().signal);
+  await sleep(clock, OVERDUE_MS, new AbortController().signal);
   throw hurry.reason;
 }
 

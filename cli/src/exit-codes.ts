@@ -15,7 +15,7 @@ export const exitCodes = {
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
-export const exitCodeHelp = `
+export const EXIT_CODE_HELP = `
 Exit status:
   0   success, including Ctrl-C during seed or events --follow, or after a successful demo
   1   failed: the operation or one of its checks failed

@@ -2,7 +2,7 @@ import { ApiError, type Problem } from '@skep/contract';
 import { HostError } from '@skep/p2p-core/host';
 import { MetainfoError } from '@skep/p2p-core/metainfo';
 import { describe, expect, it } from 'vitest';
-import { exitCodeHelp, exitCodes } from './exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from './exit-codes.ts';
 import { CliError, describeFailure, isTransient } from './failure.ts';
 import { Interrupted } from './terminal/interrupts.ts';
 
@@ -58,7 +58,8 @@ describe('failures', () => {
 });
 
 it('every exit status is explained', () => {
-  for (const code of Object.values(exitCodes)) expect(exitCodeHelp).toMatch(new RegExp(`^ {2}${code} `, 'm'));
+  for (const code of Object.values(exitCodes))
+    expect(EXIT_CODE_HELP).toMatch(new RegExp(`^ {2}${code} `, 'm'));
 });
 
 it('retries a response that broke off, but not a disk error', () => {

@@ -3,7 +3,7 @@
 import { version } from '@skep/p2p-core/version';
 import { Command } from 'commander';
 import type { Perform } from './context.ts';
-import { exitCodeHelp } from './exit-codes.ts';
+import { EXIT_CODE_HELP } from './exit-codes.ts';
 
 type Loader = () => Promise<(perform: Perform) => Command>;
 
@@ -53,7 +53,7 @@ export async function createProgram(perform: Perform, args: readonly string[]): 
     .version(version)
     // Without this, `skep nodes` would consume the --json of `skep nodes add --json`.
     .enablePositionalOptions()
-    .addHelpText('after', exitCodeHelp);
+    .addHelpText('after', EXIT_CODE_HELP);
   const [first = ''] = args;
   const isKnown = Object.values(groups).some((loaders) => Object.hasOwn(loaders, first));
   const isWanted = (name: string) => (isKnown ? name === first : !['--version', '-V'].includes(first));

@@ -5,8 +5,8 @@ import { exitCodes } from './exit-codes.ts';
 import { CliError } from './failure.ts';
 import { readInputFile } from './input-file.ts';
 
-export const defaultClusterName = 'skep';
-const maxSpecBytes = 1_000_000;
+export const DEFAULT_CLUSTER_NAME = 'skep';
+const MAX_SPEC_BYTES = 1_000_000;
 
 /**
  * Reads a YAML cluster spec, or uses the defaults without a path, and applies the defined `overrides`.
@@ -17,9 +17,13 @@ export async function readSpec(
   path: string | undefined,
   overrides: Partial<ClusterSpec>,
 ): Promise<ClusterSpec> {
-  const fromFile = path === undefined ? {} : parseSpec(path, await readInputFile(host, path, maxSpecBytes));
+  const fromFile = path === undefined ? {} : parseSpec(path, await readInputFile(host, path, MAX_SPEC_BYTES));
   const given = Object.entries(overrides).filter(([, value]) => value !== undefined);
-  const spec = ClusterSpec.safeParse({ name: defaultClusterName, ...fromFile, ...Object.fromEntries(given) });
+  const spec = ClusterSpec.safeParse({
+    name: DEFAULT_CLUSTER_NAME,
+    ...fromFile,
+    ...Object.fromEntries(given),
+  });
   if (spec.success) return spec.data;
   const [issue] = spec.error.issues;
   const place = issue?.path.join('.');

@@ -1,7 +1,7 @@
 import type { AgentEvent } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { StoreError } from './ports/store.ts';
-import { adminToken, createWorld, viewerToken, type World } from './testing/world.ts';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN, type World } from './testing/world.ts';
 
 const spec = { name: 'bees', bootstrap: 3, peers: 2, leaseMs: 5_000, watchdogMs: 15_000 } as const;
 const bootstraps = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'];
@@ -16,7 +16,7 @@ afterEach(async () => {
 });
 
 async function createServing(overrides: object = {}) {
-  await world.client(adminToken).createCluster({ body: { ...spec, ...overrides } });
+  await world.client(ADMIN_TOKEN).createCluster({ body: { ...spec, ...overrides } });
   const slots = [...bootstraps, 'peer-1', 'peer-2'];
   const agents = await Promise.all(slots.map(async (slot) => (await world.agent(slot)).serve()));
   return Object.fromEntries(slots.map((slot, index) => [slot, agents[index]!])) as Record<
@@ -35,7 +35,7 @@ async function reporting(agents: readonly { report(): Promise<unknown> }[], dura
 
 describe('a cluster', () => {
   it('launches its nodes and records when they join and serve', async () => {
-    const created = await world.client(adminToken).createCluster({ body: spec });
+    const created = await world.client(ADMIN_TOKEN).createCluster({ body: spec });
     expect(created.nodes.map(({ slot, state }) => [slot, state])).toEqual(
       [...bootstraps, 'peer-1', 'peer-2'].map((slot) => [slot, 'launching']),
     );
@@ -63,7 +63,7 @@ describe('a cluster', () => {
   });
 
   it('has a unique key per pair of ring members and a unique join secret per machine', async () => {
-    await world.client(adminToken).createCluster({ body: spec });
+    await world.client(ADMIN_TOKEN).createCluster({ body: spec });
     const configs = await Promise.all(
       [...bootstraps, 'peer-1'].map(async (slot) => (await world.agent(slot)).launched.config),
     );
@@ -87,14 +87,14 @@ describe('a cluster', () => {
 
   it('retries a launch with the same token while its outcome is unknown', async () => {
     world.launcher.failures = 3;
-    await world.client(adminToken).createCluster({ body: { ...spec, bootstrap: 1, peers: 0 } });
+    await world.client(ADMIN_TOKEN).createCluster({ body: { ...spec, bootstrap: 1, peers: 0 } });
     await world.until(async () => (await world.node('bees', 'bootstrap-1')).machine !== undefined);
     expect(world.launcher.machines.size).toBe(1);
     expect(await world.node('bees', 'bootstrap-1')).toMatchObject({ attempt: 1, state: 'launching' });
   });
 
   it('starts the next attempt when a machine exits or times out before joining', async () => {
-    await world.client(adminToken).createCluster({ body: { ...spec, bootstrap: 1, peers: 0 } });
+    await world.client(ADMIN_TOKEN).createCluster({ body: { ...spec, bootstrap: 1, peers: 0 } });
     const first = await world.agent('bootstrap-1');
     world.launcher.crash(first.launched.machine, 'exit code 3');
     await world.until(() => world.launcher.living('bootstrap-1')?.machine.attempt === 2);
@@ -110,15 +110,15 @@ describe('a cluster', () => {
 
   it('stops all machines and frees its name when deleted', async () => {
     await createServing();
-    await world.client(adminToken).deleteCluster({ params });
+    await world.client(ADMIN_TOKEN).deleteCluster({ params });
     await world.until(
-      async () => (await world.request('GET', '/v1/clusters/bees', { token: viewerToken })).status === 404,
+      async () => (await world.request('GET', '/v1/clusters/bees', { token: VIEWER_TOKEN })).status === 404,
     );
     expect(await world.launcher.list()).toEqual([]);
     expect(world.launcher.forgotten).toHaveLength(1);
     await world.advance(12_000);
     expect(await world.store.list('')).toEqual([]);
-    await world.client(adminToken).createCluster({ body: spec });
+    await world.client(ADMIN_TOKEN).createCluster({ body: spec });
   });
 
   it('is reported as remaining if deletion at shutdown times out', async () => {
@@ -155,9 +155,9 @@ describe('a cluster', () => {
   });
 
   it('cannot be created with a name that is in use', async () => {
-    await world.client(adminToken).createCluster({ body: spec });
+    await world.client(ADMIN_TOKEN).createCluster({ body: spec });
     const body = JSON.stringify(spec);
-    const both = await world.request('POST', '/v1/clusters', { token: adminToken, body });
+    const both = await world.request('POST', '/v1/clusters', { token: ADMIN_TOKEN, body });
     expect(both.status).toBe(409);
     expect(await both.json()).toMatchObject({ code: 'cluster-exists' });
   });
@@ -165,7 +165,7 @@ describe('a cluster', () => {
 
 describe('joining', () => {
   it('accepts a retry, but rejects another token or the secret of another machine', async () => {
-    await world.client(adminToken).createCluster({ body: spec });
+    await world.client(ADMIN_TOKEN).createCluster({ body: spec });
     const agent = await world.agent('peer-1');
     await agent.join();
     await agent.join();
@@ -308,7 +308,7 @@ describe('healing', () => {
       },
     });
     await fresh.report('serving');
-    const [redeployment] = await world.client(viewerToken).listRedeployments({ params });
+    const [redeployment] = await world.client(VIEWER_TOKEN).listRedeployments({ params });
     expect(redeployment).toMatchObject({ state: 'complete', attempts: 1 });
     expect(redeployment!.times.goneMs).toBeLessThanOrEqual(redeployment!.times.launchedMs!);
     expect(world.launcher.maxAlive).toBe(1);
@@ -394,7 +394,7 @@ describe('healing', () => {
   });
 
   it('does not replace a machine that is still being launched', async () => {
-    await world.client(adminToken).createCluster({ body: spec });
+    await world.client(ADMIN_TOKEN).createCluster({ body: spec });
     const leader = await (await world.agent('bootstrap-1')).serve();
     await leader.acquire(1);
     await expect(leader.redeploy('bootstrap-2', 1, 1)).rejects.toMatchObject({
@@ -434,7 +434,7 @@ describe('healing', () => {
     const agents = await createServing({ reportIntervalMs: 60_000 });
     world.launcher.crash(agents['bootstrap-3']!.launched.machine, 'killed by SIGKILL');
     await world.advance(59_000);
-    const replaced = await world.client(viewerToken).listRedeployments({ params });
+    const replaced = await world.client(VIEWER_TOKEN).listRedeployments({ params });
     expect(replaced.map(({ slot }) => slot)).toEqual(['bootstrap-3']);
   });
 
@@ -447,7 +447,7 @@ describe('healing', () => {
     await world.advance(10);
     expect(world.launcher.living('bootstrap-1')?.machine.generation).toBe(2);
     expect(world.launcher.living('bootstrap-2')?.machine.generation).toBe(2);
-    const lease = await world.client(viewerToken).getLease({ params });
+    const lease = await world.client(VIEWER_TOKEN).getLease({ params });
     expect(lease).toMatchObject({ term: 5, holder: 'watchdog' });
     expect(await agents['bootstrap-3']!.acquire(6)).toMatchObject({ granted: true });
   });
@@ -566,7 +566,7 @@ describe('healing', () => {
   it('does not count boot time as silence', async () => {
     const agents = await createServing();
     const leader = agents['bootstrap-1']!;
-    await world.client(adminToken).addNode({ params, body: {} });
+    await world.client(ADMIN_TOKEN).addNode({ params, body: {} });
     const slow = await world.agent('peer-3');
     await reporting([leader, agents['peer-1']!, agents['peer-2']!], 30_000);
     await slow.join();

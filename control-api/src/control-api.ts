@@ -95,17 +95,17 @@ const journalLimit = { perSecond: 4_000, burst: 500_000 };
  * while it waits for the disk.
  */
 const commitLimit = { perSecond: 10, burst: 30 };
-const minSecretBytes = 16;
+const MIN_SECRET_BYTES = 16;
 /** Retry interval for a deletion that could not be committed. */
-const deletionRetryMs = 500;
+const DELETION_RETRY_MS = 500;
 
 /** Loads all clusters from the store. Rejects with StoreError. */
 export async function createControlApi(
   components: ControlApiComponents,
   options: ControlApiOptions,
 ): Promise<ControlApi> {
-  if (options.masterSecret.length < minSecretBytes || options.adminToken.length < minSecretBytes) {
-    throw new Error(`masterSecret and adminToken must be at least ${minSecretBytes} bytes long`);
+  if (options.masterSecret.length < MIN_SECRET_BYTES || options.adminToken.length < MIN_SECRET_BYTES) {
+    throw new Error(`masterSecret and adminToken must be at least ${MIN_SECRET_BYTES} bytes long`);
   }
   const { host, store, journal, launcher } = components;
   const { clock, compute, random } = host;
@@ -236,7 +236,7 @@ export async function createControlApi(
         const leftMs = dueMs - clock.now();
         if (left.length === 0 || leftMs <= 0 || wakeups.closed)
           return left.map((record) => record.about.name);
-        await wakeups.wait(topics, Math.min(leftMs, deletionRetryMs));
+        await wakeups.wait(topics, Math.min(leftMs, DELETION_RETRY_MS));
       }
     },
   };

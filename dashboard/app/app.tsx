@@ -18,7 +18,7 @@ import { api, isAdmin, session } from './shell/session.ts';
 import { SignInPage } from './shell/sign-in.tsx';
 
 const viewNames = { cluster: 'Cluster', files: 'Files', experiments: 'Experiments' };
-const newCluster = '+';
+const NEW_CLUSTER = '+';
 // Separate signals, so that a moving playhead does not redraw the whole page.
 const view = computed(() => route.value.view ?? 'cluster');
 const wantedCluster = computed(() => route.value.cluster);
@@ -73,7 +73,7 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
   const { player, error } = usePlayer(run, cluster);
 
   function choose({ currentTarget: select }: { currentTarget: HTMLSelectElement }) {
-    if (select.value !== newCluster) return visitCluster({ cluster: select.value });
+    if (select.value !== NEW_CLUSTER) return visitCluster({ cluster: select.value });
     select.value = run === undefined ? (cluster?.name ?? '') : '';
     createCluster(refresh);
   }
@@ -136,7 +136,7 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
           {clusters?.map((each) => (
             <option key={each.uid}>{each.name}</option>
           ))}
-          {isAdmin.value && <option value={newCluster}>New cluster…</option>}
+          {isAdmin.value && <option value={NEW_CLUSTER}>New cluster…</option>}
         </select>
         <Views {...{ hasStudies }} />
       </Bar>

@@ -5,7 +5,7 @@
  */
 import {
   type ApiClient,
-  bundleFormat,
+  BUNDLE_FORMAT,
   type ClusterView,
   type ExpectationOutcome,
   type Fault,
@@ -17,7 +17,7 @@ import type { Clock, Compute } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { type ContentPort, seedersOf } from './content.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
-import { machineTimeoutMs } from './observe/audit.ts';
+import { MACHINE_TIMEOUT_MS } from './observe/audit.ts';
 import { measurementsOf, noMeasurements, runMetricsOf } from './observe/measurements.ts';
 import { type Collector, Observer } from './observe/observer.ts';
 import { drawBySeed, leaderSlot } from './selectors.ts';
@@ -76,9 +76,9 @@ export interface ExperimentListener extends Collector {
   onProgress(progress: ExperimentProgress): void;
 }
 
-const pollIntervalMs = 200;
+const POLL_INTERVAL_MS = 200;
 /** EC2 launches two instances per second, and a launch that fails takes five minutes. */
-const slowClusterMs = 1_200_000;
+const SLOW_CLUSTER_MS = 1_200_000;
 
 /** Rejects only if the signal aborts. Any other error produces the verdict `inconclusive`. */
 export async function runExperiment(
@@ -110,7 +110,7 @@ class Experiment {
   async run(): Promise<RunRecord> {
     try {
       await this.#proceed(await this.#prepareContent(await this.#start()));
-      await this.#subject.remove(this.#options.slowMachines ? slowClusterMs : undefined);
+      await this.#subject.remove(this.#options.slowMachines ? SLOW_CLUSTER_MS : undefined);
       return this.#record(undefined);
     } catch (error) {
       // The cluster stays, so that the runner can save its logs before it cleans up.
@@ -128,7 +128,7 @@ class Experiment {
     const { cluster, network } = this.#plan;
     const { clock } = this.#parts;
     const startedAtMs = clock.now();
-    const timeoutMs = this.#options.slowMachines ? slowClusterMs : machineTimeoutMs;
+    const timeoutMs = this.#options.slowMachines ? SLOW_CLUSTER_MS : MACHINE_TIMEOUT_MS;
     await this.#subject.create({
       ...cluster,
       ephemeral: this.#options.ephemeral,
@@ -152,7 +152,7 @@ class Experiment {
         }
         throw new InconclusiveRun(`The cluster did not come up: ${reason} after ${timeoutMs / 1_000} s.`);
       }
-      await this.#sleep(pollIntervalMs);
+      await this.#sleep(POLL_INTERVAL_MS);
     }
   }
 
@@ -200,7 +200,7 @@ class Experiment {
       const timelineDone = timeline.isDone;
       const nowMs = await observer.sample();
       if (nowMs === undefined) {
-        dueMs = observer.now() + pollIntervalMs;
+        dueMs = observer.now() + POLL_INTERVAL_MS;
         continue;
       }
       // Skip the samples that were missed during a slow poll.
@@ -246,7 +246,7 @@ class Experiment {
     const judged = platformProblem === undefined ? verdictOf(this.#outcomes) : 'inconclusive';
     const problem = platformProblem ?? 'An expectation could not be judged. See its detail.';
     return {
-      format: bundleFormat,
+      format: BUNDLE_FORMAT,
       scenario: this.#plan.name,
       seed,
       runner,

@@ -14,10 +14,10 @@ export interface GeneratedContentOptions {
   readonly signal: AbortSignal;
 }
 
-const pollIntervalMs = 100;
-/** A seeder has this much time, plus the time to write and check the content at `minBytesPerMs`. */
-const baseTimeoutMs = 60_000;
-const minBytesPerMs = 5_000;
+const POLL_INTERVAL_MS = 100;
+/** A seeder has this much time, plus the time to write and check the content at `MIN_BYTES_PER_MS`. */
+const BASE_TIMEOUT_MS = 60_000;
+const MIN_BYTES_PER_MS = 5_000;
 
 /** `make` resolves when the seeders are seeding, so download times do not include their preparation. */
 export function generatedContent(
@@ -47,7 +47,7 @@ export function generatedContent(
     const { name, bytes } = plan;
     const content = await describe(plan);
     await subject.addTorrent(content, seeders, []);
-    const giveUpAtMs = clock.now() + baseTimeoutMs + bytes / minBytesPerMs;
+    const giveUpAtMs = clock.now() + BASE_TIMEOUT_MS + bytes / MIN_BYTES_PER_MS;
     for (;;) {
       const nodes = (await subject.poll())?.nodes ?? [];
       const waiting = seeders.find((slot) => holdingOf(nodes, slot, content)?.state !== 'seeding');
@@ -58,7 +58,7 @@ export function generatedContent(
         const reason = (holding?.message ?? 'timed out').slice(0, 400).replace(/\p{C}/gu, ' ');
         return { ...content, problem: `${waiting} could not generate ${name}: ${reason}` };
       }
-      await sleep(clock, pollIntervalMs, signal);
+      await sleep(clock, POLL_INTERVAL_MS, signal);
     }
   }
 

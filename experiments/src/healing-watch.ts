@@ -15,7 +15,7 @@ import {
 import { leaderSlot, slotsKilled } from './selectors.ts';
 
 /** Report intervals before a node counts as silent. Allows for one lost and one delayed report. */
-const reportsMissed = 3;
+const REPORTS_MISSED = 3;
 
 export class HealingWatch {
   readonly #spec: ScenarioPlan['cluster'];
@@ -68,7 +68,7 @@ export class HealingWatch {
 
   /** Returns undefined if the cluster is healthy. */
   unhealthyReason(view: ClusterView): string | undefined {
-    const silenceMs = Math.max(this.#spec.graceMs, reportsMissed * this.#spec.reportIntervalMs);
+    const silenceMs = Math.max(this.#spec.graceMs, REPORTS_MISSED * this.#spec.reportIntervalMs);
     for (const node of view.nodes) {
       const { slot, generation, state } = node;
       const isHealed = this.#spec.heal.includes(node.role) || this.#awaited.has(slot);

@@ -13,7 +13,7 @@ import type { Expectation, Finding } from './expectations.ts';
 import { isStale, measure } from './observe/sampled-metrics.ts';
 
 /** Max time from the last sample to the end of a time window. Long windows allow a tenth of their length. */
-const maxUnseenMs = 3_000;
+const MAX_UNSEEN_MS = 3_000;
 
 interface Point {
   readonly atMs: number;
@@ -62,7 +62,7 @@ function overTime(plan: MetricExpectation & Condition): Expectation {
     const needsAllSamples = mode !== 'atEnd' && mode !== 'within';
     if (staleAtMs !== undefined && (needsAllSamples || staleAtMs === sampledAtMs))
       return `nodes did not report at ${formatMetric(staleAtMs, 'ms')} (leave them out with of, from or until)`;
-    if (untilMs !== undefined && untilMs - sampledAtMs > Math.max(maxUnseenMs, (untilMs - fromMs) / 10))
+    if (untilMs !== undefined && untilMs - sampledAtMs > Math.max(MAX_UNSEEN_MS, (untilMs - fromMs) / 10))
       return `no sample after ${formatMetric(sampledAtMs, 'ms')} (decrease sampleInterval)`;
     return count === 0 ? 'no sample had a value' : undefined;
   };

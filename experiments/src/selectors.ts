@@ -2,8 +2,8 @@
 
 import {
   type ClusterView,
+  CONTROL_API_NODE,
   choicesOf,
-  controlApiNode,
   Fault,
   type FaultPlan,
   type NodeChoice,
@@ -107,5 +107,5 @@ function isSelectorField(key: string): boolean {
 /** The slots whose machines the fault kills. */
 export function slotsKilled(fault: Fault): string[] {
   if (fault.kind !== 'crash' && fault.kind !== 'restart') return [];
-  return fault.nodes.filter((node) => node !== controlApiNode);
+  return fault.nodes.filter((node) => node !== CONTROL_API_NODE);
 }

@@ -21,10 +21,10 @@ export class InconclusiveRun extends Error {
   override readonly name = 'InconclusiveRun';
 }
 
-const retryMs = 250;
+const RETRY_MS = 250;
 /** Max time to keep retrying a request. */
-const timeoutMs = 60_000;
-const eventPage = 1_000;
+const TIMEOUT_MS = 60_000;
+const EVENT_PAGE = 1_000;
 
 export interface SubjectComponents {
   readonly api: ApiClient;
@@ -142,7 +142,7 @@ export class Subject {
   async readEvents(take: (event: ClusterEvent) => void): Promise<boolean> {
     for (;;) {
       const page = await this.#parts.api
-        .listEvents({ params: this.#params, query: { after: this.#eventsRead, limit: eventPage } })
+        .listEvents({ params: this.#params, query: { after: this.#eventsRead, limit: EVENT_PAGE } })
         .catch((error) => {
           this.#parts.signal.throwIfAborted();
           if (isPermanent(error)) throw new InconclusiveRun(`The events cannot be read: ${messageOf(error)}`);
@@ -155,12 +155,12 @@ export class Subject {
         if (event.sequence !== this.#eventsRead)
           throw new InconclusiveRun(`The cluster’s journal lost event ${this.#eventsRead}.`);
       }
-      if (page.length < eventPage) return true;
+      if (page.length < EVENT_PAGE) return true;
     }
   }
 
   /** Deletes the cluster and waits until it is gone. */
-  async remove(waitMs = timeoutMs): Promise<void> {
+  async remove(waitMs = TIMEOUT_MS): Promise<void> {
     const { api, clock, signal } = this.#parts;
     const params = this.#params;
     await this.#retry('delete the cluster', async () => {
@@ -177,7 +177,7 @@ export class Subject {
         throw new InconclusiveRun(
           `The cluster still exists ${waitMs / 1_000} s after the request to delete it.`,
         );
-      await sleep(clock, retryMs, signal);
+      await sleep(clock, RETRY_MS, signal);
     }
   }
 
@@ -187,7 +187,7 @@ export class Subject {
 
   async #retry<T>(what: string, work: () => Promise<T>): Promise<T> {
     const { clock, signal } = this.#parts;
-    const giveUpAtMs = clock.now() + timeoutMs;
+    const giveUpAtMs = clock.now() + TIMEOUT_MS;
     for (;;) {
       try {
         return await work();
@@ -197,7 +197,7 @@ export class Subject {
           throw new InconclusiveRun(`The control API did not ${what}: ${messageOf(error)}`);
         }
       }
-      await sleep(clock, retryMs, signal);
+      await sleep(clock, RETRY_MS, signal);
     }
   }
 }

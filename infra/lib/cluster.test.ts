@@ -7,7 +7,7 @@ import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it } from 'vitest';
 import { type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
-import { deploymentTag, expiryTag, machineTag, stackTag } from './tags.ts';
+import { DEPLOYMENT_TAG, EXPIRY_TAG, MACHINE_TAG, STACK_TAG } from './tags.ts';
 
 const stack = skepStack({ cluster: { bootstrap: 3, peers: 2, graceMs: 9_000 } });
 const template = Template.fromStack(stack);
@@ -40,7 +40,7 @@ function tagsOf({ Type, Properties }: Resource): Record<string, unknown> {
 
 describe('tags', () => {
   it('use the keys from the contract', () => {
-    expect([deploymentTag, expiryTag, stackTag, machineTag]).toEqual([
+    expect([DEPLOYMENT_TAG, EXPIRY_TAG, STACK_TAG, MACHINE_TAG]).toEqual([
       tagKeys.deployment,
       tagKeys.expiresAt,
       tagKeys.stack,

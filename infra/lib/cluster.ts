@@ -6,7 +6,7 @@ import { CustomResource, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
 import type { ClusterSpec } from './cluster-spec.ts';
-import { type Architecture, checkInstanceType, defaultArchitecture } from './container-host.ts';
+import { type Architecture, checkInstanceType, DEFAULT_ARCHITECTURE } from './container-host.ts';
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
 import { Functions, lifecycleTimeout } from './functions.ts';
@@ -18,7 +18,7 @@ import { Watchdog } from './watchdog.ts';
 import { connectFunctions, invokePolicy } from './wiring.ts';
 
 /** How long nodes keep running without the control API. Long enough to replace its instance. */
-const orphanMs = 600_000;
+const ORPHAN_MS = 600_000;
 
 export interface ClusterProps {
   /**
@@ -93,7 +93,7 @@ export class Cluster extends Construct {
 
   constructor(scope: Construct, id: string, props: ClusterProps = {}) {
     super(scope, id);
-    const { cluster = {}, architecture = defaultArchitecture, machineImage } = props;
+    const { cluster = {}, architecture = DEFAULT_ARCHITECTURE, machineImage } = props;
     const deploymentName = props.deploymentName ?? Stack.of(this).stackName;
     const { instanceTypes = [], zones } = cluster === false ? {} : (cluster.placement ?? {});
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
@@ -203,7 +203,9 @@ export class Cluster extends Construct {
         ...(expiresAt === undefined ? {} : { ExpiresAt: expiresAt }),
         ...(spec === false
           ? {}
-          : { Spec: JSON.stringify({ name: this.deploymentName.toLowerCase(), orphanMs, ...spec }) }),
+          : {
+              Spec: JSON.stringify({ name: this.deploymentName.toLowerCase(), orphanMs: ORPHAN_MS, ...spec }),
+            }),
         Deploy: deploy.functionName,
         Teardown: teardown.functionName,
       },

@@ -22,7 +22,7 @@ export interface ContainerHostProps {
   readonly machineImage?: ec2.IMachineImage;
 }
 
-export const defaultArchitecture: Architecture = 'arm64';
+export const DEFAULT_ARCHITECTURE: Architecture = 'arm64';
 
 const defaultInstanceTypes: Record<Architecture, string> = { arm64: 't4g.small', x86_64: 't3.small' };
 const amiParameters: Record<Architecture, string> = {
@@ -30,11 +30,11 @@ const amiParameters: Record<Architecture, string> = {
   x86_64: '/aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id',
 };
 /** Root device name on Amazon Linux. */
-const rootDevice = '/dev/xvda';
+const ROOT_DEVICE = '/dev/xvda';
 
 /** Returns launch template properties. Throws if the instance type does not fit the architecture. */
 export function containerHost({
-  architecture = defaultArchitecture,
+  architecture = DEFAULT_ARCHITECTURE,
   instanceType = new ec2.InstanceType(defaultInstanceTypes[architecture]),
   machineImage = ec2.MachineImage.fromSsmParameter(amiParameters[architecture]),
 }: ContainerHostProps): Required<Pick<ec2.LaunchTemplateProps, 'machineImage' | 'instanceType'>> {
@@ -63,7 +63,7 @@ export function checkInstanceType(instanceType: ec2.InstanceType, architecture: 
 
 export function rootVolume(volumeGiB: number): ec2.BlockDevice {
   return {
-    deviceName: rootDevice,
+    deviceName: ROOT_DEVICE,
     volume: ec2.BlockDeviceVolume.ebs(volumeGiB, {
       volumeType: ec2.EbsDeviceVolumeType.GP3,
       encrypted: true,

@@ -7,9 +7,9 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderControlApiUserData } from './control-api-boot.ts';
 
-const image = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/bees@sha256:${'a'.repeat(64)}`;
+const IMAGE = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/bees@sha256:${'a'.repeat(64)}`;
 const environment = { SKEP_RUNNER: 'aws', SKEP_SUBNETS: '[{"subnetId":"subnet-1"}]' };
-const userData = renderControlApiUserData({ image, environment });
+const userData = renderControlApiUserData({ image: IMAGE, environment });
 const files = new Map(
   (
     parse(userData) as { write_files: { path: string; permissions: string; content: string }[] }
@@ -29,7 +29,7 @@ describe('user data of the control plane', () => {
 
   it('runs the image by digest, without privileges, and always restarts it', () => {
     const program = files.get('/usr/local/lib/skep/run-control-api')!.content;
-    for (const part of [`'${image}' control-api`, '--read-only', '--cap-drop ALL', 'no-new-privileges']) {
+    for (const part of [`'${IMAGE}' control-api`, '--read-only', '--cap-drop ALL', 'no-new-privileges']) {
       expect(program).toContain(part);
     }
     expect(files.get('/etc/systemd/system/skep-control-api.service')!.content).toContain('Restart=always');

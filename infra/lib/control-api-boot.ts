@@ -14,8 +14,8 @@ export interface ControlApiBoot {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-const environmentFile = '/etc/skep/control-api.env';
-const container = 'skep-control-api';
+const ENVIRONMENT_FILE = '/etc/skep/control-api.env';
+const CONTAINER = 'skep-control-api';
 
 export function renderControlApiUserData({ image, environment }: ControlApiBoot): string {
   const lines = Object.entries(environment).map(([name, value]) => `${name}=${value}\n`);
@@ -23,40 +23,40 @@ export function renderControlApiUserData({ image, environment }: ControlApiBoot)
   return boot.cloudConfig(
     'The control API of a Skep deployment',
     [
-      boot.file(environmentFile, '0600', lines.join('')),
+      boot.file(ENVIRONMENT_FILE, '0600', lines.join('')),
       boot.file(
-        `${boot.dockerConfigDirectory}/config.json`,
+        `${boot.DOCKER_CONFIG_DIRECTORY}/config.json`,
         '0600',
         `{"credHelpers":{"${registry}":"ecr-login"}}\n`,
       ),
-      boot.file(`${boot.programs}/run-control-api`, '0700', runControlApi(image)),
-      boot.file(`${boot.programs}/check-control-api`, '0700', healthCheckScript),
-      boot.file(`/etc/systemd/system/${container}.service`, '0644', serviceUnit),
-      boot.file('/etc/systemd/system/skep-health-check.service', '0644', healthCheckUnit),
-      boot.file('/etc/systemd/system/skep-health-check.timer', '0644', healthCheckTimer),
+      boot.file(`${boot.PROGRAMS}/run-control-api`, '0700', runControlApi(image)),
+      boot.file(`${boot.PROGRAMS}/check-control-api`, '0700', HEALTH_CHECK_SCRIPT),
+      boot.file(`/etc/systemd/system/${CONTAINER}.service`, '0644', SERVICE_UNIT),
+      boot.file('/etc/systemd/system/skep-health-check.service', '0644', HEALTH_CHECK_UNIT),
+      boot.file('/etc/systemd/system/skep-health-check.timer', '0644', HEALTH_CHECK_TIMER),
     ],
-    boot.file(`${boot.programs}/become-control-plane`, '0700', setupScript(image)),
+    boot.file(`${boot.PROGRAMS}/become-control-plane`, '0700', setupScript(image)),
   );
 }
 
 /** Runs the container in the foreground, after removing any container left by a crash. */
 function runControlApi(image: string): string {
   return `#!/bin/bash
-docker rm --force ${container} >/dev/null 2>&1
-exec docker run --pull never --name ${container} --network host \\
-  ${boot.containerOptions} \\
-  ${boot.mountDataDirectory} \\
-  --env-file ${environmentFile} \\
+docker rm --force ${CONTAINER} >/dev/null 2>&1
+exec docker run --pull never --name ${CONTAINER} --network host \\
+  ${boot.CONTAINER_OPTIONS} \\
+  ${boot.MOUNT_DATA_DIRECTORY} \\
+  --env-file ${ENVIRONMENT_FILE} \\
   '${image}' control-api
 `;
 }
 
-const healthCheckScript = `#!/bin/bash
+const HEALTH_CHECK_SCRIPT = `#!/bin/bash
 # Runs once a minute. Restarts an unhealthy control API up to five times in a row, then powers off. Only the
 # status "healthy" resets the count.
 set -euo pipefail
 count=/run/skep-unhealthy
-case "$(docker inspect --format '{{.State.Health.Status}}' ${container} 2>/dev/null || true)" in
+case "$(docker inspect --format '{{.State.Health.Status}}' ${CONTAINER} 2>/dev/null || true)" in
   healthy) rm -f "$count" ;;
   unhealthy)
     echo >> "$count"
@@ -64,33 +64,33 @@ case "$(docker inspect --format '{{.State.Health.Status}}' ${container} 2>/dev/n
       echo 'skep: the control API is still unhealthy; powering off so that this instance is replaced' >&2
       poweroff
     else
-      systemctl restart ${container}.service
+      systemctl restart ${CONTAINER}.service
     fi
     ;;
 esac
 `;
 
-const serviceUnit = `[Unit]
+const SERVICE_UNIT = `[Unit]
 Description=Skep control API
 Wants=docker.service network-online.target
 After=docker.service network-online.target
 StartLimitIntervalSec=0
 
 [Service]
-ExecStart=${boot.programs}/run-control-api
+ExecStart=${boot.PROGRAMS}/run-control-api
 Restart=always
 RestartSec=2
-${boot.serviceEnd}`;
+${boot.SERVICE_END}`;
 
-const healthCheckUnit = `[Unit]
+const HEALTH_CHECK_UNIT = `[Unit]
 Description=Restart the Skep control API if it is unhealthy
 
 [Service]
 Type=oneshot
-ExecStart=${boot.programs}/check-control-api
+ExecStart=${boot.PROGRAMS}/check-control-api
 `;
 
-const healthCheckTimer = `[Unit]
+const HEALTH_CHECK_TIMER = `[Unit]
 Description=Check the Skep control API once a minute
 
 [Timer]
@@ -106,19 +106,19 @@ function setupScript(image: string): string {
 # Sets up the control API. If this fails, the instance powers off and its Auto Scaling group replaces it.
 ${boot.start('the control API')}
 image='${image}'
-${boot.startDocker}
+${boot.START_DOCKER}
 case "$image" in
   *.amazonaws.com/* | *.amazonaws.com.cn/* | *.on.aws/*)
-    ${boot.installEcrHelper}
+    ${boot.INSTALL_ECR_HELPER}
     ;;
-  *) rm -f ${boot.dockerConfigDirectory}/config.json ;;
+  *) rm -f ${boot.DOCKER_CONFIG_DIRECTORY}/config.json ;;
 esac
-retry docker --config ${boot.dockerConfigDirectory} pull --quiet "$image"
-${boot.makeDataDirectory}
+retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet "$image"
+${boot.MAKE_DATA_DIRECTORY}
 
 ${boot.startUnits(
-  `${container}.service skep-health-check.timer`,
-  `while :; do ${boot.programs}/run-control-api; sleep 2; done`,
-  `/var/log/${container}.log`,
+  `${CONTAINER}.service skep-health-check.timer`,
+  `while :; do ${boot.PROGRAMS}/run-control-api; sleep 2; done`,
+  `/var/log/${CONTAINER}.log`,
 )}`;
 }

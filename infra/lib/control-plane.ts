@@ -53,10 +53,10 @@ export interface ControlPlaneProps extends ContainerHostProps {
 }
 
 /** TLS port for nodes and the load balancer. */
-const port = 7700;
+const PORT = 7700;
 /** Loopback port for Session Manager tunnels. */
-const localPort = 7701;
-const volumeGiB = 30;
+const LOCAL_PORT = 7701;
+const VOLUME_GIB = 30;
 
 export class ControlPlane extends Construct {
   readonly state: ControlState;
@@ -87,7 +87,7 @@ export class ControlPlane extends Construct {
       vpc: network.vpc,
       description: 'The control API of a Skep cluster: its machines reach it',
     });
-    this.securityGroup.addIngressRule(props.nodeSecurityGroup, ec2.Port.tcp(port), 'machines, with TLS');
+    this.securityGroup.addIngressRule(props.nodeSecurityGroup, ec2.Port.tcp(PORT), 'machines, with TLS');
 
     this.environment = {
       SKEP_RUNNER: 'aws',
@@ -100,7 +100,7 @@ export class ControlPlane extends Construct {
       SKEP_TEARDOWN_FUNCTION: teardown.functionName,
       SKEP_EVENTS_QUEUE: this.events.queue.queueUrl,
       SKEP_SUBNETS: stack.toJsonString(selectNodeSubnets(network)),
-      SKEP_PUBLIC_URL: `https://${this.name}:${port}`,
+      SKEP_PUBLIC_URL: `https://${this.name}:${PORT}`,
     };
 
     this.role = instanceRole(
@@ -119,7 +119,7 @@ export class ControlPlane extends Construct {
       role: this.role,
       securityGroup: this.securityGroup,
       associatePublicIpAddress: true,
-      blockDevices: [rootVolume(volumeGiB)],
+      blockDevices: [rootVolume(VOLUME_GIB)],
       requireImdsv2: true,
       httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
       // The container uses host networking, so it reaches the instance metadata service in one hop.
@@ -130,8 +130,8 @@ export class ControlPlane extends Construct {
           image: props.image,
           environment: {
             ...this.environment,
-            SKEP_LISTEN: `0.0.0.0:${port}`,
-            SKEP_LOCAL_LISTEN: `127.0.0.1:${localPort}`,
+            SKEP_LISTEN: `0.0.0.0:${PORT}`,
+            SKEP_LOCAL_LISTEN: `127.0.0.1:${LOCAL_PORT}`,
             // Users who connect through the load balancer need the web pages.
             ...(props.domain === undefined ? {} : { SKEP_PAGES_OVER_TLS: '1' }),
             SKEP_HOSTED_ZONE: this.hostedZone.hostedZoneId,
@@ -176,7 +176,7 @@ export class ControlPlane extends Construct {
     this.url = props.domain === undefined ? undefined : `https://${props.domain.name}`;
     if (props.domain !== undefined) {
       const { domain, expiresAt } = props;
-      new ControlLoadBalancer(this, 'Door', { ...domain, network, group: this.group, port, expiresAt });
+      new ControlLoadBalancer(this, 'Door', { ...domain, network, group: this.group, port: PORT, expiresAt });
     }
   }
 

@@ -7,8 +7,8 @@ import * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
 import { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 
-const secretLength = 64;
-const studyKeys = 'studies/*';
+const SECRET_LENGTH = 64;
+const STUDY_KEYS = 'studies/*';
 
 export class ControlState extends Construct {
   readonly table: dynamodb.Table;
@@ -53,7 +53,7 @@ export class ControlState extends Construct {
     this.grantRows(grantee);
     this.adminToken.grantRead(grantee);
     this.identity.grantRead(grantee);
-    const studies = this.bundles.arnForObjects(studyKeys);
+    const studies = this.bundles.arnForObjects(STUDY_KEYS);
     acknowledgeWildcard(grantee, studies, 'The control API names the files of each study.');
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
@@ -67,7 +67,7 @@ export class ControlState extends Construct {
         sid: 'ListStudies',
         actions: ['s3:ListBucket'],
         resources: [this.bundles.bucketArn],
-        conditions: { StringLike: { 's3:prefix': studyKeys } },
+        conditions: { StringLike: { 's3:prefix': STUDY_KEYS } },
       }),
     );
   }
@@ -113,7 +113,7 @@ export class ControlState extends Construct {
       generateSecretString: {
         secretStringTemplate: '{}',
         generateStringKey: key,
-        passwordLength: secretLength,
+        passwordLength: SECRET_LENGTH,
         excludePunctuation: true,
       },
       removalPolicy: RemovalPolicy.DESTROY,

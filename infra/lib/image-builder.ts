@@ -13,7 +13,7 @@ import { Asset } from 'aws-cdk-lib/aws-s3-assets';
 import { Construct } from 'constructs';
 import { parse } from 'yaml';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { type Architecture, defaultArchitecture } from './container-host.ts';
+import { type Architecture, DEFAULT_ARCHITECTURE } from './container-host.ts';
 import { deploymentLogs } from './deployment-logs.ts';
 
 export interface ImageBuilderProps {
@@ -37,15 +37,15 @@ export interface ImageBuilderProps {
 }
 
 /** A mirror of Docker Hub's `node` image, which avoids Docker Hub's rate limits. */
-const defaultBaseImage = 'public.ecr.aws/docker/library/node:24-slim';
+const DEFAULT_BASE_IMAGE = 'public.ecr.aws/docker/library/node:24-slim';
 /** The repository, or in an installed package the copy that tools/pack.ts adds. */
 const defaultSource = join(
   import.meta.dirname,
   import.meta.url.endsWith('.js') ? '../image-source' : '../..',
 );
 const buildTimeout = Duration.minutes(14);
-const untaggedImagesKeptDays = 1;
-const defaultKeptImages = 20;
+const UNTAGGED_IMAGES_KEPT_DAYS = 1;
+const DEFAULT_KEPT_IMAGES = 20;
 
 export class ImageBuilder extends Construct {
   readonly repository: ecr.Repository;
@@ -57,7 +57,7 @@ export class ImageBuilder extends Construct {
 
   constructor(scope: Construct, id: string, props: ImageBuilderProps = {}) {
     super(scope, id);
-    const { source = defaultSource, architecture = defaultArchitecture } = props;
+    const { source = defaultSource, architecture = DEFAULT_ARCHITECTURE } = props;
 
     this.repository = new ecr.Repository(this, 'Repository', {
       imageScanOnPush: true,
@@ -67,12 +67,12 @@ export class ImageBuilder extends Construct {
       lifecycleRules: [
         {
           tagStatus: ecr.TagStatus.UNTAGGED,
-          maxImageAge: Duration.days(untaggedImagesKeptDays),
+          maxImageAge: Duration.days(UNTAGGED_IMAGES_KEPT_DAYS),
           rulePriority: 1,
         },
         {
           tagStatus: ecr.TagStatus.ANY,
-          maxImageCount: props.keptImages ?? defaultKeptImages,
+          maxImageCount: props.keptImages ?? DEFAULT_KEPT_IMAGES,
           rulePriority: 2,
         },
       ],
@@ -100,7 +100,7 @@ export class ImageBuilder extends Construct {
       environmentVariables: {
         SKEP_REPOSITORY: { value: this.repository.repositoryUri },
         SKEP_IMAGE_TAG: { value: this.sourceHash },
-        SKEP_BASE_IMAGE: { value: props.baseImage ?? defaultBaseImage },
+        SKEP_BASE_IMAGE: { value: props.baseImage ?? DEFAULT_BASE_IMAGE },
         SKEP_VERSION: { value: packageVersion() },
       },
       logging: { cloudWatch: { logGroup: this.logGroup } },

@@ -5,7 +5,7 @@
 import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { deploymentTag, machineTag } from './tags.ts';
+import { DEPLOYMENT_TAG, MACHINE_TAG } from './tags.ts';
 
 export interface LaunchScope {
   readonly launchTemplateIds: readonly string[];
@@ -19,7 +19,7 @@ export interface LaunchScope {
 /** Allows listing instances, and launching them within `scope` with the deployment's tag. */
 export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, scope: LaunchScope): void {
   const launchTemplates = scope.launchTemplateIds.map((id) => ec2Arn('launch-template', id));
-  const taggedAtLaunch = { [`aws:RequestTag/${deploymentTag}`]: deploymentName };
+  const taggedAtLaunch = { [`aws:RequestTag/${DEPLOYMENT_TAG}`]: deploymentName };
   grant(grantee, 'LaunchTaggedInstances', ['ec2:RunInstances'], anyOf(grantee, 'instance'), {
     StringEquals: taggedAtLaunch,
     ArnEquals: { 'ec2:LaunchTemplate': launchTemplates },
@@ -70,7 +70,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     );
   }
   grant(grantee, 'ReadConsolesOfTaggedInstances', ['ec2:GetConsoleOutput'], anyOf(grantee, 'instance'), {
-    StringEquals: { [`aws:ResourceTag/${deploymentTag}`]: deploymentName },
+    StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName },
   });
   grantDescribe(grantee);
 }
@@ -78,9 +78,9 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
 /** Allows listing instances, and removing the deployment's machines and their network interfaces. */
 export function grantTerminate(grantee: iam.IGrantable, deploymentName: string): void {
   const machinesOfDeployment = {
-    StringEquals: { [`aws:ResourceTag/${deploymentTag}`]: deploymentName },
+    StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName },
     // Excludes the control API's instance, which has the deployment tag but no machine tag.
-    Null: { [`aws:ResourceTag/${machineTag}`]: 'false' },
+    Null: { [`aws:ResourceTag/${MACHINE_TAG}`]: 'false' },
   };
   for (const [sid, action, kind] of [
     ['TerminateTaggedMachines', 'ec2:TerminateInstances', 'instance'],

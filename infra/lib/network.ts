@@ -50,13 +50,13 @@ export interface NetworkAttributes {
   readonly controlSubnets: readonly { readonly subnetId: string; readonly zone: string }[];
 }
 
-const defaultCidr = '10.83.0.0/16';
+const DEFAULT_CIDR = '10.83.0.0/16';
 /** The default is two zones, because some regions offer no more. */
-const defaultZones = 2;
-const maxZones = 3;
+const DEFAULT_ZONES = 2;
+const MAX_ZONES = 3;
 /** Prefix length. A /20 subnet has 4,091 usable addresses for the nodes of one zone. */
-const nodeSubnetBits = 20;
-const controlSubnetBits = 26;
+const NODE_SUBNET_BITS = 20;
+const CONTROL_SUBNET_BITS = 26;
 
 export class Network extends Construct implements INetwork {
   /** Imports an existing VPC by its IDs, without changing it. */
@@ -89,26 +89,26 @@ export class Network extends Construct implements INetwork {
   readonly nodeSubnets: ec2.SubnetSelection = { subnetGroupName: 'Nodes' };
   readonly controlSubnets: ec2.SubnetSelection = { subnetGroupName: 'Control' };
 
-  constructor(scope: Construct, id: string, { cidr = defaultCidr, zones }: NetworkProps = {}) {
+  constructor(scope: Construct, id: string, { cidr = DEFAULT_CIDR, zones }: NetworkProps = {}) {
     super(scope, id);
     checkCidr(cidr);
     if (zones !== undefined) checkZones(zones, Stack.of(this).region);
     const vpc = new ec2.Vpc(this, 'Vpc', {
       ipAddresses: ec2.IpAddresses.cidr(cidr),
-      availabilityZones: zones === undefined ? firstZones(defaultZones) : [...zones],
+      availabilityZones: zones === undefined ? firstZones(DEFAULT_ZONES) : [...zones],
       natGateways: 0,
       restrictDefaultSecurityGroup: false,
       subnetConfiguration: [
         {
           name: 'Nodes',
           subnetType: ec2.SubnetType.PUBLIC,
-          cidrMask: nodeSubnetBits,
+          cidrMask: NODE_SUBNET_BITS,
           mapPublicIpOnLaunch: true,
         },
         {
           name: 'Control',
           subnetType: ec2.SubnetType.PUBLIC,
-          cidrMask: controlSubnetBits,
+          cidrMask: CONTROL_SUBNET_BITS,
           mapPublicIpOnLaunch: true,
         },
       ],
@@ -162,14 +162,14 @@ function checkCidr(cidr: string): void {
   const bits = Number(/^\d{1,3}(?:\.\d{1,3}){3}\/(1[6-8])$/.exec(cidr)?.[1]);
   if (Number.isNaN(bits)) {
     throw new Error(
-      `${cidr} is not a supported range. Use an IPv4 range from /16 to /18, such as ${defaultCidr}.`,
+      `${cidr} is not a supported range. Use an IPv4 range from /16 to /18, such as ${DEFAULT_CIDR}.`,
     );
   }
 }
 
 function checkZones(zones: readonly string[], region: string): void {
-  if (zones.length < 1 || zones.length > maxZones || new Set(zones).size !== zones.length) {
-    throw new Error(`Choose 1 to ${maxZones} different zones, not ${zones.join(', ') || 'none'}.`);
+  if (zones.length < 1 || zones.length > MAX_ZONES || new Set(zones).size !== zones.length) {
+    throw new Error(`Choose 1 to ${MAX_ZONES} different zones, not ${zones.join(', ') || 'none'}.`);
   }
   const home = Token.isUnresolved(region) ? regionOf(zones[0]!) : region;
   for (const zone of zones) {

@@ -36,12 +36,12 @@ export interface NodeFleetProps extends ContainerHostProps {
 }
 
 /** Port for BitTorrent (TCP) and the DHT (UDP). */
-const nodePort = 6881;
+const NODE_PORT = 6881;
 /**
  * The ring's UDP port. A refused TCP connection to this port proves that the agent has exited. Index nodes are
  * not in the ring, and serve the index at this TCP port.
  */
-const ringPort = 6882;
+const RING_PORT = 6882;
 export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
 export class NodeFleet extends Construct {
@@ -67,10 +67,10 @@ export class NodeFleet extends Construct {
       description: 'Machines of a Skep cluster: they reach each other, nobody else reaches them',
     });
     for (const [port, what] of [
-      [ec2.Port.tcp(nodePort), 'BitTorrent'],
-      [ec2.Port.udp(nodePort), 'DHT'],
-      [ec2.Port.udp(ringPort), 'ring'],
-      [ec2.Port.tcp(ringPort), 'ring liveness probe and index'],
+      [ec2.Port.tcp(NODE_PORT), 'BitTorrent'],
+      [ec2.Port.udp(NODE_PORT), 'DHT'],
+      [ec2.Port.udp(RING_PORT), 'ring'],
+      [ec2.Port.tcp(RING_PORT), 'ring liveness probe and index'],
     ] as const) {
       this.securityGroup.addIngressRule(this.securityGroup, port, what);
     }
@@ -119,8 +119,8 @@ export class NodeFleet extends Construct {
 
   /** Lets the members of `group` search the index nodes, and exchange files with the peers. */
   allowControlFrom(group: ec2.ISecurityGroup): void {
-    this.securityGroup.addIngressRule(group, ec2.Port.tcp(nodePort), 'imports and copies');
-    this.securityGroup.addIngressRule(group, ec2.Port.tcp(ringPort), 'searches');
+    this.securityGroup.addIngressRule(group, ec2.Port.tcp(NODE_PORT), 'imports and copies');
+    this.securityGroup.addIngressRule(group, ec2.Port.tcp(RING_PORT), 'searches');
   }
 
   /** Allows listing instances, and launching tagged ones from this fleet's templates into its subnets. */

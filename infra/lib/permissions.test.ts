@@ -4,32 +4,32 @@ import { join } from 'node:path';
 import { Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, it } from 'vitest';
 import {
-  account,
+  ACCOUNT,
   isAllowed,
   Permissions,
   type Principal,
+  REGION,
   type Request,
-  region,
-  stackId,
+  STACK_ID,
 } from '../testing/policies.ts';
 import { resourcesOf, skepStack } from '../testing/synthesis.ts';
 
-const deployment = 'Bees';
+const DEPLOYMENT = 'Bees';
 const permissions = new Permissions(resourcesOf(Template.fromStack(skepStack({ spotRoles: ['peer'] }))));
 
 const functionRoles = ['Build', 'Deploy', 'RunTests', 'Teardown', 'Watchdog', 'Reap', 'Lifecycle'].map(
   (name) => `Functions${name}Role`,
 );
-const machineRole = 'FleetRole';
-const controlRole = 'ControlPlaneRole';
-const everyRole = [...functionRoles, machineRole, controlRole, 'ImageRole'];
+const MACHINE_ROLE = 'FleetRole';
+const CONTROL_ROLE = 'ControlPlaneRole';
+const everyRole = [...functionRoles, MACHINE_ROLE, CONTROL_ROLE, 'ImageRole'];
 
-const ec2 = (kind: string, id: string) => `arn:aws:ec2:${region}:${account}:${kind}/${id}`;
+const ec2 = (kind: string, id: string) => `arn:aws:ec2:${REGION}:${ACCOUNT}:${kind}/${id}`;
 const instance = ec2('instance', 'i-0123456789abcdef0');
 const interfaceArn = ec2('network-interface', 'eni-0123456789abcdef0');
 const tags = (values: Record<string, string>) =>
   Object.fromEntries(Object.entries(values).map(([key, value]) => [`aws:ResourceTag/${key}`, value]));
-const machine = tags({ 'skep:cluster': deployment, 'skep:token': 'a'.repeat(64) });
+const machine = tags({ 'skep:cluster': DEPLOYMENT, 'skep:token': 'a'.repeat(64) });
 
 const terminate = (context: Request['context'] = machine): Request => ({
   action: 'ec2:TerminateInstances',
@@ -39,7 +39,7 @@ const terminate = (context: Request['context'] = machine): Request => ({
 
 const template = permissions.named('AWS::EC2::LaunchTemplate', 'PeerTemplate');
 const fromTemplate = { 'ec2:LaunchTemplate': ec2('launch-template', template) };
-const taggedAtLaunch = { 'aws:RequestTag/skep:cluster': deployment };
+const taggedAtLaunch = { 'aws:RequestTag/skep:cluster': DEPLOYMENT };
 const run = (resource: string, context: Request['context'] = {}): Request => ({
   action: 'ec2:RunInstances',
   resource,
@@ -56,10 +56,10 @@ const invoke = (name: string): Request => ({
   resource: permissions.named('AWS::Lambda::Function', `Functions${name}`),
 });
 
-const zone = `arn:aws:route53:::hostedzone/${permissions.named('AWS::Route53::HostedZone', 'Zone')}`;
+const ZONE = `arn:aws:route53:::hostedzone/${permissions.named('AWS::Route53::HostedZone', 'Zone')}`;
 const setName = (name: string, type: string, action = 'UPSERT'): Request => ({
   action: 'route53:ChangeResourceRecordSets',
-  resource: zone,
+  resource: ZONE,
   context: {
     'route53:ChangeResourceRecordSetsNormalizedRecordNames': [name],
     'route53:ChangeResourceRecordSetsRecordTypes': [type],
@@ -88,11 +88,11 @@ describe('launching', () => {
       run(ec2('launch-template', template)),
       run(ec2('subnet', permissions.named('AWS::EC2::Subnet', 'NodesSubnet1Subnet'))),
       run(ec2('security-group', permissions.named('AWS::EC2::SecurityGroup', 'FleetSecurityGroup'))),
-      run(`arn:aws:ec2:${region}::image/ami-0123456789abcdef0`),
+      run(`arn:aws:ec2:${REGION}::image/ami-0123456789abcdef0`),
       { action: 'ec2:CreateTags', resource: instance, context: { 'ec2:CreateAction': 'RunInstances' } },
       {
         action: 'iam:PassRole',
-        resource: permissions.named('AWS::IAM::Role', machineRole),
+        resource: permissions.named('AWS::IAM::Role', MACHINE_ROLE),
         context: { 'iam:PassedToService': 'ec2.amazonaws.com' },
       },
     ];
@@ -124,14 +124,14 @@ describe('launching', () => {
       {
         action: 'ec2:CreateTags',
         resource: instance,
-        context: { 'aws:RequestTag/skep:cluster': deployment },
+        context: { 'aws:RequestTag/skep:cluster': DEPLOYMENT },
       },
     ],
     [
       'with another role',
       {
         action: 'iam:PassRole',
-        resource: permissions.named('AWS::IAM::Role', controlRole),
+        resource: permissions.named('AWS::IAM::Role', CONTROL_ROLE),
         context: { 'iam:PassedToService': 'ec2.amazonaws.com' },
       },
     ],
@@ -151,7 +151,7 @@ describe('launching', () => {
       resource: instance,
       context,
     });
-    expect(await deploy.may(console(tags({ 'skep:cluster': deployment })))).toBe(true);
+    expect(await deploy.may(console(tags({ 'skep:cluster': DEPLOYMENT })))).toBe(true);
     expect(await deploy.may(console(tags({ 'skep:cluster': 'Wasps' })))).toBe(false);
   });
 });
@@ -164,7 +164,7 @@ describe('terminating', () => {
   it.each([
     ['without tags', {}],
     ['of another deployment', tags({ 'skep:cluster': 'Wasps', 'skep:token': 'a'.repeat(64) })],
-    ['without a machine tag, such as the control API’s', tags({ 'skep:cluster': deployment })],
+    ['without a machine tag, such as the control API’s', tags({ 'skep:cluster': DEPLOYMENT })],
   ])('is denied for an instance %s', async (_, context) => {
     expect(await allowedRoles(terminate(context))).toEqual([]);
   });
@@ -181,7 +181,7 @@ describe('terminating', () => {
 });
 
 describe('a machine', () => {
-  const principal = permissions.of(machineRole);
+  const principal = permissions.of(MACHINE_ROLE);
 
   it('may pull its image and accept Session Manager sessions', async () => {
     const repository = permissions.named('AWS::ECR::Repository', 'Repository');
@@ -204,13 +204,13 @@ describe('a machine', () => {
   });
 
   it('may not pull from other repositories', async () => {
-    const resource = `arn:aws:ecr:${region}:${account}:repository/other`;
+    const resource = `arn:aws:ecr:${REGION}:${ACCOUNT}:repository/other`;
     expect(await principal.may({ action: 'ecr:BatchGetImage', resource })).toBe(false);
   });
 });
 
 describe('the control API', () => {
-  const principal = permissions.of(controlRole);
+  const principal = permissions.of(CONTROL_ROLE);
   const bucket = permissions.named('AWS::S3::Bucket', 'Bundles');
   it('may use its table, secrets, queue and DNS record, and invoke deploy and teardown', async () => {
     const queue = permissions.named('AWS::SQS::Queue', 'Queue');
@@ -252,7 +252,7 @@ describe('the control API', () => {
     ],
     [
       'read another table',
-      { action: 'dynamodb:GetItem', resource: `arn:aws:dynamodb:${region}:${account}:table/other` },
+      { action: 'dynamodb:GetItem', resource: `arn:aws:dynamodb:${REGION}:${ACCOUNT}:table/other` },
     ],
     [
       'change a secret',
@@ -324,7 +324,7 @@ describe('function roles', () => {
       'build may start its own project but no other',
       'FunctionsBuildRole',
       { action: 'codebuild:StartBuild', resource: permissions.named('AWS::CodeBuild::Project', 'Project') },
-      { action: 'codebuild:StartBuild', resource: `arn:aws:codebuild:${region}:${account}:project/other` },
+      { action: 'codebuild:StartBuild', resource: `arn:aws:codebuild:${REGION}:${ACCOUNT}:project/other` },
     ],
     [
       'build may list images but not delete them',
@@ -335,29 +335,29 @@ describe('function roles', () => {
     [
       'reap may describe its stack but not delete it',
       'FunctionsReapRole',
-      { action: 'cloudformation:DescribeStacks', resource: stackId },
-      { action: 'cloudformation:DeleteStack', resource: stackId },
+      { action: 'cloudformation:DescribeStacks', resource: STACK_ID },
+      { action: 'cloudformation:DeleteStack', resource: STACK_ID },
     ],
   ])('%s', async (_, role, may, mayNot) => {
     expect(await allowed(permissions.of(role), [may, mayNot])).toEqual([true, false]);
   });
 
   it('only reap may empty the Auto Scaling group and delete the load balancer', async () => {
-    const group = `arn:aws:autoscaling:${region}:${account}:autoScalingGroup:0123:autoScalingGroupName/Bees`;
+    const group = `arn:aws:autoscaling:${REGION}:${ACCOUNT}:autoScalingGroup:0123:autoScalingGroupName/Bees`;
     const empty = (name: string): Request => ({
       action: 'autoscaling:UpdateAutoScalingGroup',
       resource: group,
       context: tags({ 'skep:cluster': name }),
     });
-    expect(await allowedRoles(empty(deployment))).toEqual(['FunctionsReapRole']);
+    expect(await allowedRoles(empty(DEPLOYMENT))).toEqual(['FunctionsReapRole']);
     expect(await allowedRoles(empty('Wasps'))).toEqual([]);
-    const balancer = `arn:aws:elasticloadbalancing:${region}:${account}:loadbalancer/app/Bees/0123`;
+    const balancer = `arn:aws:elasticloadbalancing:${REGION}:${ACCOUNT}:loadbalancer/app/Bees/0123`;
     const remove = (name: string): Request => ({
       action: 'elasticloadbalancing:DeleteLoadBalancer',
       resource: balancer,
       context: tags({ 'skep:cluster': name }),
     });
-    expect(await allowedRoles(remove(deployment))).toEqual(['FunctionsReapRole']);
+    expect(await allowedRoles(remove(DEPLOYMENT))).toEqual(['FunctionsReapRole']);
     expect(await allowedRoles(remove('Wasps'))).toEqual([]);
   });
 
@@ -387,7 +387,7 @@ describe('the user policy in docs/how-to/deploy-on-aws.md', () => {
   const text = readFileSync(join(import.meta.dirname, '../../docs/how-to/deploy-on-aws.md'), 'utf8');
   const policy = JSON.parse(/```json\n(\{\s+"Version".+?)```/s.exec(text)![1]!);
   const may = (request: Request) =>
-    isAllowed(`arn:aws:iam::${account}:user/ada`, [{ name: 'people', policy }], request);
+    isAllowed(`arn:aws:iam::${ACCOUNT}:user/ada`, [{ name: 'people', policy }], request);
   const startSession = (resource: string, context = {}) =>
     may({ action: 'ssm:StartSession', resource, context });
 

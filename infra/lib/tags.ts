@@ -5,18 +5,18 @@
 import { Aws, Tags } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 
-export const deploymentTag = 'skep:cluster';
-export const stackTag = 'skep:stack';
-export const expiryTag = 'skep:expires-at';
+export const DEPLOYMENT_TAG = 'skep:cluster';
+export const STACK_TAG = 'skep:stack';
+export const EXPIRY_TAG = 'skep:expires-at';
 /** Set at launch on a machine's resources. The control API's instance does not have it. */
-export const machineTag = 'skep:token';
+export const MACHINE_TAG = 'skep:token';
 /** Value of the expiry tag if the deployment does not expire. */
-export const never = 'never';
+export const NEVER = 'never';
 
 /** Tags all taggable resources below `scope`. `expiresAt` is ISO 8601. */
 export function tagDeployment(scope: Construct, name: string, expiresAt: string | undefined): void {
   const tags = Tags.of(scope);
-  tags.add(deploymentTag, name);
-  tags.add(expiryTag, expiresAt ?? never);
-  tags.add(stackTag, Aws.STACK_ID);
+  tags.add(DEPLOYMENT_TAG, name);
+  tags.add(EXPIRY_TAG, expiresAt ?? NEVER);
+  tags.add(STACK_TAG, Aws.STACK_ID);
 }

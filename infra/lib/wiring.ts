@@ -12,7 +12,7 @@ import type { ControlPlane } from './control-plane.ts';
 import type { Functions } from './functions.ts';
 import { grantInvoke, invokeStatement } from './invocation.ts';
 import type { NodeFleet } from './node-fleet.ts';
-import { deploymentTag } from './tags.ts';
+import { DEPLOYMENT_TAG } from './tags.ts';
 
 export interface WiringProps {
   readonly functions: Functions;
@@ -96,7 +96,7 @@ function grantCleanup(grantee: lambda.IFunction, deploymentName: string): void {
       sid: 'EmptyTaggedGroups',
       actions: ['autoscaling:UpdateAutoScalingGroup'],
       resources: [groups],
-      conditions: { StringEquals: { [`aws:ResourceTag/${deploymentTag}`]: deploymentName } },
+      conditions: { StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName } },
     }),
   );
   const balancers = `arn:${Aws.PARTITION}:elasticloadbalancing:${Aws.REGION}:${Aws.ACCOUNT_ID}:loadbalancer/app/*`;
@@ -106,7 +106,7 @@ function grantCleanup(grantee: lambda.IFunction, deploymentName: string): void {
       sid: 'DeleteTaggedBalancers',
       actions: ['elasticloadbalancing:DeleteLoadBalancer'],
       resources: [balancers],
-      conditions: { StringEquals: { [`aws:ResourceTag/${deploymentTag}`]: deploymentName } },
+      conditions: { StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName } },
     }),
   );
   grantee.addToRolePolicy(

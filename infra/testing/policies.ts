@@ -5,9 +5,9 @@
 import { runSimulation } from '@cloud-copilot/iam-simulate';
 import type { Resource } from './synthesis.ts';
 
-export const account = '123456789012';
-export const region = 'eu-central-1';
-export const stackId = `arn:aws:cloudformation:${region}:${account}:stack/Bees/00000000-0000-0000-0000-000000000000`;
+export const ACCOUNT = '123456789012';
+export const REGION = 'eu-central-1';
+export const STACK_ID = `arn:aws:cloudformation:${REGION}:${ACCOUNT}:stack/Bees/00000000-0000-0000-0000-000000000000`;
 
 export interface Request {
   readonly action: string;
@@ -26,26 +26,26 @@ export interface Principal {
 }
 
 const pseudoParameters: Record<string, string> = {
-  'AWS::AccountId': account,
-  'AWS::Region': region,
+  'AWS::AccountId': ACCOUNT,
+  'AWS::Region': REGION,
   'AWS::Partition': 'aws',
   'AWS::URLSuffix': 'amazonaws.com',
-  'AWS::StackId': stackId,
+  'AWS::StackId': STACK_ID,
   'AWS::StackName': 'Bees',
 };
 
 const arnOf: Record<string, (id: string) => string> = {
-  'AWS::DynamoDB::Table': (id) => `arn:aws:dynamodb:${region}:${account}:table/${id}`,
-  'AWS::Lambda::Function': (id) => `arn:aws:lambda:${region}:${account}:function:${id}`,
+  'AWS::DynamoDB::Table': (id) => `arn:aws:dynamodb:${REGION}:${ACCOUNT}:table/${id}`,
+  'AWS::Lambda::Function': (id) => `arn:aws:lambda:${REGION}:${ACCOUNT}:function:${id}`,
   'AWS::S3::Bucket': (id) => `arn:aws:s3:::${id.toLowerCase()}`,
-  'AWS::SQS::Queue': (id) => `arn:aws:sqs:${region}:${account}:${id}`,
-  'AWS::ECR::Repository': (id) => `arn:aws:ecr:${region}:${account}:repository/${id.toLowerCase()}`,
-  'AWS::IAM::Role': (id) => `arn:aws:iam::${account}:role/${id}`,
-  'AWS::CodeBuild::Project': (id) => `arn:aws:codebuild:${region}:${account}:project/${id}`,
-  'AWS::Logs::LogGroup': (id) => `arn:aws:logs:${region}:${account}:log-group:${id}:*`,
+  'AWS::SQS::Queue': (id) => `arn:aws:sqs:${REGION}:${ACCOUNT}:${id}`,
+  'AWS::ECR::Repository': (id) => `arn:aws:ecr:${REGION}:${ACCOUNT}:repository/${id.toLowerCase()}`,
+  'AWS::IAM::Role': (id) => `arn:aws:iam::${ACCOUNT}:role/${id}`,
+  'AWS::CodeBuild::Project': (id) => `arn:aws:codebuild:${REGION}:${ACCOUNT}:project/${id}`,
+  'AWS::Logs::LogGroup': (id) => `arn:aws:logs:${REGION}:${ACCOUNT}:log-group:${id}:*`,
 };
 const references: Record<string, (id: string) => string> = {
-  'AWS::SecretsManager::Secret': (id) => `arn:aws:secretsmanager:${region}:${account}:secret:${id}-AbCdEf`,
+  'AWS::SecretsManager::Secret': (id) => `arn:aws:secretsmanager:${REGION}:${ACCOUNT}:secret:${id}-AbCdEf`,
   'AWS::Route53::HostedZone': () => 'Z0123456789',
   'AWS::EC2::Subnet': (id) => physicalId('subnet', id),
   'AWS::EC2::SecurityGroup': (id) => physicalId('sg', id),
@@ -68,7 +68,7 @@ export async function isAllowed(
       request: {
         principal,
         action,
-        resource: { resource, accountId: account },
+        resource: { resource, accountId: ACCOUNT },
         contextVariables: context as Record<string, string | string[]>,
       },
       identityPolicies,
@@ -126,7 +126,7 @@ export class Permissions {
     const identityPolicies = documents.map((policy, index) => ({ name: `${role}${index}`, policy }));
     return {
       actions: documents.flatMap(({ Statement }) => Statement.flatMap(({ Action }) => Action)),
-      may: (request) => isAllowed(`arn:aws:iam::${account}:role/${role}`, identityPolicies, request),
+      may: (request) => isAllowed(`arn:aws:iam::${ACCOUNT}:role/${role}`, identityPolicies, request),
     };
   }
 

@@ -1,8 +1,8 @@
 /** Parts that the user data of a machine (user-data.ts) and of the control API (infra) have in common. */
 import { stringify } from 'yaml';
 
-export const programs = '/usr/local/lib/skep';
-export const dockerConfigDirectory = '/etc/skep/docker';
+export const PROGRAMS = '/usr/local/lib/skep';
+export const DOCKER_CONFIG_DIRECTORY = '/etc/skep/docker';
 
 type BootFile = ReturnType<typeof file>;
 
@@ -17,19 +17,19 @@ export function cloudConfig(title: string, files: readonly BootFile[], program: 
 }
 
 /** Options of `docker run` that lock a container down and limit its log. */
-export const containerOptions = `--read-only --cap-drop ALL --security-opt no-new-privileges \\
+export const CONTAINER_OPTIONS = `--read-only --cap-drop ALL --security-opt no-new-privileges \\
   --tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024 \\
   --log-driver local --log-opt max-size=20m`;
 
 /** Must match the user in the Dockerfile. */
-export const containerUid = 10001;
-const dataDirectory = '/var/lib/skep/data';
-export const makeDataDirectory = `install -d -m 0700 -o ${containerUid} -g ${containerUid} ${dataDirectory}`;
+export const CONTAINER_UID = 10001;
+const DATA_DIRECTORY = '/var/lib/skep/data';
+export const MAKE_DATA_DIRECTORY = `install -d -m 0700 -o ${CONTAINER_UID} -g ${CONTAINER_UID} ${DATA_DIRECTORY}`;
 /** Gives the read-only container a place on the instance's disk. */
-export const mountDataDirectory = `--mount type=bind,source=${dataDirectory},target=/data`;
+export const MOUNT_DATA_DIRECTORY = `--mount type=bind,source=${DATA_DIRECTORY},target=/data`;
 
 /** The last lines of a systemd service that runs a container. */
-export const serviceEnd = `KillMode=mixed
+export const SERVICE_END = `KillMode=mixed
 TimeoutStopSec=60
 StandardOutput=journal+console
 StandardError=journal+console
@@ -66,13 +66,13 @@ has_systemd() { [ -d /run/systemd/system ]; }
 `;
 }
 
-export const startDocker = `if has_systemd; then
+export const START_DOCKER = `if has_systemd; then
   # The AMI is made for ECS, whose agent would look for a cluster to join.
   if systemctl cat ecs.service >/dev/null 2>&1; then systemctl mask --now --no-block ecs.service; fi
   systemctl start docker.service
 fi`;
 
-export const installEcrHelper =
+export const INSTALL_ECR_HELPER =
   'command -v docker-credential-ecr-login >/dev/null || retry dnf install --assumeyes --quiet amazon-ecr-credential-helper';
 
 /** End of a boot script: starts the units, or runs `command` where there is no systemd, as in an emulator. */

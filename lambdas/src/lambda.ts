@@ -16,11 +16,11 @@ export function once<T>(make: () => T): () => T {
 }
 
 /** Time reserved for sending the response. */
-const responseReserveMs = 10_000;
+const RESPONSE_RESERVE_MS = 10_000;
 
 /** Shortens `waitMs` so that the function responds before Lambda's timeout. */
 export function waitWithin(context: LambdaContext, waitMs: number): number {
-  return Math.max(0, Math.min(waitMs, context.getRemainingTimeInMillis() - responseReserveMs));
+  return Math.max(0, Math.min(waitMs, context.getRemainingTimeInMillis() - RESPONSE_RESERVE_MS));
 }
 
 /** Validates a request. The error omits the request's values, which may be secret. */

@@ -14,8 +14,8 @@ export interface OrderComponents {
   readonly store: Store;
 }
 
-const idBytes = 16;
-const pollMs = 1_000;
+const ID_BYTES = 16;
+const POLL_MS = 1_000;
 
 export type OrderErrorCode =
   /** The control API rejected the order. */
@@ -42,7 +42,7 @@ export async function placeOrder(
   ask: Order['ask'],
   waitMs: number,
 ): Promise<Order & { state: 'done' }> {
-  const key = tableKeys.order(toHex(random.bytes(idBytes)));
+  const key = tableKeys.order(toHex(random.bytes(ID_BYTES)));
   const asked: Order = { ask, askedAtMs: clock.wallTime(), state: 'asked' };
   await store.commit([{ key, expectedVersion: 0, put: asked as Json }]);
   const deadlineMs = clock.now() + waitMs;
@@ -58,7 +58,7 @@ export async function placeOrder(
         continue;
       return resultOf(order, waitMs);
     }
-    await sleep(clock, Math.min(pollMs, Math.max(1, deadlineMs - clock.now())));
+    await sleep(clock, Math.min(POLL_MS, Math.max(1, deadlineMs - clock.now())));
   }
 }
 

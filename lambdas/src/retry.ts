@@ -1,4 +1,4 @@
 import type { Backoff } from '@skep/p2p-core/timing';
 
 /** Retries an AWS call that was throttled or has failed. */
-export const AWS_RETRY: Backoff = { firstMs: 250, maxMs: 5_000 };
+export const awsRetry: Backoff = { firstMs: 250, maxMs: 5_000 };

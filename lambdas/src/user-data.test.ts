@@ -23,9 +23,9 @@ const config = {
   uploadBytesPerSecond: 0,
   downloadBytesPerSecond: 0,
 };
-const digest = `sha256:${'a'.repeat(64)}`;
-const fromEcr = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/trial@${digest}`;
-const fromElsewhere = `127.0.0.1:5000/trial@${digest}`;
+const DIGEST = `sha256:${'a'.repeat(64)}`;
+const FROM_ECR = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/trial@${DIGEST}`;
+const FROM_ELSEWHERE = `127.0.0.1:5000/trial@${DIGEST}`;
 
 interface WrittenFile {
   path: string;
@@ -40,14 +40,14 @@ function filesOf(userData: string): Map<string, WrittenFile> {
 
 describe('user data of a node', () => {
   it('writes a valid agent configuration', () => {
-    const file = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
+    const file = filesOf(renderNodeUserData({ image: FROM_ECR, config })).get(
       '/var/lib/skep/machine/agent.json',
     );
     expect(AgentConfig.parse(JSON.parse(file!.content))).toEqual({ ...config, dataDirectory: '/data' });
   });
 
   it('keeps secrets in one file that only its owner can read', () => {
-    const userData = renderNodeUserData({ image: fromEcr, config });
+    const userData = renderNodeUserData({ image: FROM_ECR, config });
     expect(userData.split(joinSecret)).toHaveLength(2);
     const holders = [...filesOf(userData).values()].filter((file) => file.content.includes(joinSecret));
     expect(holders).toMatchObject([{ path: '/var/lib/skep/machine/agent.json', permissions: '0600' }]);
@@ -55,24 +55,24 @@ describe('user data of a node', () => {
   });
 
   it('runs the image by its digest, locked down', () => {
-    const program = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
+    const program = filesOf(renderNodeUserData({ image: FROM_ECR, config })).get(
       '/usr/local/lib/skep/run-agent',
     );
-    expect(program!.content).toContain(`'${fromEcr}' agent`);
+    expect(program!.content).toContain(`'${FROM_ECR}' agent`);
     for (const flag of ['--read-only', '--cap-drop ALL', 'no-new-privileges', '--network host']) {
       expect(program!.content).toContain(flag);
     }
   });
 
   it('blocks the agent’s access to the instance metadata service', () => {
-    const program = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
+    const program = filesOf(renderNodeUserData({ image: FROM_ECR, config })).get(
       '/usr/local/lib/skep/set-up-machine',
     );
     expect(program!.content).toMatch(/iptables .*169\.254\.169\.254 .*--uid-owner 10001 --jump REJECT/);
   });
 
   it('continues if the kernel lacks the owner match of iptables', () => {
-    const files = filesOf(renderNodeUserData({ image: fromEcr, config }));
+    const files = filesOf(renderNodeUserData({ image: FROM_ECR, config }));
     const [step] = /^if command -v iptables.*?^fi$/ms.exec(
       files.get('/usr/local/lib/skep/set-up-machine')!.content,
     )!;
@@ -84,27 +84,27 @@ describe('user data of a node', () => {
   it('uses the ECR credential helper only for ECR images', () => {
     const credentials = (image: string) =>
       filesOf(renderNodeUserData({ image, config })).get('/etc/skep/docker/config.json')!.content;
-    expect(JSON.parse(credentials(fromEcr))).toEqual({
+    expect(JSON.parse(credentials(FROM_ECR))).toEqual({
       credHelpers: { '123456789012.dkr.ecr.eu-west-1.amazonaws.com': 'ecr-login' },
     });
-    expect(JSON.parse(credentials(fromElsewhere))).toEqual({ credHelpers: {} });
-    expect(renderNodeUserData({ image: fromElsewhere, config })).not.toContain('ecr-credential-helper');
+    expect(JSON.parse(credentials(FROM_ELSEWHERE))).toEqual({ credHelpers: {} });
+    expect(renderNodeUserData({ image: FROM_ELSEWHERE, config })).not.toContain('ecr-credential-helper');
   });
 
   it('is deterministic', () => {
-    expect(renderNodeUserData({ image: fromEcr, config })).toBe(
-      renderNodeUserData({ image: fromEcr, config: { ...config } }),
+    expect(renderNodeUserData({ image: FROM_ECR, config })).toBe(
+      renderNodeUserData({ image: FROM_ECR, config: { ...config } }),
     );
   });
 
   it('rejects an image name that is incomplete or unsafe in a shell', () => {
-    for (const image of ['registry.example/trial:latest', `registry.example/tri'al@${digest}`, digest]) {
+    for (const image of ['registry.example/trial:latest', `registry.example/tri'al@${DIGEST}`, DIGEST]) {
       expect(() => renderNodeUserData({ image, config })).toThrow('registry/repository@sha256:digest');
     }
   });
 
   it('rejects a document over EC2’s size limit', () => {
     const large = { ...config, apiUrl: `https://control.internal/${'a'.repeat(16_000)}` };
-    expect(() => renderNodeUserData({ image: fromEcr, config: large })).toThrow('EC2 takes at most 16384');
+    expect(() => renderNodeUserData({ image: FROM_ECR, config: large })).toThrow('EC2 takes at most 16384');
   });
 });

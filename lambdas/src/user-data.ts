@@ -19,13 +19,13 @@ export interface NodeUserDataOptions {
   readonly config: MachineOrder['config'];
 }
 
-const machineDirectory = '/var/lib/skep/machine';
-const metadataAddress = '169.254.169.254';
+const MACHINE_DIRECTORY = '/var/lib/skep/machine';
+const METADATA_ADDRESS = '169.254.169.254';
 
 const imagePattern = /^(?<registry>[a-z0-9.:-]+)\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
 const ecrRegistry = /^\d{12}\.dkr[.-]ecr(-fips)?\.[a-z0-9-]+\.(amazonaws\.com(\.cn)?|on\.aws)$/;
 /** EC2's limit on user data, before base64 encoding. */
-const maxBytes = 16_384;
+const MAX_BYTES = 16_384;
 
 /**
  * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
@@ -42,23 +42,23 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
     `${machine}, attempt ${config.attempt}`,
     [
       boot.file(
-        `${machineDirectory}/agent.json`,
+        `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
         `${JSON.stringify({ ...config, dataDirectory: '/data' })}\n`,
       ),
       boot.file(
-        `${boot.dockerConfigDirectory}/config.json`,
+        `${boot.DOCKER_CONFIG_DIRECTORY}/config.json`,
         '0600',
         `${JSON.stringify({ credHelpers: fromEcr ? { [registry]: 'ecr-login' } : {} })}\n`,
       ),
-      boot.file(`${boot.programs}/run-agent`, '0700', runAgent(image)),
+      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image)),
       boot.file('/etc/systemd/system/skep-agent.service', '0644', agentUnit(machine)),
     ],
-    boot.file(`${boot.programs}/set-up-machine`, '0700', setupScript(machine, image, fromEcr)),
+    boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, image, fromEcr)),
   );
   const bytes = new TextEncoder().encode(userData).length;
-  if (bytes > maxBytes) {
-    throw new Error(`the user data of ${machine} has ${bytes} bytes, and EC2 takes at most ${maxBytes}`);
+  if (bytes > MAX_BYTES) {
+    throw new Error(`the user data of ${machine} has ${bytes} bytes, and EC2 takes at most ${MAX_BYTES}`);
   }
   return userData;
 }
@@ -67,9 +67,9 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
 function runAgent(image: string): string {
   return `#!/bin/bash
 exec docker run --pull never --name skep-agent --network host \\
-  ${boot.containerOptions} \\
-  --mount type=bind,source=${machineDirectory},target=/run/skep \\
-  ${boot.mountDataDirectory} \\
+  ${boot.CONTAINER_OPTIONS} \\
+  --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
+  ${boot.MOUNT_DATA_DIRECTORY} \\
   --env SKEP_CONFIG=/run/skep/agent.json \\
   '${image}' agent
 `;
@@ -88,27 +88,27 @@ SuccessAction=poweroff
 FailureAction=poweroff
 
 [Service]
-ExecStart=${boot.programs}/run-agent
+ExecStart=${boot.PROGRAMS}/run-agent
 Restart=no
-${boot.serviceEnd}`;
+${boot.SERVICE_END}`;
 }
 
 function setupScript(machine: string, image: string, fromEcr: boolean): string {
   return `#!/bin/bash
 # Sets up ${machine}. Any failure powers the instance off.
 ${boot.start('the agent')}
-chown -R ${boot.containerUid}:${boot.containerUid} ${machineDirectory}
-chmod 0700 ${machineDirectory}
-${boot.makeDataDirectory}
+chown -R ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} ${MACHINE_DIRECTORY}
+chmod 0700 ${MACHINE_DIRECTORY}
+${boot.MAKE_DATA_DIRECTORY}
 
-${boot.startDocker}
-${fromEcr ? `${boot.installEcrHelper}\n` : ''}retry docker --config ${boot.dockerConfigDirectory} pull --quiet '${image}'
+${boot.START_DOCKER}
+${fromEcr ? `${boot.INSTALL_ECR_HELPER}\n` : ''}retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet '${image}'
 
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if command -v iptables >/dev/null; then
-  iptables --insert OUTPUT --destination ${metadataAddress} --match owner --uid-owner ${boot.containerUid} --jump REJECT ||
+  iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT ||
     echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2
 fi
 
-${boot.startUnits('skep-agent.service', `${boot.programs}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
+${boot.startUnits('skep-agent.service', `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
 }

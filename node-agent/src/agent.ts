@@ -53,7 +53,7 @@ export interface AgentComponents {
   readonly watch?: ((host: Host) => Host) | undefined;
 }
 
-const finalReportTimeoutMs = 1_000;
+const FINAL_REPORT_TIMEOUT_MS = 1_000;
 
 /** Starts an agent. Rejects with HostError if it cannot bind its ports. */
 export async function startAgent(components: AgentComponents, config: AgentConfig): Promise<Agent> {
@@ -241,7 +241,7 @@ class Machine implements Agent {
   async #shutDown(graceful: boolean): Promise<void> {
     for (const service of this.#services.closeOrder) await service.close({ graceful });
     await this.#node.close();
-    if (graceful) await this.#link.sendFinalReport(finalReportTimeoutMs);
+    if (graceful) await this.#link.sendFinalReport(FINAL_REPORT_TIMEOUT_MS);
     else await this.#link.close();
     await this.#health.close();
   }

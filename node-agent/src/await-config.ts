@@ -5,8 +5,8 @@
 import type { Clock, Files } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 
-const pollMs = 100;
-const maxConfigBytes = 1_000_000;
+const POLL_MS = 100;
+const MAX_CONFIG_BYTES = 1_000_000;
 
 /** Removes files from the container's previous run, then waits for a complete configuration. */
 export async function awaitConfig(
@@ -16,14 +16,14 @@ export async function awaitConfig(
   const beside = (name: string) => `${configPath.slice(0, configPath.lastIndexOf('/'))}/${name}`;
   for (const path of [configPath, beside('machine.json')]) await files.remove(path);
   await files.writeAtomic(beside('waiting'), new Uint8Array());
-  while (!(await isComplete(files, configPath))) await sleep(clock, pollMs);
+  while (!(await isComplete(files, configPath))) await sleep(clock, POLL_MS);
   await files.remove(beside('waiting'));
 }
 
 /** Checks that the file is fully written by parsing it: a partly written file is not valid JSON. */
 async function isComplete(files: Files, path: string): Promise<boolean> {
   try {
-    JSON.parse(new TextDecoder().decode(await files.read(path, maxConfigBytes)));
+    JSON.parse(new TextDecoder().decode(await files.read(path, MAX_CONFIG_BYTES)));
     return true;
   } catch {
     return false;

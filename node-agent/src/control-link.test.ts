@@ -1,14 +1,14 @@
 /** Tests ControlLink against a scripted control API in virtual time. */
-import { JoinRequest, lamportHeader, lamportOf, Report, type ReportAnswer } from '@skep/contract';
+import { JoinRequest, LAMPORT_HEADER, lamportOf, Report, type ReportAnswer } from '@skep/contract';
 import { LamportClock } from '@skep/p2p-core/ring';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ControlLink, type LinkEnd } from './control-link.ts';
 
 const apiAddress = { host: '10.0.0.1', port: 80 };
-const agentAddress = '10.0.0.2';
-const reportIntervalMs = 1_000;
-const orphanMs = 20_000;
+const AGENT_ADDRESS = '10.0.0.2';
+const REPORT_INTERVAL_MS = 1_000;
+const ORPHAN_MS = 20_000;
 
 function problem(status: number, code: string): Response {
   return Response.json(
@@ -76,8 +76,8 @@ describe('the link to the control API', () => {
         attempt: 1,
         joinSecret,
         tokenDirectory: '/machine',
-        reportIntervalMs,
-        orphanMs,
+        reportIntervalMs: REPORT_INTERVAL_MS,
+        orphanMs: ORPHAN_MS,
         onEnd: (end) => ends.push(end),
         onError: (what, message) => errors.push(`${what}: ${message}`),
       },
@@ -86,7 +86,7 @@ describe('the link to the control API', () => {
   beforeEach(async () => {
     world = new SimWorld({ seed: 1, network: { latencyMs: 5 } });
     api = world.createHost({ address: apiAddress.host });
-    agent = world.createHost({ address: agentAddress });
+    agent = world.createHost({ address: AGENT_ADDRESS });
     lamport = new LamportClock();
     joins = [];
     reports = [];
@@ -115,7 +115,7 @@ describe('the link to the control API', () => {
     onRequest = (request) => stamps.push(lamportOf(request.headers)!);
     onReport = () => {
       const response = answer();
-      response.headers.set(lamportHeader, String(1_000 * reports.length));
+      response.headers.set(LAMPORT_HEADER, String(1_000 * reports.length));
       return response;
     };
     link.start();
@@ -166,9 +166,9 @@ describe('the link to the control API', () => {
   });
 
   it('is not orphaned while responses begin, even if their commands take too long to arrive', async () => {
-    onReport = () => new Response(new ReadableStream(), { headers: { [lamportHeader]: '1' } });
+    onReport = () => new Response(new ReadableStream(), { headers: { [LAMPORT_HEADER]: '1' } });
     link.start();
-    await world.run({ untilMs: 3 * orphanMs });
+    await world.run({ untilMs: 3 * ORPHAN_MS });
     expect(errors).toHaveLength(1);
     expect(ends).toEqual([]);
   });
@@ -190,14 +190,14 @@ describe('the link to the control API', () => {
     const before = reports.length;
     link.reportNow();
     await world.run({ untilMs: 2_600 });
-    expect(reports.slice(before).map(({ waitMs }) => waitMs)).toEqual([0, reportIntervalMs]);
+    expect(reports.slice(before).map(({ waitMs }) => waitMs)).toEqual([0, REPORT_INTERVAL_MS]);
   });
 
   it('recovers from an outage shorter than orphanMs', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
-    const heal = world.partition([apiAddress.host], [agentAddress]);
-    await world.run({ untilMs: 2_000 + orphanMs - 2_000 });
+    const heal = world.partition([apiAddress.host], [AGENT_ADDRESS]);
+    await world.run({ untilMs: 2_000 + ORPHAN_MS - 2_000 });
     heal();
     const before = reports.length;
     await world.run({ untilMs: 60_000 });
@@ -209,9 +209,9 @@ describe('the link to the control API', () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     api.crash();
-    await world.run({ untilMs: 2_000 + orphanMs - reportIntervalMs - 100 });
+    await world.run({ untilMs: 2_000 + ORPHAN_MS - REPORT_INTERVAL_MS - 100 });
     expect(ends).toEqual([]);
-    await world.run({ untilMs: 2_000 + orphanMs + 8_000 });
+    await world.run({ untilMs: 2_000 + ORPHAN_MS + 8_000 });
     expect(ends).toEqual(['orphaned']);
   });
 
@@ -219,25 +219,25 @@ describe('the link to the control API', () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     onReport = () => problem(503, 'store-unavailable');
-    await world.run({ untilMs: 2_000 + 3 * orphanMs });
+    await world.run({ untilMs: 2_000 + 3 * ORPHAN_MS });
     expect(ends).toEqual([]);
     onReport = held;
     const before = reports.length;
-    await world.run({ untilMs: 10_000 + 3 * orphanMs });
+    await world.run({ untilMs: 10_000 + 3 * ORPHAN_MS });
     expect(reports.length).toBeGreaterThan(before + 4);
   });
 
   it('keeps running and retries if commands fail', async () => {
-    applyFailures = 3 * (orphanMs / reportIntervalMs);
+    applyFailures = 3 * (ORPHAN_MS / REPORT_INTERVAL_MS);
     onReport = (report) =>
       report.revision === 'r1'
         ? held(report)
         : answer({ revision: 'r1', commands: [{ kind: 'bootstrap-from', addresses: [] }] });
     link.start();
-    await world.run({ untilMs: 2 * orphanMs });
+    await world.run({ untilMs: 2 * ORPHAN_MS });
     expect(ends).toEqual([]);
     expect(errors).toEqual(['the commands cannot be applied: the disk is full']);
-    await world.run({ untilMs: 4 * orphanMs });
+    await world.run({ untilMs: 4 * ORPHAN_MS });
     expect(applied).toHaveLength(applyFailures + 1);
     expect(reports.at(-1)!.revision).toBe('r1');
   });
@@ -246,10 +246,10 @@ describe('the link to the control API', () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     agent.pause();
-    await world.run({ untilMs: 2_000 + 3 * orphanMs });
+    await world.run({ untilMs: 2_000 + 3 * ORPHAN_MS });
     agent.resume();
     const before = reports.length;
-    await world.run({ untilMs: 2_000 + 4 * orphanMs });
+    await world.run({ untilMs: 2_000 + 4 * ORPHAN_MS });
     expect(ends).toEqual([]);
     expect(reports.length).toBeGreaterThan(before);
   });

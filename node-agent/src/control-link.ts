@@ -8,7 +8,7 @@ import { type AgentClient, agentEndpoints } from '@skep/contract/api/agent-endpo
 import { ApiError } from '@skep/contract/api/api-error';
 import { createClient } from '@skep/contract/api/client';
 import { Problem } from '@skep/contract/api/problem';
-import { lamportHeader, lamportOf } from '@skep/contract/events/lamport';
+import { LAMPORT_HEADER, lamportOf } from '@skep/contract/events/lamport';
 import { toHex as hex } from '@skep/p2p-core/bytes';
 import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -41,17 +41,17 @@ export interface ControlLinkOptions {
   readonly onError: (what: string, message: string) => void;
 }
 
-const RETRY: Backoff = { firstMs: 50, maxMs: 1_000 };
+const retry: Backoff = { firstMs: 50, maxMs: 1_000 };
 /** Request timeout, in addition to the wait time of a long poll. */
-const requestTimeoutMs = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 /**
  * Min failed requests before the agent gives up on the control API (`orphaned`). Elapsed time alone is not
  * enough, because the agent itself may have been paused.
  */
-const orphanFailures = 4;
+const ORPHAN_FAILURES = 4;
 /** Batches events that happen close together into one report. */
-const urgentReportDelayMs = 5;
-const tokenBytes = 32;
+const URGENT_REPORT_DELAY_MS = 5;
+const TOKEN_BYTES = 32;
 
 export class ControlLink {
   readonly #host: Host;
@@ -103,7 +103,7 @@ export class ControlLink {
   /** Interrupts the long poll and sends a new report. */
   reportNow(): void {
     this.#reportIsUrgent = true;
-    this.#urgentReportTimer ??= this.#host.clock.setTimer(urgentReportDelayMs, () => {
+    this.#urgentReportTimer ??= this.#host.clock.setTimer(URGENT_REPORT_DELAY_MS, () => {
       this.#urgentReportTimer = undefined;
       this.#longPoll?.abort();
     });
@@ -160,7 +160,7 @@ export class ControlLink {
         tokenSha256: sha256(token),
         runningMs: host.clock.now() - this.#startedAtMs,
       },
-      timeoutMs: requestTimeoutMs,
+      timeoutMs: REQUEST_TIMEOUT_MS,
       signal: this.#closing.signal,
     });
     this.#client = this.#clientWith(token);
@@ -181,7 +181,7 @@ export class ControlLink {
       const answer = await this.#client.report({
         params: { cluster: this.#options.cluster },
         body: this.#body(waitMs),
-        timeoutMs: waitMs + requestTimeoutMs,
+        timeoutMs: waitMs + REQUEST_TIMEOUT_MS,
         signal: (poll ?? this.#closing).signal,
       });
       this.#longPoll = undefined;
@@ -216,7 +216,7 @@ export class ControlLink {
     } catch (error) {
       if (!this.#applyFailed) this.#options.onError('the commands cannot be applied', messageOf(error));
       this.#applyFailed = true;
-      await this.#pause(RETRY.maxMs, this.#closing.signal);
+      await this.#pause(retry.maxMs, this.#closing.signal);
     }
   }
 
@@ -249,7 +249,7 @@ export class ControlLink {
     if (this.#failures === 1) {
       this.#options.onError('cannot report to the control API', messageOf(error));
     }
-    if (this.silentMs >= this.#options.orphanMs && this.#failures >= orphanFailures) {
+    if (this.silentMs >= this.#options.orphanMs && this.#failures >= ORPHAN_FAILURES) {
       this.#closing.abort();
       this.#options.onEnd(
         'orphaned',
@@ -257,7 +257,7 @@ export class ControlLink {
       );
       return;
     }
-    await this.#pause(backoffMs(RETRY, this.#failures, this.#host.random), this.#closing.signal);
+    await this.#pause(backoffMs(retry, this.#failures, this.#host.random), this.#closing.signal);
   }
 
   /** Waits for `delayMs`, or less if `signal` aborts. */
@@ -267,7 +267,7 @@ export class ControlLink {
 
   /** Adds a Lamport timestamp to the request and merges the one in the response. */
   async #stampedFetch(url: string, init: Parameters<Fetch>[1]): Promise<Response> {
-    const headers = { ...init.headers, [lamportHeader]: String(this.#lamport.tick()) };
+    const headers = { ...init.headers, [LAMPORT_HEADER]: String(this.#lamport.tick()) };
     const response = await this.#host.http.fetch(url, { ...init, headers });
     const seen = lamportOf(response.headers);
     if (seen === undefined) return response;
@@ -293,7 +293,7 @@ function messageOf(error: unknown): string {
 async function savedToken(files: Files, random: Random, path: string): Promise<string> {
   const known = await files.stat(path);
   if (known !== undefined) return new TextDecoder().decode(await files.read(path, 1_024));
-  const token = hex(random.bytes(tokenBytes));
+  const token = hex(random.bytes(TOKEN_BYTES));
   await files.writeAtomic(path, new TextEncoder().encode(token));
   return token;
 }

@@ -2,8 +2,8 @@
 import type { AgentEvent } from '@skep/contract';
 
 /** Limits memory use during a long outage of the control API. */
-const capacity = 1_000;
-const perReport = 100;
+const CAPACITY = 1_000;
+const PER_REPORT = 100;
 
 /**
  * A rebooted machine keeps its generation. If it numbered events from 1 again, the journal would discard them
@@ -21,7 +21,7 @@ export class EventOutbox {
   add(event: Omit<AgentEvent, 'sequence' | 'ageMs'>, atMs: number): void {
     this.#count += 1;
     this.#waiting.push({ event: { ...event, sequence: this.#count }, atMs });
-    if (this.#waiting.length > capacity) {
+    if (this.#waiting.length > CAPACITY) {
       this.#waiting.shift();
       this.#dropped += 1;
     }
@@ -33,7 +33,7 @@ export class EventOutbox {
   next(nowMs: number): AgentEvent[] {
     const before = this.#before;
     if (before === undefined) return [];
-    return this.#waiting.slice(0, perReport).map(({ event, atMs }) => ({
+    return this.#waiting.slice(0, PER_REPORT).map(({ event, atMs }) => ({
       ...event,
       sequence: before + event.sequence,
       ageMs: Math.max(0, nowMs - atMs),

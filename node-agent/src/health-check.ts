@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { AgentConfig } from '@skep/contract/cluster/agent';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 
-const timeoutMs = 4_000;
+const TIMEOUT_MS = 4_000;
 
 function healthUrl(): string {
   const { SKEP_CONFIG, SKEP_LOCAL_LISTEN, SKEP_LISTEN } = process.env;
@@ -26,7 +26,7 @@ function healthUrl(): string {
 
 const host = createNodeHost();
 try {
-  const response = await host.http.fetch(healthUrl(), { timeoutMs });
+  const response = await host.http.fetch(healthUrl(), { timeoutMs: TIMEOUT_MS });
   console.log(await response.text());
   process.exitCode = response.ok ? 0 : 1;
 } catch (error) {

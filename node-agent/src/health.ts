@@ -1,7 +1,7 @@
 /** Serves health and Prometheus metrics on loopback. Works without the control API. */
 
 import type { Report } from '@skep/contract';
-import { MetricsText, metricsContentType } from '@skep/contract/api/metrics-text';
+import { METRICS_CONTENT_TYPE, MetricsText } from '@skep/contract/api/metrics-text';
 import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
 
 export interface HealthSource {
@@ -27,7 +27,7 @@ export function serveHealth(host: Host, local: Address, source: HealthSource): P
       return Response.json({ state, slot, generation }, { status: state === 'serving' ? 200 : 503 });
     }
     if (pathname === '/metrics') {
-      return new Response(metricsText(source), { headers: { 'content-type': metricsContentType } });
+      return new Response(metricsText(source), { headers: { 'content-type': METRICS_CONTENT_TYPE } });
     }
     return new Response('try /healthz or /metrics\n', { status: 404 });
   });

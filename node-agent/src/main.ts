@@ -25,7 +25,7 @@ import { createLog } from './log.ts';
 import { removeEphemeralData } from './orphan.ts';
 import { nodePrograms } from './programs/node-programs.ts';
 
-const alreadyClaimedExitCode = 17;
+const ALREADY_CLAIMED_EXIT_CODE = 17;
 
 /** A separate clock for the log, because the agent's Host is created only after reading the configuration. */
 const { clock } = createNodeHost();
@@ -45,7 +45,7 @@ async function claim(files: Files, configPath: string): Promise<void> {
   } catch (error) {
     if (!(error instanceof HostError) || error.code !== 'exists') throw error;
     log.warn('this launch was cancelled or claimed by another process');
-    process.exit(alreadyClaimedExitCode);
+    process.exit(ALREADY_CLAIMED_EXIT_CODE);
   }
 }
 

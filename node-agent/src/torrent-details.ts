@@ -1,7 +1,7 @@
 import type { TorrentDetail } from '@skep/contract';
 import { Address } from '@skep/contract/cluster/identity';
 import { encodePieceMap } from '@skep/contract/cluster/piece-map';
-import { maxSourcesPerNode } from '@skep/contract/cluster/swarm-detail';
+import { MAX_SOURCES_PER_NODE } from '@skep/contract/cluster/swarm-detail';
 import type { Node } from '@skep/p2p-core';
 
 /** The pieces and fastest senders of these torrents. Skips the torrents that the node does not have. */
@@ -14,7 +14,7 @@ export function torrentDetails(node: Node, infoHashes: readonly string[]): Torre
       .senders()
       // One odd address, such as an IPv6 address with a scope, would make the whole report invalid.
       .filter(({ address }) => Address.safeParse(address).success)
-      .slice(0, maxSourcesPerNode)
+      .slice(0, MAX_SOURCES_PER_NODE)
       .map(({ address: { host, port }, bytesPerSecond }) => ({
         address: { host, port },
         bytesPerSecond: Math.round(bytesPerSecond),

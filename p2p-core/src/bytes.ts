@@ -1,13 +1,13 @@
 /** Byte array helpers: hex, base64, comparison, concatenation and file names. They need no Node APIs. */
 
-const HEX_OF_BYTE: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
+const hexOfByte: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
   byte.toString(16).padStart(2, '0'),
 );
 
 /** Encodes bytes as lower-case hex. */
 export function toHex(bytes: Uint8Array): string {
   let text = '';
-  for (let index = 0; index < bytes.length; index++) text += HEX_OF_BYTE[bytes[index]!];
+  for (let index = 0; index < bytes.length; index++) text += hexOfByte[bytes[index]!];
   return text;
 }
 
@@ -98,7 +98,7 @@ const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 /** An invalid UTF-8 byte is decoded as the lone surrogate `ESCAPE + byte`. */
 const ESCAPE = 0xdc00;
-const ESCAPED_BYTES = /([\udc80-\udcff]+)/u;
+const escapedBytes = /([\udc80-\udcff]+)/u;
 
 /**
  * Decodes a file name, which on Linux need not be UTF-8. Invalid bytes become lone surrogates (PEP 383), so
@@ -122,7 +122,7 @@ export function decodeFileName(bytes: Uint8Array): string {
 /** The inverse of `decodeFileName`. Ordinary text is encoded as UTF-8. */
 export function encodeFileName(name: string): Uint8Array {
   if (name.isWellFormed()) return utf8Encoder.encode(name);
-  const parts = name.split(ESCAPED_BYTES);
+  const parts = name.split(escapedBytes);
   return concatBytes(
     parts.map((part, index) =>
       index % 2 === 0
@@ -154,13 +154,13 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
-const base64Stride = 0x6000;
+const BASE64_STRIDE = 0x6000;
 
 /** Encodes bytes as base64, with padding. */
 export function toBase64(bytes: Uint8Array): string {
   let text = '';
-  for (let at = 0; at < bytes.length; at += base64Stride) {
-    text += btoa(String.fromCharCode(...bytes.subarray(at, at + base64Stride)));
+  for (let at = 0; at < bytes.length; at += BASE64_STRIDE) {
+    text += btoa(String.fromCharCode(...bytes.subarray(at, at + BASE64_STRIDE)));
   }
   return text;
 }

@@ -14,7 +14,7 @@ const RUNTIME_BYTES = 112 * MiB;
 const MIN_SHARED_BYTES = 144 * MiB;
 
 /** How the rest is shared, in percent. By default, one percent is 4 MiB. */
-const PERCENT = {
+const percent = {
   /** Pieces that are being fetched or stored. */
   pieces: 36,
   /** Unfinished metadata of magnet links. */
@@ -45,25 +45,25 @@ export function memoryBudget(memoryBytes = DEFAULT_MEMORY_BYTES) {
   const bytes = (percent: number) => Math.floor((sharedBytes * percent) / 100);
   const count = (percent: number, bytesEach: number) => Math.floor(bytes(percent) / bytesEach);
   // An index node or a tracker runs no torrents, so its server takes their shares.
-  const server = PERCENT.pieces + PERCENT.metadata + PERCENT.longQueues;
+  const server = percent.pieces + percent.metadata + percent.longQueues;
   return {
-    pieceBytes: bytes(PERCENT.pieces),
-    metadataBytes: bytes(PERCENT.metadata),
-    earlyClaimBytes: bytes(PERCENT.earlyClaims),
-    peers: count(PERCENT.peers, 48 * KiB),
-    longQueues: count(PERCENT.longQueues, 256 * KiB),
-    knownPeers: count(PERCENT.knownPeers, 400),
-    tcpBytes: bytes(PERCENT.tcp),
-    utpBytes: bytes(PERCENT.utp),
+    pieceBytes: bytes(percent.pieces),
+    metadataBytes: bytes(percent.metadata),
+    earlyClaimBytes: bytes(percent.earlyClaims),
+    peers: count(percent.peers, 48 * KiB),
+    longQueues: count(percent.longQueues, 256 * KiB),
+    knownPeers: count(percent.knownPeers, 400),
+    tcpBytes: bytes(percent.tcp),
+    utpBytes: bytes(percent.utp),
     // Only cluster nodes are shaped. They have no uTP, and their data waits here instead of in TCP buffers.
-    shapedLinkBytes: bytes(PERCENT.tcp + PERCENT.utp + PERCENT.readBuffers),
-    readBufferBytes: bytes(PERCENT.readBuffers),
-    dhtPeers: count(PERCENT.dhtPeers, 200),
+    shapedLinkBytes: bytes(percent.tcp + percent.utp + percent.readBuffers),
+    readBufferBytes: bytes(percent.readBuffers),
+    dhtPeers: count(percent.dhtPeers, 200),
     // An unread answer of the index can have 1 MB, and an upload 4 MiB.
     indexConnections: count(server * (2 / 3), MiB),
     indexUploads: count(server / 3, 4 * MiB),
     trackerPeers: count(server, KiB),
-    trackerConnections: count(PERCENT.peers, 96 * KiB),
+    trackerConnections: count(percent.peers, 96 * KiB),
   };
 }
 

@@ -26,17 +26,17 @@ import { type Metainfo, parseMagnet, type TorrentInfo } from './metainfo/index.t
 import { wireHashOf } from './metainfo/info.ts';
 import { PeerPort, type TransportPolicy } from './peer-port.ts';
 import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
-import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
+import { type ReputationPolicyName, reputationPolicies } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
 import { TokenBucket } from './timing/token-bucket.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
-import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
+import { builtInExtensions } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
 import { utPex } from './torrent/extensions/ut-pex.ts';
 import { priorityAmong } from './torrent/peers/canonical-priority.ts';
 import { PeerConnection } from './torrent/peers/peer-connection.ts';
-import { FAILED_DIALS } from './torrent/peers/swarm.ts';
+import { failedDials } from './torrent/peers/swarm.ts';
 import { byteRate, type RateLimits } from './torrent/rate.ts';
 import { createSharedLimits, type SharedLimits } from './torrent/shared-limits.ts';
 import { TorrentError } from './torrent/status.ts';
@@ -180,8 +180,8 @@ const isLiteral = ({ host }: Address): boolean => addressFamily(host) !== undefi
 
 function policyOf({ reputation = 'shares' }: NodeOptions): ReputationPolicy {
   if (typeof reputation !== 'string') return reputation;
-  if (Object.hasOwn(REPUTATION_POLICIES, reputation)) return REPUTATION_POLICIES[reputation];
-  const names = Object.keys(REPUTATION_POLICIES).join(', ');
+  if (Object.hasOwn(reputationPolicies, reputation)) return reputationPolicies[reputation];
+  const names = Object.keys(reputationPolicies).join(', ');
   throw new TorrentError(
     'bad-options',
     `There is no reputation policy ${reputation}. Choose one of ${names}.`,
@@ -225,7 +225,7 @@ class TorrentNode implements Node {
     const policy = policyOf(options);
     this.reputation = new Reputation({ clock: host.clock, policy });
     this.#extensions = [
-      ...BUILT_IN_EXTENSIONS,
+      ...builtInExtensions,
       ...(policy.usesShares ? [skCredit(this.reputation)] : []),
       ...(options.peerExchange ? [utPex] : []),
       ...(options.extensions ?? []),
@@ -241,7 +241,7 @@ class TorrentNode implements Node {
     const nowMs = host.clock.now();
     this.#uploadLimit = new TokenBucket(byteRate(options.uploadBytesPerSecond ?? Infinity), nowMs);
     this.#downloadLimit = new TokenBucket(byteRate(options.downloadBytesPerSecond ?? Infinity), nowMs);
-    this.#dialBudget = new TokenBucket(FAILED_DIALS, nowMs);
+    this.#dialBudget = new TokenBucket(failedDials, nowMs);
   }
 
   get listen(): Address {

@@ -1,7 +1,7 @@
 /** Writes a visitor's changes into a link, and reads them back. */
 import type { Change } from '@skep/sim';
 
-const maxChanges = 1_000;
+const MAX_CHANGES = 1_000;
 
 /** Returns base64url text, or undefined if there are no changes. */
 export function encodeChanges(changes: readonly Change[]): string | undefined {
@@ -25,7 +25,7 @@ export function decodeChanges(text: string | undefined): Change[] {
       path,
       body,
     }));
-    if (changes.length <= maxChanges && changes.every(isValid)) return changes;
+    if (changes.length <= MAX_CHANGES && changes.every(isValid)) return changes;
   } catch {
     // The error below says more.
   }

@@ -20,12 +20,12 @@ export const seed = computed(() => route.value.seed ?? '1');
 export const current = signal<Run | undefined>(undefined);
 
 /** The page draws a moment from reports that come a little later. */
-const lookAheadMs = 2_000;
-const maxLinkedMs = 3_600_000;
+const LOOK_AHEAD_MS = 2_000;
+const MAX_LINKED_MS = 3_600_000;
 /** While it catches up, the run shows its progress at this interval of virtual time. */
-const catchUpMs = 1_000;
+const CATCH_UP_MS = 1_000;
 /** Max real time that one frame counts for. A hidden tab therefore pauses the run. */
-const maxLagMs = 250;
+const MAX_LAG_MS = 250;
 
 const nextFrame = () => new Promise<number>(requestAnimationFrame);
 
@@ -95,7 +95,7 @@ class Run {
 
   #playheadMs(): number | undefined {
     const { t } = route.peek();
-    return t === undefined ? undefined : this.#createdMs + Math.min(maxLinkedMs, 1_000 * (Number(t) || 0));
+    return t === undefined ? undefined : this.#createdMs + Math.min(MAX_LINKED_MS, 1_000 * (Number(t) || 0));
   }
 
   async #change(call: ApiCall): Promise<Response> {
@@ -127,11 +127,11 @@ class Run {
     ).json();
     this.#createdMs = cluster.createdAtMs - startWallTimeMs;
     const playheadMs = this.#playheadMs();
-    const firstMs = playheadMs === undefined ? startMs : playheadMs + lookAheadMs;
+    const firstMs = playheadMs === undefined ? startMs : playheadMs + LOOK_AHEAD_MS;
     const source = new LiveSource(cluster, { nowMs: () => startWallTimeMs + nowMs() });
     this.#source = source;
     while (nowMs() < firstMs) {
-      await this.#advance(Math.min(firstMs, nowMs() + catchUpMs));
+      await this.#advance(Math.min(firstMs, nowMs() + CATCH_UP_MS));
       // The control API keeps no history of pieces, so the page collects it on the way.
       for (const infoHash of source.recording.torrents.keys())
         await source.refreshDetail(infoHash).catch(() => undefined);
@@ -148,7 +148,7 @@ class Run {
       frameMs = await next;
       const pace = speed === 'auto' ? 1 : speed;
       if (player.isFollowing.peek() || this.#unansweredCount > 0)
-        dueMs += pace * Math.min(maxLagMs, frameMs - lastFrameMs);
+        dueMs += pace * Math.min(MAX_LAG_MS, frameMs - lastFrameMs);
     }
   }
 }

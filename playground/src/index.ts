@@ -17,7 +17,7 @@ const withoutNode: esbuild.Plugin = {
 };
 
 /** Modules that no cluster in the playground calls. Leaving them out keeps the page within its size limit. */
-const UNUSED = [
+const unused = [
   /\/(utp\/socket|port-mapping\/index|web-seed-source|tracker\/server|local\/index)\.ts$/,
   /^\.\/(aria2|custom|libtorrent|qbittorrent|transmission)\.ts$/,
   /^(@skep\/contract\/openapi\/document|@noble\/ed25519)$/,
@@ -26,7 +26,7 @@ const UNUSED = [
 const withoutUnused: esbuild.Plugin = {
   name: 'without-unused',
   setup(build) {
-    for (const filter of UNUSED) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
+    for (const filter of unused) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
     // esbuild accepts any named import from a CommonJS module. The DHT sets `hashes.sha512` when it loads.
     build.onLoad({ filter: /./, namespace: 'unused' }, () => ({
       contents: 'module.exports = { hashes: {} }',

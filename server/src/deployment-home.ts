@@ -12,7 +12,7 @@ import { openDeployment } from '@skep/control-api/deployment';
 import type { Host } from '@skep/p2p-core/host';
 import { type Environment, required } from './environment.ts';
 import type { Home } from './home.ts';
-import { defaultMetadataUrl, updateDnsRecord } from './private-name.ts';
+import { DEFAULT_METADATA_URL, updateDnsRecord } from './private-name.ts';
 
 export async function openDeploymentHome(
   host: Host,
@@ -36,7 +36,7 @@ export async function openDeploymentHome(
     portFor: async (requested) => requested,
     onListening() {
       if (hostedZone === undefined || hostedZone === '') return;
-      const metadataUrl = env.AWS_EC2_METADATA_SERVICE_ENDPOINT ?? defaultMetadataUrl;
+      const metadataUrl = env.AWS_EC2_METADATA_SERVICE_ENDPOINT ?? DEFAULT_METADATA_URL;
       const options = { hostedZone, name, metadataUrl, onError };
       void updateDnsRecord({ host, route53: new Route53Client() }, options, closing.signal);
     },

@@ -11,7 +11,7 @@ import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { type Environment, stateDirectoryIn } from './environment.ts';
 import type { Home } from './home.ts';
 
-const secretBytes = 32;
+const SECRET_BYTES = 32;
 
 /** Throws `StoreError` if another control API is using the directory. */
 export function openDirectory(host: Host, env: Environment): Home {
@@ -48,6 +48,6 @@ function writeAtomic(path: string, text: string): void {
 
 /** Reads a secret, generating it on first use. */
 function secretFile(host: Host, path: string): string {
-  if (!existsSync(path)) writeAtomic(path, toHex(host.random.bytes(secretBytes)));
+  if (!existsSync(path)) writeAtomic(path, toHex(host.random.bytes(SECRET_BYTES)));
   return readFileSync(path, 'utf8').trim();
 }

@@ -6,12 +6,12 @@ import { type ApiClient, createApiClient } from '@skep/contract';
 import type { ControlApi } from '@skep/control-api';
 
 /** A placeholder: the requests never leave the process. */
-const baseUrl = 'http://control-api.invalid';
+const BASE_URL = 'http://control-api.invalid';
 const remote = { host: '127.0.0.1', port: 0 };
 
 export function inProcessClient(api: Pick<ControlApi, 'handler'>, token: string): ApiClient {
   return createApiClient({
-    baseUrl,
+    baseUrl: BASE_URL,
     token,
     fetch: async (url, { method, headers, body }) =>
       api.handler(new Request(url, { method, headers, ...(body !== undefined && { body }) }), remote),

@@ -70,10 +70,10 @@ import { createRunner, type Runner } from './runner.ts';
 
 const { env } = process;
 /** Exit code for a problem with this computer, such as a port in use or a full disk. */
-const machineFailed = 7;
-const shutdownTimeoutMs = 30_000;
-const loopback = '127.0.0.1';
-const defaultPort = 7700;
+const MACHINE_FAILED = 7;
+const SHUTDOWN_TIMEOUT_MS = 30_000;
+const LOOPBACK = '127.0.0.1';
+const DEFAULT_PORT = 7700;
 
 function log(message: string): void {
   process.stderr.write(`${new Date().toISOString()} ${message}\n`);
@@ -107,7 +107,7 @@ async function openStudies(api: ApiClient, runner: Runner): Promise<StudyService
 }
 
 async function main(): Promise<void> {
-  const address = addressIn(env, 'SKEP_LISTEN', { host: loopback, port: defaultPort });
+  const address = addressIn(env, 'SKEP_LISTEN', { host: LOOPBACK, port: DEFAULT_PORT });
   const home = await openHome(host, env, log);
   const { store, adminToken, viewerToken, masterSecret, tls } = home;
   const apiCertificate = tls?.identity.certificate;
@@ -199,7 +199,7 @@ async function main(): Promise<void> {
     tasks.stop();
     following?.stop();
     await studies?.stop();
-    const left = await api.deleteEphemeralClusters(shutdownTimeoutMs);
+    const left = await api.deleteEphemeralClusters(SHUTDOWN_TIMEOUT_MS);
     await Promise.all(Object.values(files).map((part) => part.close()));
     await api.stop();
     await listeners.close();
@@ -229,7 +229,7 @@ async function main(): Promise<void> {
 
 function fail(error: unknown): never {
   log(error instanceof Error ? error.message : String(error));
-  process.exit(error instanceof HostError || error instanceof EngineError ? machineFailed : 1);
+  process.exit(error instanceof HostError || error instanceof EngineError ? MACHINE_FAILED : 1);
 }
 
 process.on('uncaughtException', fail);

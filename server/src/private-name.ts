@@ -19,13 +19,13 @@ export interface PrivateNameOptions {
   readonly onError: (message: string) => void;
 }
 
-export const defaultMetadataUrl = 'http://169.254.169.254';
+export const DEFAULT_METADATA_URL = 'http://169.254.169.254';
 
 /** Limits how long machines keep using the old address after the control API is replaced. */
-const timeToLiveSeconds = 5;
-const retryMs = 5_000;
-const metadataTimeoutMs = 5_000;
-const sessionSeconds = 60;
+const TIME_TO_LIVE_SECONDS = 5;
+const RETRY_MS = 5_000;
+const METADATA_TIMEOUT_MS = 5_000;
+const SESSION_SECONDS = 60;
 
 /** Points the DNS record at this instance. Retries until it succeeds or `signal` is aborted. */
 export async function updateDnsRecord(
@@ -43,7 +43,7 @@ export async function updateDnsRecord(
       options.onError(
         `cannot update the DNS record ${options.name}, so machines cannot report yet: ${String(error)}`,
       );
-      await sleep(components.host.clock, retryMs, signal).catch(() => undefined);
+      await sleep(components.host.clock, RETRY_MS, signal).catch(() => undefined);
     }
   }
 }
@@ -53,13 +53,17 @@ export async function updateDnsRecord(
  */
 async function ownAddress({ fetch }: Host['http'], metadataUrl: string): Promise<string> {
   const request = async (path: string, method: string, headers: Record<string, string>): Promise<string> => {
-    const response = await fetch(`${metadataUrl}${path}`, { method, headers, timeoutMs: metadataTimeoutMs });
+    const response = await fetch(`${metadataUrl}${path}`, {
+      method,
+      headers,
+      timeoutMs: METADATA_TIMEOUT_MS,
+    });
     const text = await response.text();
     if (response.ok) return text.trim();
     throw new HostError('io', `the instance metadata service returned status ${response.status} for ${path}`);
   };
   const session = await request('/latest/api/token', 'PUT', {
-    'x-aws-ec2-metadata-token-ttl-seconds': String(sessionSeconds),
+    'x-aws-ec2-metadata-token-ttl-seconds': String(SESSION_SECONDS),
   });
   const address = await request('/latest/meta-data/local-ipv4', 'GET', {
     'x-aws-ec2-metadata-token': session,
@@ -78,7 +82,7 @@ function upsert({ hostedZone, name }: PrivateNameOptions, address: string): Chan
           ResourceRecordSet: {
             Name: name,
             Type: 'A',
-            TTL: timeToLiveSeconds,
+            TTL: TIME_TO_LIVE_SECONDS,
             ResourceRecords: [{ Value: address }],
           },
         },

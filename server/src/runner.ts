@@ -27,7 +27,7 @@ export interface Runner {
 }
 
 /** Allows time to boot and to pull the image while a thousand other instances do the same. */
-const instanceJoinMs = 300_000;
+const INSTANCE_JOIN_MS = 300_000;
 
 export interface RunnerOptions {
   readonly env: Environment;
@@ -142,7 +142,7 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
       onError,
     },
   );
-  return { launcher, joinTimeoutMs: instanceJoinMs, start: async () => undefined };
+  return { launcher, joinTimeoutMs: INSTANCE_JOIN_MS, start: async () => undefined };
 }
 
 /** Returns the IPv4 ranges of this computer's network interfaces. */

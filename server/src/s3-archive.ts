@@ -7,9 +7,9 @@ import { GetObjectCommand, PutObjectCommand, paginateListObjectsV2, S3Client } f
 import type { Archive } from '@skep/experiments/node';
 
 /** Must match the permissions in infra/lib/control-state.ts. */
-const prefix = 'studies/';
+const PREFIX = 'studies/';
 /** The SDK retries an upload only if it has the whole body in memory. */
-const maxBufferedBytes = 16_000_000;
+const MAX_BUFFERED_BYTES = 16_000_000;
 
 /** Mirrors `directory` in the bucket. The methods reject with the errors of the SDK or the file system. */
 export function s3Archive(Bucket: string, directory: string): Archive {
@@ -27,13 +27,13 @@ export function s3Archive(Bucket: string, directory: string): Archive {
     async upload(file) {
       const path = join(directory, file);
       const { size } = await stat(path);
-      const Body = size > maxBufferedBytes ? createReadStream(path) : await readFile(path);
-      await client.send(new PutObjectCommand({ Bucket, Key: prefix + file, Body, ContentLength: size }));
+      const Body = size > MAX_BUFFERED_BYTES ? createReadStream(path) : await readFile(path);
+      await client.send(new PutObjectCommand({ Bucket, Key: PREFIX + file, Body, ContentLength: size }));
     },
     async restore(folder) {
-      for await (const page of paginateListObjectsV2({ client }, { Bucket, Prefix: `${prefix}${folder}/` })) {
+      for await (const page of paginateListObjectsV2({ client }, { Bucket, Prefix: `${PREFIX}${folder}/` })) {
         for (const { Key = '' } of page.Contents ?? []) {
-          const path = join(directory, Key.slice(prefix.length));
+          const path = join(directory, Key.slice(PREFIX.length));
           const isOwnFile = path.startsWith(join(directory, folder, '/')) && !Key.endsWith('/');
           if (isOwnFile && !existsSync(path)) await download(Key, path);
         }

@@ -11,23 +11,23 @@ import type { HttpServer, ServerIdentity } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, expect, it } from 'vitest';
 
-const loopback = '127.0.0.1';
-const trusted = await serverIdentity(new Uint8Array(32).fill(1), loopback);
-const untrusted = await serverIdentity(new Uint8Array(32).fill(2), loopback);
+const LOOPBACK = '127.0.0.1';
+const trusted = await serverIdentity(new Uint8Array(32).fill(1), LOOPBACK);
+const untrusted = await serverIdentity(new Uint8Array(32).fill(2), LOOPBACK);
 const otherName = await serverIdentity(new Uint8Array(32).fill(3), 'control-api.bees.skep.internal');
 const host = createNodeHost({ trustedCertificates: [trusted.certificate, otherName.certificate] });
 
 afterAll(() => host.close());
 
 const serve = (tls?: ServerIdentity): Promise<HttpServer> =>
-  host.http.serve({ host: loopback, port: 0 }, (request) => new Response(request.url), tls && { tls });
+  host.http.serve({ host: LOOPBACK, port: 0 }, (request) => new Response(request.url), tls && { tls });
 const fetchFrom = (server: HttpServer, scheme: 'http' | 'https') =>
-  host.http.fetch(`${scheme}://${loopback}:${server.local.port}/where`);
+  host.http.fetch(`${scheme}://${LOOPBACK}:${server.local.port}/where`);
 
 it('fetches from a server with a trusted certificate', async () => {
   const server = await serve(trusted);
   const response = await fetchFrom(server, 'https');
-  expect(await response.text()).toBe(`https://${loopback}:${server.local.port}/where`);
+  expect(await response.text()).toBe(`https://${LOOPBACK}:${server.local.port}/where`);
 });
 
 it.each([
@@ -45,7 +45,7 @@ it.each([
 
 it('aborts a pending handshake when the server closes', async () => {
   const server = await serve(trusted);
-  const socket = connect(server.local.port, loopback);
+  const socket = connect(server.local.port, LOOPBACK);
   await once(socket, 'connect');
   const ended = once(socket, 'close');
   socket.on('error', () => undefined);
@@ -59,7 +59,7 @@ it('closes a connection that sends invalid HTTP and then invalid TLS', async () 
   // A separate stream for TLS, so that the test can still write to the socket directly.
   const stream = new Duplex({ read() {}, write: (chunk, _, done) => void raw.write(chunk, done) });
   raw.on('data', (chunk) => stream.push(chunk));
-  const socket = connectTls({ socket: stream, host: loopback }).on('error', () => undefined);
+  const socket = connectTls({ socket: stream, host: LOOPBACK }).on('error', () => undefined);
   socket.write('nonsense\r\n\r\n');
   await once(socket, 'readable');
   let sentMiB = 0;

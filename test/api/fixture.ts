@@ -21,10 +21,10 @@ import { Gateway } from '../../control-api/src/seedbox/gateway.ts';
 import { Seedbox } from '../../control-api/src/seedbox/seedbox.ts';
 import { Uploads } from '../../control-api/src/seedbox/uploads.ts';
 
-export const adminToken = 'admin-token-of-the-fuzzer';
+export const ADMIN_TOKEN = 'admin-token-of-the-fuzzer';
 export const remote = { host: '127.0.0.1', port: 1 };
-const port = 7700;
-const maxSlots = 200;
+const PORT = 7700;
+const MAX_SLOTS = 200;
 
 export interface Fixture {
   readonly world: SimWorld;
@@ -41,7 +41,7 @@ export interface Fixture {
 /** Refuses large clusters, which would take minutes to simulate. */
 class SmallLauncher extends SimLauncher {
   override async allocate(count: number, taken: readonly SlotAddresses[]) {
-    if (count + taken.length > maxSlots)
+    if (count + taken.length > MAX_SLOTS)
       throw new LaunchError('no-free-address', 'The test network is full.');
     return super.allocate(count, taken);
   }
@@ -65,10 +65,10 @@ async function populate(
     const api = await createControlApi(
       { host, store, journal: store, launcher, uploads: new Uploads(host, '/uploads'), ...components },
       {
-        adminToken,
+        adminToken: ADMIN_TOKEN,
         viewerToken: 'viewer-token-of-the-fuzzer',
         version: '0.1.0',
-        baseUrl: () => `http://${host.address}:${port}`,
+        baseUrl: () => `http://${host.address}:${PORT}`,
         masterSecret: new Uint8Array(32).fill(7),
         alwaysShaped: true,
         onError,
@@ -91,7 +91,7 @@ async function populate(
   const clusterApi = await start(host, { studies, gateway: new Gateway(host, '/gateway', onError) });
 
   const agent = { authorization: '', join: {} };
-  await host.http.serve({ host: host.address, port }, async (request, from) => {
+  await host.http.serve({ host: host.address, port: PORT }, async (request, from) => {
     if (request.url.endsWith('/lease')) agent.authorization = request.headers.get('authorization')!;
     if (request.url.endsWith('/join')) {
       const body = (await request.clone().json()) as typeof examples.join.body;
@@ -136,7 +136,7 @@ async function populate(
 function clientOf(handler: HttpHandler): ApiClient {
   return createApiClient({
     baseUrl: 'http://control-api.invalid',
-    token: adminToken,
+    token: ADMIN_TOKEN,
     fetch: async (url, { method, headers, body }) =>
       handler(new Request(url, { method, headers, body }), remote),
   });

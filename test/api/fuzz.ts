@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type Endpoint, type EndpointName, endpoints } from '@skep/contract';
 import { parameterExamples } from '@skep/contract/openapi/examples';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { adminToken } from './fixture.ts';
+import { ADMIN_TOKEN } from './fixture.ts';
 import { finishedStudies, Target } from './target.ts';
 
 const environment = join(import.meta.dirname, '.schemathesis-venv');
@@ -65,7 +65,7 @@ async function run({ args, pinsPaths }: Pass, url: string, directory: string): P
   return new Promise((resolve) =>
     execFile(
       join(environment, 'bin/schemathesis'),
-      ['run', url, '--no-color', '--header', `Authorization: Bearer ${adminToken}`, ...args],
+      ['run', url, '--no-color', '--header', `Authorization: Bearer ${ADMIN_TOKEN}`, ...args],
       { cwd: directory, env, maxBuffer: 2 ** 26 },
       (error, output) => resolve(error ? `${output}\n${error.message}` : undefined),
     ),

@@ -6,14 +6,14 @@ import { examples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
 import { StudyService } from '@skep/experiments/node';
 import type { Host } from '@skep/p2p-core/host';
-import { adminToken, createFixture, type Fixture, remote } from './fixture.ts';
+import { ADMIN_TOKEN, createFixture, type Fixture, remote } from './fixture.ts';
 
 /** Longer than any long poll, in virtual time. */
-const maxWaitMs = 120_000;
+const MAX_WAIT_MS = 120_000;
 /** Lets an agent's rate limit recover, in virtual time. */
-const recoveryMs = 10_000;
+const RECOVERY_MS = 10_000;
 /** The fixture is rebuilt after this many successful writes, so that it stays small and usable. */
-const maxWrites = 50;
+const MAX_WRITES = 50;
 /** Besides deletions, these operations can keep others from succeeding. */
 const harmful: readonly EndpointName[] = ['killNode', 'injectFault', 'addTorrent', 'importTorrent', 'report'];
 const seedboxPaths = /^\/v1\/(downloads|seedbox|files)/;
@@ -87,7 +87,7 @@ export class Target {
     const { pathname } = new URL(request.url);
     const route = routes.find(({ method, pattern }) => method === request.method && pattern.test(pathname));
     const isHarmed = this.#harmedBy !== undefined && route !== undefined && route.name !== this.#harmedBy;
-    if (this.#fixture === undefined || this.#writes >= maxWrites || (isHarmed && this.isolatesOperations)) {
+    if (this.#fixture === undefined || this.#writes >= MAX_WRITES || (isHarmed && this.isolatesOperations)) {
       this.#fixture = await createFixture(await this.#studies, this.#onError);
       this.#writes = 0;
       this.#harmedBy = undefined;
@@ -99,7 +99,7 @@ export class Target {
     // Studies wait for the real disk, so virtual time must stand still meanwhile.
     const response = /^\/v1\/(studies|runs|scenarios)/.test(pathname)
       ? await answer()
-      : await world.complete(answer(), { untilMs: world.nowMs + maxWaitMs });
+      : await world.complete(answer(), { untilMs: world.nowMs + MAX_WAIT_MS });
     this.requests += 1;
     if (route !== undefined && response.ok) this.succeeded.add(route.name);
     if (route !== undefined && response.ok && route.method !== 'GET') {
@@ -108,7 +108,7 @@ export class Target {
       // Give the nodes time to act on the change.
       await world.run({ untilMs: world.nowMs + 100 });
     }
-    if (response.status === 429) await world.run({ untilMs: world.nowMs + recoveryMs });
+    if (response.status === 429) await world.run({ untilMs: world.nowMs + RECOVERY_MS });
     return response;
   }
 }
@@ -120,9 +120,9 @@ async function withRealValues(
   fixture: Fixture,
 ): Promise<Request> {
   const { agent, infoHash, ticket, signInCode } = fixture;
-  const url = request.url.replace(the.ticket, ticket).replace(the.infoHash, infoHash);
+  const url = request.url.replace(the.TICKET, ticket).replace(the.INFO_HASH, infoHash);
   const headers = new Headers(request.headers);
-  if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${adminToken}`)
+  if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${ADMIN_TOKEN}`)
     headers.set('authorization', agent.authorization);
   // Latin-1 preserves bytes that are not valid UTF-8.
   const text = Buffer.from(await request.arrayBuffer())

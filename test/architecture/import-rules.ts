@@ -18,7 +18,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Matches tests and their helpers, which may import anything. */
-export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/';
+export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/';
 
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
@@ -36,7 +36,8 @@ export const directIo = [
 
 const inAnyOf = (folders: readonly string[]) => `^(${folders.join('|')})/`;
 const workspaces = Object.keys(allowedImports);
-const product = { path: inAnyOf(workspaces), pathNot: testCode };
+/** Leaves out the command's starter, which imports the build step in a clone. */
+const product = { path: inAnyOf(workspaces), pathNot: [TEST_CODE, '^cli/bin/'] };
 
 const forbidden: IForbiddenRuleType[] = [
   ...Object.entries(allowedImports).map(([name, allowed]) => ({
@@ -44,16 +45,11 @@ const forbidden: IForbiddenRuleType[] = [
     from: { ...product, path: inAnyOf([name]) },
     to: { path: inAnyOf([...workspaces, 'test', 'tools']), pathNot: inAnyOf([name, ...allowed]) },
   })),
-  {
-    name: 'import-workspaces-by-name',
-    // In a clone, the command's starter imports the build step.
-    from: { ...product, pathNot: [testCode, '^cli/bin/'] },
-    to: { dependencyTypes: ['local'], pathNot: '^$1/' },
-  },
+  { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
   { name: 'unresolved', from: product, to: { couldNotResolve: true } },
   {
     name: 'node-modules-only-in-hosts',
-    from: { ...product, pathNot: [testCode, directIo] },
+    from: { ...product, pathNot: [TEST_CODE, directIo] },
     to: { dependencyTypes: ['core'] },
   },
   {

@@ -2,12 +2,12 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { allowedImports, directIo, testCode } from './import-rules.ts';
+import { allowedImports, directIo, TEST_CODE } from './import-rules.ts';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
 const sources = globSync(`{${Object.keys(allowedImports)}}/{src,lib,bin}/**/*.{ts,js}`, { cwd: root }).filter(
-  (path) => !path.match(testCode),
+  (path) => !path.match(TEST_CODE),
 );
 
 /** Globals that bypass the Host, each with its replacement. */
@@ -55,6 +55,14 @@ it('the agent imports code only from single modules of the contract, so that it 
 
 it('no source file has more than 500 lines', () => {
   expect(sources.filter((path) => read(path).split('\n').length > 500)).toEqual([]);
+});
+
+it('only the module constants that are plain numbers or strings have upper-case names', () => {
+  const lowerCaseLiteral = /^(export )?const [a-z]\w* = (-?\d.*|'[^']*');$/gm;
+  const upperCaseObject = /^(export )?const [A-Z][A-Z\d_]+\b[^=\n]* = (\[|\{|\/|new ).*/gm;
+  const wrongIn = (text: string) => [...text.matchAll(lowerCaseLiteral), ...text.matchAll(upperCaseObject)];
+  expect(wrongIn('const maxPeers = 80;\nconst LIMITS = {};\nconst MAX_PEERS = 80;')).toHaveLength(2);
+  expect(sources.flatMap((path) => wrongIn(read(path)).map(([line]) => `${path}: ${line}`))).toEqual([]);
 });
 
 it('the paths in docs/architecture.md exist', () => {

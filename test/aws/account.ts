@@ -43,8 +43,8 @@ export interface Account {
   stop(): Promise<readonly string[]>;
 }
 
-const accountId = '000000000000';
-const amiParameter = '/skep-test/ami';
+const ACCOUNT_ID = '000000000000';
+const AMI_PARAMETER = '/skep-test/ami';
 
 export async function startAccount(options: AccountOptions): Promise<Account> {
   const { instanceImage, build = async () => {}, onError = () => {} } = options;
@@ -74,7 +74,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
     const front = await startFront(
       { docker },
       {
-        ...{ upstream: ministack.url, port, region, account: accountId },
+        ...{ upstream: ministack.url, port, region, account: ACCOUNT_ID },
         ...{ network: label, gateway: network.gateway, label, onError },
         build: (environment) => build(environment, `127.0.0.1:${port}`),
       },
@@ -83,8 +83,15 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
     await registerAmi(ministack, region, instanceImage);
     return {
       environment: { ...ministack.environment, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` },
-      ...{ region, vpcCidr: network.cidr, gateway: network.gateway, amiParameter, front, label },
-      cdkEnvironment: `aws://${accountId}/${region}`,
+      ...{
+        region,
+        vpcCidr: network.cidr,
+        gateway: network.gateway,
+        amiParameter: AMI_PARAMETER,
+        front,
+        label,
+      },
+      cdkEnvironment: `aws://${ACCOUNT_ID}/${region}`,
       urlForInstances: `http://${network.gateway}:${port}`,
       stop: async () => {
         await stop();
@@ -104,7 +111,7 @@ async function registerAmi({ url }: Emulator, region: string, image: string): Pr
     new RegisterImageCommand({ Name: 'skep-test', Description: image, Architecture: 'x86_64' }),
   );
   await new SSMClient(client).send(
-    new PutParameterCommand({ Name: amiParameter, Type: 'String', Value: ImageId }),
+    new PutParameterCommand({ Name: AMI_PARAMETER, Type: 'String', Value: ImageId }),
   );
 }
 

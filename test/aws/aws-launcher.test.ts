@@ -10,7 +10,7 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { type MotoAccount, MotoDeployment, startMotoAccount } from './deployment-on-moto.ts';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 const { clock } = createNodeHost();
 const compute = {
   hash: (algorithm: string, bytes: Uint8Array) =>
@@ -22,7 +22,7 @@ describe('on moto', { timeout: 120_000 }, () => {
   let deployments = 0;
   beforeAll(async () => {
     account = await startMotoAccount();
-  }, timeoutMs);
+  }, TIMEOUT_MS);
   afterAll(() => account.stop());
 
   describeLauncher('AwsLauncher', async () => {
@@ -57,9 +57,9 @@ describe('on moto', { timeout: 120_000 }, () => {
         return instances.some(({ State }) => State?.Name === 'running');
       },
       async until(condition) {
-        const deadlineMs = performance.now() + timeoutMs;
+        const deadlineMs = performance.now() + TIMEOUT_MS;
         while (!(await condition())) {
-          if (performance.now() > deadlineMs) throw new Error(`timed out after ${timeoutMs} ms`);
+          if (performance.now() > deadlineMs) throw new Error(`timed out after ${TIMEOUT_MS} ms`);
           await sleep(20);
         }
       },

@@ -9,16 +9,16 @@ import { join } from 'node:path';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';
 import { readBuildSpec } from '@skep/infra/image-builder';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { baseImage, productImage } from '../containers/image.ts';
+import { BASE_IMAGE, productImage } from '../containers/image.ts';
 import type { Emulator } from './emulator.ts';
 import { startMiniStack } from './ministack.ts';
 
 const root = join(import.meta.dirname, '../..');
-const buildMs = 900_000;
+const BUILD_MS = 900_000;
 const tag = 'a'.repeat(64);
 
 /** Fake AWS CLI that supports only `aws ecr get-login-password`. */
-const awsCli = `#!/usr/bin/env node
+const AWS_CLI = `#!/usr/bin/env node
 const [service, command] = process.argv.slice(2);
 if (service !== 'ecr' || command !== 'get-login-password') process.exit(252);
 const answer = await fetch(process.env.AWS_ENDPOINT_URL, {
@@ -46,9 +46,9 @@ describe('the buildspec (needs a Docker engine, and test/aws/install-emulators)'
     ministack = await startMiniStack();
     pushed = `127.0.0.1:${ministack.port}/trial:${tag}`;
     references.push(pushed);
-    writeFileSync(join(programs, 'aws'), awsCli);
+    writeFileSync(join(programs, 'aws'), AWS_CLI);
     chmodSync(join(programs, 'aws'), 0o755);
-  }, buildMs);
+  }, BUILD_MS);
 
   afterAll(async () => {
     spawnSync('docker', ['rmi', ...references]);
@@ -69,7 +69,7 @@ describe('the buildspec (needs a Docker engine, and test/aws/install-emulators)'
         AWS_ENDPOINT_URL: ministack.url,
         SKEP_REPOSITORY: pushed.slice(0, -tag.length - 1),
         SKEP_IMAGE_TAG: tag,
-        SKEP_BASE_IMAGE: baseImage,
+        SKEP_BASE_IMAGE: BASE_IMAGE,
         SKEP_VERSION: '1.2.3',
         HOME: '/tmp',
       };
@@ -99,7 +99,7 @@ describe('the buildspec (needs a Docker engine, and test/aws/install-emulators)'
         'org.opencontainers.image.revision': tag,
       });
     },
-    buildMs,
+    BUILD_MS,
   );
 
   /** Runs a command in the source directory, as CodeBuild does. */
@@ -118,7 +118,7 @@ describe('the buildspec (needs a Docker engine, and test/aws/install-emulators)'
           'DOCKER_CONFIG=/programs/docker',
         ],
         ...Object.entries(environment).flatMap(([name, value]) => ['--env', `${name}=${value}`]),
-        ...[baseImage, 'sh', '-ec', command],
+        ...[BASE_IMAGE, 'sh', '-ec', command],
       ],
       { encoding: 'utf8' },
     );

@@ -7,7 +7,7 @@ import { stackOutputs } from 'skep/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const program = join(import.meta.dirname, '../../infra/bin/skep.ts');
-const timeoutMs = 180_000;
+const TIMEOUT_MS = 180_000;
 
 const scratch = mkdtempSync(join(tmpdir(), 'skep-synthesis-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -51,9 +51,9 @@ describe('the app', () => {
   let first: ReturnType<typeof synthesise>;
   beforeAll(() => {
     first = synthesise({ context, environment: { TZ: 'Pacific/Auckland', LANG: 'C' } });
-  }, timeoutMs);
+  }, TIMEOUT_MS);
 
-  it('produces the same assembly in another directory and time zone', { timeout: timeoutMs }, () => {
+  it('produces the same assembly in another directory and time zone', { timeout: TIMEOUT_MS }, () => {
     expect(first).toMatchObject({ status: 0 });
     const second = synthesise({
       context,
@@ -94,7 +94,7 @@ describe('the app', () => {
   });
 });
 
-it('the app reports an invalid context in one line and writes no assembly', { timeout: timeoutMs }, () => {
+it('the app reports an invalid context in one line and writes no assembly', { timeout: TIMEOUT_MS }, () => {
   const { status, stderr, directory } = synthesise({ context: { zones: 'Frankfurt' } });
   expect(status).toBe(1);
   expect(stderr).toBe('There is no zone Frankfurt. Use a name such as eu-central-1a.\n');

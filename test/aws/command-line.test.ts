@@ -8,10 +8,10 @@ import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
-const stack = 'Bees';
-const setUpMs = 600_000;
-const stepMs = 600_000;
-const scenario = `name: small
+const STACK = 'Bees';
+const SET_UP_MS = 600_000;
+const STEP_MS = 600_000;
+const SCENARIO = `name: small
 cluster: { bootstrap: 1, peers: 2 }
 network: { latency: 5ms }
 content: [{ name: a.bin, bytes: 2 MiB, seeders: 1 }]
@@ -24,14 +24,14 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
 
   beforeAll(async () => {
     user = await emulatedUser();
-  }, setUpMs);
+  }, SET_UP_MS);
   afterAll(async () => {
     for (const { child, finished } of running.splice(0)) {
       child.kill('SIGKILL');
       await finished;
     }
     expect((await user?.stop()) ?? []).toEqual([]);
-  }, setUpMs);
+  }, SET_UP_MS);
 
   const skep = (...args: string[]): Promise<Finished> => runCli(args, user.state, user.environment);
   const runJson = async (...args: string[]) => {
@@ -43,29 +43,29 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   it(
     'deploy requires a bootstrapped account and a confirmation',
     async () => {
-      const early = await skep('aws', 'deploy', '--stack', stack, '--yes', ...user.context);
+      const early = await skep('aws', 'deploy', '--stack', STACK, '--yes', ...user.context);
       expect(early).toMatchObject({
         code: 5,
         stderr: expect.stringMatching(/npx cdk bootstrap aws:\/\/000000000000\/eu-central-1/),
       });
-      const unconfirmed = await skep('aws', 'deploy', '--stack', stack, ...user.context);
+      const unconfirmed = await skep('aws', 'deploy', '--stack', STACK, ...user.context);
       expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/Use --yes/) });
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
     'deploy stops the CDK on Ctrl-C and reports the state of the stack',
     async () => {
       const deploying = startCli(
-        ['aws', 'deploy', '--stack', stack, '--yes', ...user.context],
+        ['aws', 'deploy', '--stack', STACK, '--yes', ...user.context],
         user.state,
         user.environment,
       );
       running.push(deploying);
       // The command recreates this log when it starts the CDK.
       rmSync(join(user.state, 'deployments'), { recursive: true, force: true });
-      const log = join(user.state, 'deployments', `${stack}.log`);
+      const log = join(user.state, 'deployments', `${STACK}.log`);
       await expect.poll(() => existsSync(log), { timeout: 60_000 }).toBe(true);
       deploying.child.kill('SIGINT');
       const { code, stderr } = await deploying.finished;
@@ -74,7 +74,7 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
         stderr: expect.stringMatching(/Stopped before CloudFormation/),
       });
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -82,7 +82,7 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
     async () => {
       await user.bootstrap();
       const { code, stdout, stderr } = await skep(
-        ...['aws', 'deploy', '--stack', stack, '--yes', '--json', '--ttl', '2h', ...user.context],
+        ...['aws', 'deploy', '--stack', STACK, '--yes', '--json', '--ttl', '2h', ...user.context],
         ...['--context', 'cluster=false'],
       );
       expect({ code, stderr }).toMatchObject({
@@ -91,19 +91,19 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
       });
       const deployed = JSON.parse(stdout);
       expect(deployed).toMatchObject({
-        stack,
+        stack: STACK,
         region: 'eu-central-1',
         outputs: { BuildFunction: expect.any(String), SourceHash: expect.any(String) },
       });
       expect(Date.parse(deployed.expiresAt)).toBeGreaterThan(Date.now());
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
     'demo runs on instances and terminates them afterwards',
     async () => {
-      const report = await runJson('demo', '--runner', 'aws', '--stack', stack, '--exit', '--peers', '3');
+      const report = await runJson('demo', '--runner', 'aws', '--stack', STACK, '--exit', '--peers', '3');
       expect(report).toMatchObject({ nodes: 9, search: { answeredBy: 'index-1@2' }, ok: true });
       expect(report.downloads.map(({ sha256Ok }: { sha256Ok: boolean }) => sha256Ok)).toEqual([
         true,
@@ -118,7 +118,7 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
       ]);
       expect(user.machines()).toEqual([]);
     },
-    stepMs,
+    STEP_MS,
   );
 
   /** Starts `skep run`, and waits until the run's three instances exist. */
@@ -127,13 +127,13 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
     const before = user.machines().length;
     writeFileSync(file, text);
     const run = startCli(
-      ['run', file, '--runner', 'aws', '--stack', stack, '--out', user.state, ...args],
+      ['run', file, '--runner', 'aws', '--stack', STACK, '--out', user.state, ...args],
       user.state,
       user.environment,
     );
     running.push(run);
     await Promise.race([
-      expect.poll(() => user.machines().length, { timeout: stepMs }).toBe(before + 3),
+      expect.poll(() => user.machines().length, { timeout: STEP_MS }).toBe(before + 3),
       run.finished.then(({ stderr }) => expect.fail(stderr)),
     ]);
     return run;
@@ -142,16 +142,16 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   it(
     'run collects a study after both the command and the control API’s instance have died',
     async () => {
-      const { child } = await startRun(scenario, '--repeats', '2');
+      const { child } = await startRun(SCENARIO, '--repeats', '2');
       const first = user.machines();
       child.kill('SIGKILL');
       await expect
-        .poll(() => user.machines().some((id) => !first.includes(id)), { timeout: stepMs })
+        .poll(() => user.machines().some((id) => !first.includes(id)), { timeout: STEP_MS })
         .toBe(true);
       await user.terminateControlApi();
 
       const folder = join(user.state, 'small-study-aws');
-      const { code, stdout, stderr } = await skep('run', folder, '--stack', stack);
+      const { code, stdout, stderr } = await skep('run', folder, '--stack', STACK);
       expect(code, stdout + stderr).toBe(0);
       expect(stderr.match(/run \d began again/g)).toEqual(['run 2 began again']);
       const read = (file: string) => readFileSync(join(folder, file), 'utf8');
@@ -159,25 +159,25 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
       expect(read('runs/0001-small-seed-1/samples.ndjson')).toContain('"haveBytes":2097152');
       expect(user.machines()).toEqual([]);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
     'run terminates its instances on Ctrl-C',
     async () => {
-      const { child, finished } = await startRun(`${scenario}for: 4m`);
+      const { child, finished } = await startRun(`${SCENARIO}for: 4m`);
       child.kill('SIGINT');
       expect(await finished).toMatchObject({ code: 130, stderr: expect.stringContaining('Cancelled.') });
       expect(user.machines()).toEqual([]);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
     'connect, test and build work on the deployed stack',
     async () => {
       const connected = startCli(
-        ['aws', 'connect', '--stack', stack, '--json'],
+        ['aws', 'connect', '--stack', STACK, '--json'],
         user.state,
         user.environment,
       );
@@ -188,27 +188,30 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
       expect(status.clusters).toMatchObject([
         { name: 'bees', nodes: [{ state: 'serving' }, { state: 'serving' }] },
       ]);
-      const tested = await runJson('test', '--stack', stack, '--cluster', 'bees');
+      const tested = await runJson('test', '--stack', STACK, '--cluster', 'bees');
       expect(tested.results.map(({ slot }: { slot: string }) => slot)).toEqual(['bootstrap-1', 'peer-1']);
-      expect(await runJson('aws', 'build', '--stack', stack, '--wait')).toMatchObject({
+      expect(await runJson('aws', 'build', '--stack', STACK, '--wait')).toMatchObject({
         state: 'built',
         image: expect.stringMatching(/@sha256:[0-9a-f]{64}$/),
       });
       connected.child.kill('SIGINT');
       expect((await connected.finished).code).toBe(0);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
     'destroy removes the stack, its cluster and a study in progress, and finds no leftovers',
     async () => {
-      (await startRun(`${scenario}for: 4m`, '--repeats', '2')).child.kill('SIGKILL');
-      expect(await runJson('aws', 'destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
+      (await startRun(`${SCENARIO}for: 4m`, '--repeats', '2')).child.kill('SIGKILL');
+      expect(await runJson('aws', 'destroy', '--stack', STACK, '--yes')).toMatchObject({
+        stack: STACK,
+        left: [],
+      });
       expect(user.machines()).toEqual([]);
-      expect(existsSync(join(user.state, 'deployments', `${stack}.json`))).toBe(false);
-      expect(await skep('aws', 'destroy', '--stack', stack, '--yes')).toMatchObject({ code: 3 });
+      expect(existsSync(join(user.state, 'deployments', `${STACK}.json`))).toBe(false);
+      expect(await skep('aws', 'destroy', '--stack', STACK, '--yes')).toMatchObject({ code: 3 });
     },
-    stepMs,
+    STEP_MS,
   );
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createOutputsStack } from './outputs-stack.ts';
-import { isRunning, stack, TunnelledDeployment, token, vpc } from './tunnelled-deployment.ts';
+import { isRunning, STACK, TunnelledDeployment, token, vpc } from './tunnelled-deployment.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 
@@ -28,7 +28,7 @@ describe('skep aws connect (moto, from test/aws/install-emulators)', () => {
   });
 
   const connect = (...args: string[]): Running => {
-    const started = startCli(['aws', 'connect', '--stack', stack, ...args], state, environment);
+    const started = startCli(['aws', 'connect', '--stack', STACK, ...args], state, environment);
     running.push(started);
     return started;
   };
@@ -37,7 +37,7 @@ describe('skep aws connect (moto, from test/aws/install-emulators)', () => {
     const connected = connect('--json');
     const connection = JSON.parse(await connected.line());
     expect(connection).toMatchObject({
-      stack,
+      stack: STACK,
       region: 'eu-central-1',
       instanceId: expect.stringMatching(/^i-/),
     });
@@ -107,7 +107,7 @@ describe('skep aws connect (moto, from test/aws/install-emulators)', () => {
   });
 
   it('reports a missing program, stack or instance, and a failed tunnel', async () => {
-    const without = await runCli(['aws', 'connect', '--stack', stack], state, {
+    const without = await runCli(['aws', 'connect', '--stack', STACK], state, {
       ...environment,
       PATH: '/nowhere',
     });
@@ -122,7 +122,7 @@ describe('skep aws connect (moto, from test/aws/install-emulators)', () => {
     const empty = await runCli(['aws', 'connect', '--stack', 'Empty'], state, environment);
     expect(empty).toMatchObject({ code: 4, stderr: expect.stringMatching(/No instance .*group nobody/) });
     const refusing = { ...environment, TUNNEL_LOG: '/nowhere/tunnels' };
-    const refused = await runCli(['aws', 'connect', '--stack', stack], state, refusing);
+    const refused = await runCli(['aws', 'connect', '--stack', STACK], state, refusing);
     expect(refused).toMatchObject({
       code: 4,
       stderr: expect.stringMatching(/^skep: The tunnel to i-\w+ closed/m),

@@ -39,11 +39,11 @@ const agent = fileURLToPath(new URL('../../node-agent/src/main.ts', import.meta.
 const adminToken = 'a'.repeat(64);
 const seed = 's'.repeat(64);
 /** Host name in the certificate. Machines must be able to resolve it. */
-const name = 'localhost';
-const zone = 'skep.internal';
-const table = 'skep';
-const region = 'eu-central-1';
-const ownAddress = '10.64.16.9';
+const NAME = 'localhost';
+const ZONE = 'skep.internal';
+const TABLE = 'skep';
+const REGION = 'eu-central-1';
+const OWN_ADDRESS = '10.64.16.9';
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
 const params = { cluster: 'bees' };
 const waitOptions = { timeoutMs: 120_000 };
@@ -68,12 +68,12 @@ describe('the control API of a deployment', () => {
     metadata = serveMetadata();
     const options = {
       endpoint: emulator.url,
-      region,
+      region: REGION,
       credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
     };
     const client = new DynamoDBClient(options);
-    await createTable(client, table);
-    store = new DynamoDbStore({ host, client }, { table });
+    await createTable(client, TABLE);
+    store = new DynamoDbStore({ host, client }, { table: TABLE });
     const secrets = new SecretsManagerClient(options);
     await secrets.send(
       new CreateSecretCommand({ Name: 'admin', SecretString: jsonOf({ token: adminToken }) }),
@@ -81,7 +81,7 @@ describe('the control API of a deployment', () => {
     await secrets.send(new CreateSecretCommand({ Name: 'identity', SecretString: jsonOf({ seed }) }));
     route53 = new Route53Client(options);
     const { HostedZone } = await route53.send(
-      new CreateHostedZoneCommand({ Name: zone, CallerReference: 'once' }),
+      new CreateHostedZoneCommand({ Name: ZONE, CallerReference: 'once' }),
     );
     zoneId = HostedZone!.Id!.replace('/hostedzone/', '');
     port = await freePort();
@@ -94,10 +94,10 @@ describe('the control API of a deployment', () => {
       SKEP_STATE_DIRECTORY: directory,
       SKEP_LISTEN: `127.0.0.1:${port}`,
       SKEP_LOCAL_LISTEN: '127.0.0.1:0',
-      SKEP_TABLE: table,
+      SKEP_TABLE: TABLE,
       SKEP_ADMIN_SECRET: 'admin',
       SKEP_IDENTITY_SECRET: 'identity',
-      SKEP_NAME: name,
+      SKEP_NAME: NAME,
     };
   });
   afterAll(async () => {
@@ -123,7 +123,7 @@ describe('the control API of a deployment', () => {
     const [line] = (await Promise.race([once(createInterface(child.stdout!), 'line'), ended])) as [string];
     ended.catch(() => undefined);
     const { url, localUrl } = JSON.parse(line) as { url: string; localUrl: string };
-    expect(url).toBe(`https://${name}:${port}`);
+    expect(url).toBe(`https://${NAME}:${port}`);
     return {
       child,
       client: createApiClient({ baseUrl: localUrl, token: adminToken, fetch: (to, init) => fetch(to, init) }),
@@ -144,15 +144,15 @@ describe('the control API of a deployment', () => {
 
   /** Sends a request without a token to the TLS port and returns the status. */
   const overTls = async (path: string) => {
-    const ca = (await identityOf(seed, name)).server.certificate;
+    const ca = (await identityOf(seed, NAME)).server.certificate;
     return new Promise((resolve, reject) => {
-      const request = get({ host: name, port, path, ca }, (answer) => resolve(answer.resume().statusCode));
+      const request = get({ host: NAME, port, path, ca }, (answer) => resolve(answer.resume().statusCode));
       request.on('error', reject);
     });
   };
 
   it('restores its state from the table after kill -9', async () => {
-    const before = await start({ SKEP_NAME: name });
+    const before = await start({ SKEP_NAME: NAME });
     const { uid } = await before.client.createCluster({ body: spec });
     const nodes = await serving(before.client);
     const text = await (
@@ -183,8 +183,8 @@ describe('the control API of a deployment', () => {
     const { child, client } = await start();
     await client.createCluster({ body: spec });
     const [first] = await serving(client);
-    const known = (await identityOf(seed, name)).server.certificate;
-    const stranger = (await identityOf('t'.repeat(64), name)).server.certificate;
+    const known = (await identityOf(seed, NAME)).server.certificate;
+    const stranger = (await identityOf('t'.repeat(64), NAME)).server.certificate;
     const outputOf = async (apiCertificate: string) => {
       const own = mkdtempSync(join(directory, 'agent-'));
       const path = join(own, 'config.json');
@@ -210,7 +210,7 @@ describe('the control API of a deployment', () => {
   });
 
   it('writes heartbeats, processes orders and registers its DNS name', async () => {
-    const named = `control-api.${zone}`;
+    const named = `control-api.${ZONE}`;
     const child = spawn(process.execPath, [controlApi], {
       env: { ...environment, SKEP_NAME: named, SKEP_HOSTED_ZONE: zoneId },
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -234,7 +234,7 @@ describe('the control API of a deployment', () => {
       );
       return ResourceRecordSets.find(({ Type }) => Type === 'A');
     });
-    expect(record).toMatchObject({ Name: `${named}.`, TTL: 5, ResourceRecords: [{ Value: ownAddress }] });
+    expect(record).toMatchObject({ Name: `${named}.`, TTL: 5, ResourceRecords: [{ Value: OWN_ADDRESS }] });
     await kill(child);
   });
 
@@ -259,7 +259,7 @@ describe('the control API of a deployment', () => {
   async function configFor(client: ApiClient, apiCertificate: string, own: string): Promise<AgentConfig> {
     const { uid } = await client.getCluster({ params });
     return {
-      apiUrl: `https://${name}:${port}`,
+      apiUrl: `https://${NAME}:${port}`,
       apiCertificate,
       cluster: spec.name,
       clusterUid: uid,
@@ -282,8 +282,8 @@ describe('the control API of a deployment', () => {
 
 /** Starts a fake instance metadata service for the control API. */
 function serveMetadata() {
-  const service = new Metadata({ region, account: '0', nowMs: () => Date.now() });
-  const instance = { instanceId: 'i-1', address: ownAddress, launch: {}, subnet: {} } as Instance;
+  const service = new Metadata({ region: REGION, account: '0', nowMs: () => Date.now() });
+  const instance = { instanceId: 'i-1', address: OWN_ADDRESS, launch: {}, subnet: {} } as Instance;
   const server = createServer(({ method = '', url: path = '', headers }, response) => {
     const { status, body } = service.answer(instance, { method, path, headers });
     response.writeHead(status).end(body);

@@ -10,19 +10,19 @@ import { renderControlApiUserData } from '@skep/infra/control-api-boot';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { productImage } from '../containers/image.ts';
-import { type Emulator, emulatorRegion } from './emulator.ts';
+import { EMULATOR_REGION, type Emulator } from './emulator.ts';
 import { Machine, until } from './machine/machines.ts';
 import { Registry } from './machine/registry.ts';
 import { startMiniStack } from './ministack.ts';
 import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
 
-const timeoutMs = 600_000;
-const controlName = 'control.bees.internal';
+const TIMEOUT_MS = 600_000;
+const CONTROL_NAME = 'control.bees.internal';
 const adminToken = 'a'.repeat(64);
 const seed = 's'.repeat(64);
-const container = 'skep-control-api';
+const CONTAINER = 'skep-control-api';
 
-describe('user data of the control plane, on a machine', { timeout: timeoutMs }, () => {
+describe('user data of the control plane, on a machine', { timeout: TIMEOUT_MS }, () => {
   const name = `skep-control-plane-${process.pid}`;
   let network: VpcNetwork;
   let registry: Registry;
@@ -50,33 +50,33 @@ describe('user data of the control plane, on a machine', { timeout: timeoutMs },
         SKEP_TABLE: 'skep',
         SKEP_ADMIN_SECRET: 'admin',
         SKEP_IDENTITY_SECRET: 'identity',
-        SKEP_NAME: controlName,
-        SKEP_PUBLIC_URL: `https://${controlName}:7700`,
+        SKEP_NAME: CONTROL_NAME,
+        SKEP_PUBLIC_URL: `https://${CONTROL_NAME}:7700`,
         SKEP_LISTEN: '0.0.0.0:7700',
         SKEP_LOCAL_LISTEN: '127.0.0.1:7701',
       },
     });
     machine = new Machine(`${name}-machine`, { network: name, address, userData });
-  }, timeoutMs);
+  }, TIMEOUT_MS);
 
   afterAll(async () => {
     machine?.remove();
     await emulator?.stop();
     await registry?.stop();
     await network?.remove();
-  }, timeoutMs);
+  }, TIMEOUT_MS);
 
   it('starts a control API with a certificate for its DNS name', async () => {
     await until(
       () => serves(address),
       () => machine.console(),
     );
-    expect(new X509Certificate(await certificateAt(address)).subjectAltName).toBe(`DNS:${controlName}`);
+    expect(new X509Certificate(await certificateAt(address)).subjectAltName).toBe(`DNS:${CONTROL_NAME}`);
   });
 
   it('passes the container health check', async () => {
     const health = () =>
-      machine.run('docker', 'inspect', '--format', '{{.State.Health.Status}}', container).trim();
+      machine.run('docker', 'inspect', '--format', '{{.State.Health.Status}}', CONTAINER).trim();
     await until(
       () => health() === 'healthy',
       () => machine.console(),
@@ -84,9 +84,9 @@ describe('user data of the control plane, on a machine', { timeout: timeoutMs },
   });
 
   it('restarts a killed control API on the same instance', async () => {
-    const pid = () => machine.run('docker', 'inspect', '--format', '{{.State.Pid}}', container).trim();
+    const pid = () => machine.run('docker', 'inspect', '--format', '{{.State.Pid}}', CONTAINER).trim();
     const before = pid();
-    machine.run('docker', 'kill', '--signal', 'KILL', container);
+    machine.run('docker', 'kill', '--signal', 'KILL', CONTAINER);
     await until(
       () => serves(address),
       () => machine.console(),
@@ -98,7 +98,7 @@ describe('user data of the control plane, on a machine', { timeout: timeoutMs },
   it('keeps secrets out of logs, arguments and the environment', () => {
     const places = [
       machine.console(),
-      machine.run('docker', 'inspect', container),
+      machine.run('docker', 'inspect', CONTAINER),
       machine.run('sh', '-c', 'cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr "\\0" "\\n"'),
     ];
     for (const secret of [adminToken, seed]) {
@@ -111,7 +111,7 @@ describe('user data of the control plane, on a machine', { timeout: timeoutMs },
 async function makeState({ url }: Emulator): Promise<void> {
   const options = {
     endpoint: url,
-    region: emulatorRegion,
+    region: EMULATOR_REGION,
     credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
   };
   await new DynamoDBClient(options).send(
@@ -135,7 +135,7 @@ async function makeState({ url }: Emulator): Promise<void> {
 async function serves(address: string): Promise<boolean> {
   const answer = await exchange(
     address,
-    `GET /healthz HTTP/1.1\r\nhost: ${controlName}\r\nconnection: close\r\n\r\n`,
+    `GET /healthz HTTP/1.1\r\nhost: ${CONTROL_NAME}\r\nconnection: close\r\n\r\n`,
   );
   return /^HTTP\/1\.1 200 /.test(answer?.text ?? '');
 }
@@ -152,7 +152,7 @@ function exchange(host: string, request: string): Promise<{ text: string; certif
     const socket = connect({
       host,
       port: 7700,
-      servername: controlName,
+      servername: CONTROL_NAME,
       rejectUnauthorized: false,
       timeout: 5_000,
     });

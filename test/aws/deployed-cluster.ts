@@ -26,12 +26,12 @@ import type { NodeHost } from '@skep/p2p-core/host/node';
 import Docker from 'dockerode';
 import type * as z from 'zod';
 import { until } from '../chaos/waiting.ts';
-import { type Deployment, stackName } from './deployment.ts';
+import { type Deployment, STACK_NAME } from './deployment.ts';
 import type { Instance } from './front/instances.ts';
 
-const callTimeoutMs = 10_000;
-const healedWithinMs = 180_000;
-const consoleTail = 1_500;
+const CALL_TIMEOUT_MS = 10_000;
+const HEALED_WITHIN_MS = 180_000;
+const CONSOLE_TAIL = 1_500;
 
 export interface Machine {
   readonly slot: string;
@@ -40,7 +40,7 @@ export interface Machine {
 
 export class DeployedCluster {
   readonly api: ApiClient;
-  readonly name = stackName.toLowerCase();
+  readonly name = STACK_NAME.toLowerCase();
   readonly params = { cluster: this.name };
   readonly #deployment: Deployment;
   readonly #docker = new Docker();
@@ -50,7 +50,7 @@ export class DeployedCluster {
     this.api = createApiClient({
       baseUrl: deployment.controlUrl,
       token,
-      fetch: (url, init) => host.http.fetch(url, { timeoutMs: callTimeoutMs, ...init }),
+      fetch: (url, init) => host.http.fetch(url, { timeoutMs: CALL_TIMEOUT_MS, ...init }),
     });
   }
 
@@ -130,13 +130,13 @@ export class DeployedCluster {
       const node = await this.node(slot);
       return node !== undefined && node.generation > generation && node.state === 'serving' && node;
     };
-    return this.until(`${slot}@${generation} to be replaced`, check, healedWithinMs);
+    return this.until(`${slot}@${generation} to be replaced`, check, HEALED_WITHIN_MS);
   }
 
   until<T>(
     awaited: string,
     check: () => Promise<T | undefined | false>,
-    timeoutMs = healedWithinMs,
+    timeoutMs = HEALED_WITHIN_MS,
   ): Promise<T> {
     return until(awaited, check, { timeoutMs, everyMs: 250, state: () => this.describe() });
   }
@@ -177,7 +177,7 @@ export class DeployedCluster {
     const { instances } = this.#deployment.account.front;
     const consoles = instances.all().map(async ({ instanceId, state, address }) => {
       const output = await instances.consoleOutput(instanceId).catch((error: Error) => error.message);
-      return `${instanceId} ${state} at ${address}:\n${output.slice(-consoleTail)}`;
+      return `${instanceId} ${state} at ${address}:\n${output.slice(-CONSOLE_TAIL)}`;
     });
     const states = nodes.map(({ slot, generation, state }) => `${slot}@${generation} ${state}`);
     return [...states, ...(await Promise.all(consoles))].join('\n');

@@ -25,7 +25,7 @@ import { vi } from 'vitest';
 import { startMoto } from './moto.ts';
 import { createTable } from './table.ts';
 
-const functionSeconds = 900;
+const FUNCTION_SECONDS = 900;
 
 type Handler = (event: unknown, context: { getRemainingTimeInMillis(): number }) => Promise<unknown>;
 
@@ -164,7 +164,7 @@ export class MotoDeployment {
   /** https://docs.aws.amazon.com/lambda/latest/api/API_Invoke.html */
   async #invoke(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const name = /^\/2015-03-31\/functions\/([^/]+)\/invocations/.exec(request.url!)![1]!;
-    const endMs = performance.now() + functionSeconds * 1_000;
+    const endMs = performance.now() + FUNCTION_SECONDS * 1_000;
     const context = { getRemainingTimeInMillis: () => endMs - performance.now() };
     try {
       const answer = await this.#functions[name]!(JSON.parse(await text(request)), context);

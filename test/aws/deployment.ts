@@ -10,7 +10,7 @@ import { productImage } from '../containers/image.ts';
 import { type Account, startAccount } from './account.ts';
 import type { BuildEnvironment } from './front/builds.ts';
 import type { Instance } from './front/instances.ts';
-import { groupTag } from './front/scaling-groups.ts';
+import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession, type Session } from './session.ts';
 
@@ -35,10 +35,10 @@ export interface Deployment {
   stop(): Promise<readonly string[]>;
 }
 
-export const stackName = 'Skep';
+export const STACK_NAME = 'Skep';
 
 /** The control API's loopback port on its instance. */
-export const controlPort = 7701;
+export const CONTROL_PORT = 7701;
 const root = join(import.meta.dirname, '../..');
 const execute = promisify(execFile);
 
@@ -57,7 +57,7 @@ export async function startDeployment(options: DeploymentOptions = {}): Promise<
   const scratch = mkdtempSync(join(tmpdir(), 'skep-deployment-'));
   const appContext = {
     ...{
-      stack: stackName,
+      stack: STACK_NAME,
       architecture: 'x86_64',
       cidr: account.vpcCidr,
       amiParameter: account.amiParameter,
@@ -77,16 +77,16 @@ export async function startDeployment(options: DeploymentOptions = {}): Promise<
     const outputsFile = join(scratch, 'outputs.json');
     await cdk('deploy', '--require-approval', 'never', '--progress', 'events', '--outputs-file', outputsFile);
     onProgress('deployed');
-    const outputs = JSON.parse(readFileSync(outputsFile, 'utf8'))[stackName] as Record<string, string>;
+    const outputs = JSON.parse(readFileSync(outputsFile, 'utf8'))[STACK_NAME] as Record<string, string>;
     const controlInstance = () =>
       account.front.instances
         .all()
         .find(
           ({ state, launch }) =>
             state === 'running' &&
-            launch.instanceTags.some(({ Key, Value }) => Key === groupTag && Value === outputs.ControlGroup),
+            launch.instanceTags.some(({ Key, Value }) => Key === GROUP_TAG && Value === outputs.ControlGroup),
         );
-    session = await openSession({ address: () => controlInstance()?.address, port: controlPort });
+    session = await openSession({ address: () => controlInstance()?.address, port: CONTROL_PORT });
     return {
       ...{ account, outputs, controlInstance, stop },
       controlUrl: `http://127.0.0.1:${session.port}`,

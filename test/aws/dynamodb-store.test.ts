@@ -1,6 +1,6 @@
 /** Runs the store compliance suite and DynamoDB-specific tests on both emulators. */
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
-import { journalCapacity, StoreError, type Write } from '@skep/control-api';
+import { JOURNAL_CAPACITY, StoreError, type Write } from '@skep/control-api';
 import { describeStore, event } from '@skep/control-api/store-compliance';
 import { DynamoDbStore } from '@skep/control-api/stores';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -167,10 +167,10 @@ describe.each([
         'drops the oldest events when the journal is full',
         async () => {
           const batch = Array.from({ length: 200 }, () => event('u', 'counted'));
-          const commits = journalCapacity / batch.length + 5;
+          const commits = JOURNAL_CAPACITY / batch.length + 5;
           for (let n = 0; n < commits; n++) await store.commit([], batch);
           await store.close();
-          expect((await store.head('u')).sequence).toBe(journalCapacity + 1_000);
+          expect((await store.head('u')).sequence).toBe(JOURNAL_CAPACITY + 1_000);
           const [oldest] = await store.read('u', 0, 1);
           expect(oldest?.sequence).toBe(1_001);
         },

@@ -13,8 +13,8 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { until } from '../chaos/waiting.ts';
 import { productImage } from '../containers/image.ts';
 import { startAccount } from './account.ts';
-import { controlPort, pushImage } from './deployment.ts';
-import { groupTag } from './front/scaling-groups.ts';
+import { CONTROL_PORT, pushImage } from './deployment.ts';
+import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession } from './session.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
@@ -39,7 +39,7 @@ export interface EmulatedUser {
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '../..');
-const servingMs = 180_000;
+const SERVING_MS = 180_000;
 
 export async function emulatedUser(): Promise<EmulatedUser> {
   const image = productImage();
@@ -51,7 +51,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
   const living = () => account.front.instances.all().filter(({ state }) => state !== 'terminated');
   const tagged = (key: string) =>
     living().filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === key));
-  const session = await openSession({ address: () => tagged(groupTag)[0]?.address, port: controlPort });
+  const session = await openSession({ address: () => tagged(GROUP_TAG)[0]?.address, port: CONTROL_PORT });
   const state = join(directory, 'state');
   const environment = {
     ...account.environment,
@@ -80,7 +80,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
     },
     machines: () => tagged(tagKeys.token).map(({ instanceId }) => instanceId),
     async terminateControlApi() {
-      const { instanceId } = tagged(groupTag)[0]!;
+      const { instanceId } = tagged(GROUP_TAG)[0]!;
       const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
       const ec2 = new EC2Client({
         endpoint: account.environment.AWS_ENDPOINT_URL,
@@ -89,7 +89,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       });
       await ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
       await until('the instance to end', () => !living().some((each) => each.instanceId === instanceId), {
-        timeoutMs: servingMs,
+        timeoutMs: SERVING_MS,
       });
     },
     async createCluster(baseUrl, spec) {
@@ -103,7 +103,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
           const { nodes } = await api.getCluster({ params: { cluster: spec.name } });
           return nodes.every((node) => node.state === 'serving');
         };
-        await until('all nodes to serve', serve, { timeoutMs: servingMs, everyMs: 500 });
+        await until('all nodes to serve', serve, { timeoutMs: SERVING_MS, everyMs: 500 });
       } finally {
         await host.close();
       }

@@ -25,13 +25,13 @@ export interface Program {
   readonly healthPath: string;
 }
 
-export const emulatorRegion = 'eu-central-1';
+export const EMULATOR_REGION = 'eu-central-1';
 
-const timeoutMs = 120_000;
-const pollMs = 50;
+const TIMEOUT_MS = 120_000;
+const POLL_MS = 50;
 /** Amount of recent output to include in a startup error. */
-const keptCharacters = 8_000;
-const loopback = '127.0.0.1';
+const KEPT_CHARACTERS = 8_000;
+const LOOPBACK = '127.0.0.1';
 
 function pathOf(command: string): string {
   return join(import.meta.dirname, '.emulators', 'bin', command);
@@ -48,7 +48,7 @@ function isInstalled(command: string): boolean {
  */
 export async function startEmulator(
   program: Program,
-  listenHost: string = loopback,
+  listenHost: string = LOOPBACK,
   extraEnvironment: Readonly<Record<string, string>> = {},
 ): Promise<Emulator> {
   if (!isInstalled(program.command)) {
@@ -58,8 +58,8 @@ export async function startEmulator(
   const environment = {
     AWS_ACCESS_KEY_ID: 'test',
     AWS_SECRET_ACCESS_KEY: 'test',
-    AWS_REGION: emulatorRegion,
-    AWS_DEFAULT_REGION: emulatorRegion,
+    AWS_REGION: EMULATOR_REGION,
+    AWS_DEFAULT_REGION: EMULATOR_REGION,
   };
   const child = spawn(
     'setpriv',
@@ -72,10 +72,10 @@ export async function startEmulator(
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (data) => {
-      output = (output + data).slice(-keptCharacters);
+      output = (output + data).slice(-KEPT_CHARACTERS);
     });
   }
-  const url = `http://${loopback}:${port}`;
+  const url = `http://${LOOPBACK}:${port}`;
   try {
     await serves(child, `${url}${program.healthPath}`);
   } catch (error) {
@@ -86,13 +86,13 @@ export async function startEmulator(
 }
 
 async function serves(child: ChildProcess, url: string): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
+  const deadlineMs = performance.now() + TIMEOUT_MS;
   for (;;) {
     if (hasEnded(child)) throw new Error(`the emulator exited (${child.exitCode ?? child.signalCode})`);
-    if (performance.now() > deadlineMs) throw new Error(`no response from ${url} within ${timeoutMs} ms`);
+    if (performance.now() > deadlineMs) throw new Error(`no response from ${url} within ${TIMEOUT_MS} ms`);
     const answer = await fetch(url).catch(() => undefined);
     if (answer?.ok) return;
-    await sleep(pollMs);
+    await sleep(POLL_MS);
   }
 }
 
@@ -109,7 +109,7 @@ function hasEnded(child: ChildProcess): boolean {
 
 /** Finds a free port. Another process may take it before the caller does. */
 export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, loopback);
+  const server = createServer().listen(0, LOOPBACK);
   await once(server, 'listening');
   const { port } = server.address() as { port: number };
   server.close();

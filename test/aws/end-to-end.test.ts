@@ -16,12 +16,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DeployedCluster } from './deployed-cluster.ts';
 import { type Deployment, startDeployment } from './deployment.ts';
 
-const deployMs = 600_000;
-const stepMs = 300_000;
+const DEPLOY_MS = 600_000;
+const STEP_MS = 300_000;
 const counts = { bootstrap: 3, index: 1, peers: 4 };
 const nodeCount = counts.bootstrap + counts.index + counts.peers;
-const contentBytes = 24_000_000;
-const seedSlot = 'peer-1';
+const CONTENT_BYTES = 24_000_000;
+const SEED_SLOT = 'peer-1';
 
 describe('a deployment (needs a Docker engine, and test/aws/install-emulators)', () => {
   const host: NodeHost = createNodeHost();
@@ -37,14 +37,14 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       onProgress: (message) => process.stderr.write(`${seconds().padStart(6)} s  ${message}\n`),
     });
     cluster = await DeployedCluster.of(deployment, host);
-  }, deployMs);
+  }, DEPLOY_MS);
 
   afterAll(async () => {
     await host.close();
     rmSync(scratch, { recursive: true, force: true });
     // `deployment` is undefined if setup failed. Stopping it again after the last test is harmless.
     await deployment?.stop();
-  }, stepMs);
+  }, STEP_MS);
 
   it(
     'has all nodes serving in two zones when cdk deploy finishes',
@@ -56,7 +56,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       expect(zones.size).toBe(2);
       for (const node of nodes) expect(cluster.instanceOf(node)?.address).toBe(node.address.host);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it('requires a token except for /healthz', async () => {
@@ -69,7 +69,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
     'distributes an intact file to every peer',
     async () => {
       const path = join(scratch, 'content.bin');
-      const content = randomBytes(contentBytes);
+      const content = randomBytes(CONTENT_BYTES);
       writeFileSync(path, content);
       const metainfo = await createMetainfo(host, path, {});
       infoHash = toHex(metainfo.info.infoHash);
@@ -88,7 +88,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
         params: cluster.params,
         body: {
           metainfo: Buffer.from(encodeMetainfo(metainfo)).toString('base64'),
-          seeds: [{ slot: seedSlot, contentUrl }],
+          seeds: [{ slot: SEED_SLOT, contentUrl }],
           leeches: 'all',
         },
       });
@@ -103,7 +103,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
         leeches.map(() => sha256),
       );
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -116,12 +116,12 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       const imported = await api.importTorrent({ params, body: { kind: 'upload', upload } });
       const found = await cluster.until(
         'the seed to have the upload',
-        async () => torrentOf(await cluster.nodes(), seedSlot, imported.infoHash)?.sha256,
+        async () => torrentOf(await cluster.nodes(), SEED_SLOT, imported.infoHash)?.sha256,
       );
       expect(found).toBe(createHash('sha256').update(bytes).digest('hex'));
       await api.removeTorrent({ params: { ...params, infoHash: imported.infoHash } });
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -130,7 +130,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       const answer = await cluster.api.search({ params: cluster.params, query: { q: 'content' } });
       expect(answer).toMatchObject({ results: [{ infoHash }], answeredBy: { slot: 'index-1' } });
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -143,7 +143,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       );
       expect(answer).toMatchObject({ ok: true });
     },
-    stepMs,
+    STEP_MS,
   );
 
   it.each([
@@ -158,7 +158,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       expect(answer).toMatchObject({ ok: true });
       for (const { slot, checks } of answer.results) expect(checks[0]?.output).toBe(`${slot}\n`);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -170,7 +170,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       )!;
       await replaceAndLookUp(follower);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -183,7 +183,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       expect(next.term).toBeGreaterThan(leader.term);
       expect(next.slot).not.toBe(leader.slot);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -201,7 +201,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       const after = (await cluster.nodes()).map(({ slot, generation }) => `${slot}@${generation}`);
       expect(after).toEqual(before);
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -216,7 +216,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
         reason: { code: 'Client.InstanceInitiatedShutdown' },
       });
     },
-    stepMs,
+    STEP_MS,
   );
 
   it(
@@ -233,7 +233,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       expect(await cluster.resources()).toEqual([]);
       expect(await deployment.stop()).toEqual([]);
     },
-    stepMs,
+    STEP_MS,
   );
 
   /** Kills a node, waits for its replacement and bootstraps a DHT lookup from only that replacement. */

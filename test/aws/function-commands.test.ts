@@ -19,7 +19,7 @@ import { clientOf, createOutputsStack } from './outputs-stack.ts';
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 
 const logPlace = { logGroup: '/skep/build', logStream: 'b1' };
-const image = `bees@sha256:${'0'.repeat(64)}`;
+const IMAGE = `bees@sha256:${'0'.repeat(64)}`;
 const building: z.input<typeof BuildAnswer> = { state: 'building', buildId: 'bees:1', ...logPlace };
 
 describe('skep aws build, skep test --stack (MiniStack, from test/aws/install-emulators)', () => {
@@ -71,7 +71,7 @@ describe('skep aws build, skep test --stack (MiniStack, from test/aws/install-em
     runCli([...args, '--json'], join(directory, 'state'), { ...ministack.environment });
 
   it('prints each log line once until the build finishes', async () => {
-    await deployed('Bees', 'BuildFunction', builder(building, building, { state: 'built', image }));
+    await deployed('Bees', 'BuildFunction', builder(building, building, { state: 'built', image: IMAGE }));
     const logs = new CloudWatchLogsClient(clientOf(ministack));
     const { logGroup: logGroupName, logStream: logStreamName } = logPlace;
     await logs.send(new CreateLogGroupCommand({ logGroupName }));
@@ -82,7 +82,7 @@ describe('skep aws build, skep test --stack (MiniStack, from test/aws/install-em
 
     const { code, stdout, stderr } = await run('aws', 'build', '--stack', 'Bees', '--wait');
     expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringContaining('Step 1/9') });
-    expect(JSON.parse(stdout)).toEqual({ stack: 'Bees', sourceHash: 'abc', state: 'built', image });
+    expect(JSON.parse(stdout)).toEqual({ stack: 'Bees', sourceHash: 'abc', state: 'built', image: IMAGE });
     expect(stderr.match(/Step 2/g)).toHaveLength(1);
     expect(stderr).not.toContain('\u001b');
   });

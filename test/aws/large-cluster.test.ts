@@ -10,10 +10,10 @@ import { until } from '../chaos/waiting.ts';
 import { startMiniStack } from './ministack.ts';
 import { createTable } from './table.ts';
 
-const adminToken = 'admin-token-of-the-tests';
+const ADMIN_TOKEN = 'admin-token-of-the-tests';
 const params = { cluster: 'bees' };
-const peers = 120;
-const nodes = peers + 3;
+const PEERS = 120;
+const NODES = PEERS + 3;
 const waitOptions = { timeoutMs: 120_000 };
 
 it('creates, restarts and deletes a cluster of over 100 nodes, leaving the table empty', async () => {
@@ -31,7 +31,7 @@ it('creates, restarts and deletes a cluster of over 100 nodes, leaving the table
     const api = await createControlApi(
       { host, store, journal: store, launcher },
       {
-        adminToken,
+        adminToken: ADMIN_TOKEN,
         version: '1.2.3',
         baseUrl: () => 'http://127.0.0.1:1',
         masterSecret: new Uint8Array(32).fill(7),
@@ -41,19 +41,19 @@ it('creates, restarts and deletes a cluster of over 100 nodes, leaving the table
     await api.start();
     const admin = createApiClient({
       baseUrl: 'http://127.0.0.1:1',
-      token: adminToken,
+      token: ADMIN_TOKEN,
       fetch: async (url, { method, headers, body }) =>
         api.handler(new Request(url, { method, headers, ...(body !== undefined && { body }) }), {
           host: '127.0.0.1',
           port: 1,
         }),
     });
-    await admin.createCluster({ body: { name: 'bees', peers, heal: [] } });
-    await until('all to be launched', async () => (await launcher.list()).length === nodes, waitOptions);
+    await admin.createCluster({ body: { name: 'bees', peers: PEERS, heal: [] } });
+    await until('all to be launched', async () => (await launcher.list()).length === NODES, waitOptions);
     const slots = (await admin.listNodes({ params })).map(({ slot }) => slot);
     await admin.injectFault({ params, body: { kind: 'restart', nodes: slots, disk: 'keep' } });
     const restarted = async () =>
-      (await launcher.list()).filter(({ machine }) => machine.generation === 2).length === nodes;
+      (await launcher.list()).filter(({ machine }) => machine.generation === 2).length === NODES;
     await until('all to be restarted', restarted, waitOptions);
     expect(launcher.maxAlive).toBe(1);
     await admin.deleteCluster({ params });

@@ -18,7 +18,7 @@ import { machineOrder } from '@skep/lambdas/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type MotoAccount, MotoDeployment, startMotoAccount } from './deployment-on-moto.ts';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 const otherUid = 'd'.repeat(32);
 
 describe('launching on moto', { timeout: 120_000 }, () => {
@@ -27,12 +27,12 @@ describe('launching on moto', { timeout: 120_000 }, () => {
   let deployments = 0;
   beforeAll(async () => {
     account = await startMotoAccount();
-  }, timeoutMs);
+  }, TIMEOUT_MS);
   afterAll(() => account.stop());
   beforeEach(async () => {
     deployments += 1;
     deployment = await MotoDeployment.start(account, `launching-${deployments}`);
-  }, timeoutMs);
+  }, TIMEOUT_MS);
   afterEach(() => deployment.stop());
 
   let addresses = 3;

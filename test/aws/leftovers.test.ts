@@ -16,8 +16,8 @@ import { clientOf } from './outputs-stack.ts';
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 180_000 });
 
-const stackId = 'arn:aws:cloudformation:eu-central-1:123456789012:stack/Bees/1';
-const Tags = [{ Key: tagKeys.stack, Value: stackId }];
+const STACK_ID = 'arn:aws:cloudformation:eu-central-1:123456789012:stack/Bees/1';
+const Tags = [{ Key: tagKeys.stack, Value: STACK_ID }];
 
 describe('findLeftovers (moto, from test/aws/install-emulators)', () => {
   let moto: Emulator;
@@ -32,7 +32,7 @@ describe('findLeftovers (moto, from test/aws/install-emulators)', () => {
 
   it('finds the instances and volumes of the stack, and no others', async () => {
     const account = new AwsAccount({ signal: new AbortController().signal });
-    expect(await findLeftovers(account, stackId)).toEqual({ machines: [], others: [] });
+    expect(await findLeftovers(account, STACK_ID)).toEqual({ machines: [], others: [] });
 
     const ec2 = new EC2Client(clientOf(moto));
     const run = (tags: typeof Tags) =>
@@ -45,7 +45,7 @@ describe('findLeftovers (moto, from test/aws/install-emulators)', () => {
         }),
       );
     const ours = await run(Tags);
-    await run([{ Key: tagKeys.stack, Value: `${stackId}2` }]);
+    await run([{ Key: tagKeys.stack, Value: `${STACK_ID}2` }]);
     const volume = await ec2.send(
       new CreateVolumeCommand({
         AvailabilityZone: 'eu-central-1a',
@@ -54,13 +54,13 @@ describe('findLeftovers (moto, from test/aws/install-emulators)', () => {
       }),
     );
     const instanceId = ours.Instances?.[0]?.InstanceId ?? '';
-    expect(await findLeftovers(account, stackId)).toEqual({
+    expect(await findLeftovers(account, STACK_ID)).toEqual({
       machines: [instanceId, volume.VolumeId],
       others: [],
     });
 
     await ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
-    expect(await findLeftovers(account, stackId)).toEqual({ machines: [volume.VolumeId], others: [] });
+    expect(await findLeftovers(account, STACK_ID)).toEqual({ machines: [volume.VolumeId], others: [] });
   });
 
   it('lists other resources that have the tag', async () => {
@@ -69,7 +69,7 @@ describe('findLeftovers (moto, from test/aws/install-emulators)', () => {
     const { Vpc } = await ec2.send(
       new CreateVpcCommand({ CidrBlock: '10.9.0.0/16', TagSpecifications: [{ ResourceType: 'vpc', Tags }] }),
     );
-    expect((await findLeftovers(account, stackId)).others).toEqual([
+    expect((await findLeftovers(account, STACK_ID)).others).toEqual([
       expect.stringContaining(Vpc?.VpcId ?? '?'),
     ]);
   });

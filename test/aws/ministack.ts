@@ -1,7 +1,7 @@
 /** Starts MiniStack, an AWS emulator that can run Lambda functions. */
-import { type Emulator, emulatorRegion, startEmulator } from './emulator.ts';
+import { EMULATOR_REGION, type Emulator, startEmulator } from './emulator.ts';
 
-const command = 'ministack';
+const COMMAND = 'ministack';
 
 export interface MiniStackOptions {
   /** 0.0.0.0 lets containers reach it. @default 127.0.0.1 */
@@ -12,13 +12,13 @@ export interface MiniStackOptions {
 
 export function startMiniStack(options: MiniStackOptions = {}): Promise<Emulator> {
   const program = {
-    command,
+    command: COMMAND,
     arguments: () => [],
     environment: (host: string, port: number) => ({
       BIND_HOST: host,
       GATEWAY_PORT: String(port),
       MINISTACK_HOST: '127.0.0.1',
-      MINISTACK_REGION: emulatorRegion,
+      MINISTACK_REGION: EMULATOR_REGION,
       LOG_LEVEL: 'WARNING',
     }),
     healthPath: '/_ministack/health',

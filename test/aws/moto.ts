@@ -1,11 +1,11 @@
 /** Starts moto, a second AWS emulator. It is stricter than MiniStack in places, but runs no instances. */
 import { type Emulator, startEmulator } from './emulator.ts';
 
-const command = 'moto_server';
+const COMMAND = 'moto_server';
 
 export function startMoto(): Promise<Emulator> {
   return startEmulator({
-    command,
+    command: COMMAND,
     arguments: (host, port) => ['-H', host, '-p', String(port)],
     environment: () => ({}),
     healthPath: '/moto-api/data.json',

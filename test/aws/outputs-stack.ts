@@ -6,7 +6,7 @@ import {
 } from '@aws-sdk/client-cloudformation';
 import { tagKeys } from '@skep/contract';
 import type { StackOutputs } from 'skep/aws/stack-outputs';
-import { type Emulator, emulatorRegion } from './emulator.ts';
+import { EMULATOR_REGION, type Emulator } from './emulator.ts';
 
 /** A CloudFormation value: text, or an intrinsic function. */
 export type Value = string | object;
@@ -18,7 +18,7 @@ export const ownTags = [{ Key: tagKeys.stack, Value: { Ref: 'AWS::StackId' } }];
 export function clientOf({ url }: Emulator) {
   return {
     endpoint: url,
-    region: emulatorRegion,
+    region: EMULATOR_REGION,
     credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
   };
 }

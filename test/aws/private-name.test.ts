@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Emulator } from './emulator.ts';
 import { startMoto } from './moto.ts';
 
-const name = 'control.bees.internal';
+const NAME = 'control.bees.internal';
 
 describe('PrivateNames.remove', () => {
   let moto: Emulator;
@@ -57,29 +57,29 @@ describe('PrivateNames.remove', () => {
 
   it('removes a record whose address has changed, so that the zone can be deleted', async () => {
     const zone = await newZone();
-    await point(zone, name, '10.83.48.4');
-    await point(zone, name, '10.83.48.9');
+    await point(zone, NAME, '10.83.48.4');
+    await point(zone, NAME, '10.83.48.9');
     await expect(route53.send(new DeleteHostedZoneCommand({ Id: zone }))).rejects.toThrow(
       'resource records that are not SOA or NS',
     );
-    await names.remove(zone, name);
+    await names.remove(zone, NAME);
     expect(await namesOf(zone)).toEqual([]);
     await route53.send(new DeleteHostedZoneCommand({ Id: zone }));
   });
 
   it('succeeds if the record does not exist', async () => {
     const zone = await newZone();
-    await names.remove(zone, name);
-    await point(zone, name, '10.83.48.4');
-    await names.remove(zone, name);
-    await names.remove(zone, name);
+    await names.remove(zone, NAME);
+    await point(zone, NAME, '10.83.48.4');
+    await names.remove(zone, NAME);
+    await names.remove(zone, NAME);
     expect(await namesOf(zone)).toEqual([]);
   });
 
   it('does not remove the next record in the zone', async () => {
     const zone = await newZone();
     await point(zone, 'other.bees.internal', '10.83.48.4');
-    await names.remove(zone, name);
+    await names.remove(zone, NAME);
     expect(await namesOf(zone)).toEqual(['other.bees.internal.']);
   });
 });

@@ -23,8 +23,8 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type MotoAccount, startMotoAccount } from './deployment-on-moto.ts';
 
-const past = '2020-01-01T00:00:00Z';
-const future = '2999-01-01T00:00:00Z';
+const PAST = '2020-01-01T00:00:00Z';
+const FUTURE = '2999-01-01T00:00:00Z';
 const template = JSON.stringify({ Resources: { Topic: { Type: 'AWS::SNS::Topic' } } });
 
 describe('reaping on moto', { timeout: 120_000 }, () => {
@@ -129,15 +129,15 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
   };
 
   it('reaps only expired instances, interfaces, groups and load balancers', async () => {
-    const expired = { [tagKeys.expiresAt]: past };
+    const expired = { [tagKeys.expiresAt]: PAST };
     const late = await makeInstance('late', { ...machine, ...expired });
     const free = await makeInterface('late', { ...machine, ...expired });
     await makeGroup('late-control', 'late', expired);
-    const living = await makeInstance('living', { ...machine, [tagKeys.expiresAt]: future });
+    const living = await makeInstance('living', { ...machine, [tagKeys.expiresAt]: FUTURE });
     const lasting = await makeInstance('lasting', machine);
     await makeGroup('living-control', 'living', { [tagKeys.expiresAt]: 'never' });
     const balancer = await makeBalancer('late-balancer', 'late', expired);
-    const kept = await makeBalancer('living-balancer', 'living', { [tagKeys.expiresAt]: future });
+    const kept = await makeBalancer('living-balancer', 'living', { [tagKeys.expiresAt]: FUTURE });
 
     expect(await run()).toEqual({
       terminated: [late],
@@ -177,10 +177,10 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
   });
 
   it('limits itself to its own deployment and uses the current expiry time', async () => {
-    const expired = { ...machine, [tagKeys.expiresAt]: past };
+    const expired = { ...machine, [tagKeys.expiresAt]: PAST };
     const [own, foreign] = [await makeInstance('mine', expired), await makeInstance('yours', expired)];
-    expect((await run({ deployment: 'mine', expiresAt: future })).terminated).toEqual([]);
-    expect((await run({ deployment: 'mine', expiresAt: past })).terminated).toEqual([own]);
+    expect((await run({ deployment: 'mine', expiresAt: FUTURE })).terminated).toEqual([]);
+    expect((await run({ deployment: 'mine', expiresAt: PAST })).terminated).toEqual([own]);
     expect(await isRunning(foreign)).toBe(true);
   });
 });

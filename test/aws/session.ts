@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { sessionAgentPort } from './instance/session-agent.ts';
+import { SESSION_AGENT_PORT } from './instance/session-agent.ts';
 
 export interface SessionOptions {
   /** Returns the instance's address, or undefined if there is no instance. */
@@ -21,7 +21,7 @@ export interface Session {
   close(): Promise<void>;
 }
 
-const loopback = '127.0.0.1';
+const LOOPBACK = '127.0.0.1';
 
 export async function openSession({ address, port, localPort = 0 }: SessionOptions): Promise<Session> {
   const sockets = new Set<Socket>();
@@ -31,7 +31,7 @@ export async function openSession({ address, port, localPort = 0 }: SessionOptio
       client.destroy();
       return;
     }
-    const agent = connect(sessionAgentPort, host);
+    const agent = connect(SESSION_AGENT_PORT, host);
     for (const [socket, other] of [
       [client, agent],
       [agent, client],
@@ -46,7 +46,7 @@ export async function openSession({ address, port, localPort = 0 }: SessionOptio
     agent.write(`${port}\n`);
     client.pipe(agent).pipe(client);
   });
-  server.listen(localPort, loopback);
+  server.listen(localPort, LOOPBACK);
   await once(server, 'listening');
   return {
     port: (server.address() as { port: number }).port,

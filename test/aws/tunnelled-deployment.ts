@@ -11,14 +11,14 @@ import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secre
 import type { StackOutputs } from 'skep/aws/stack-outputs';
 import { type ControlApiProcess, startControlApi } from 'skep/daemon/control-api-process';
 import { currentBuild } from '../../tools/current-build.ts';
-import { type Emulator, emulatorRegion } from './emulator.ts';
+import { EMULATOR_REGION, type Emulator } from './emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack, ownTags, type Value } from './outputs-stack.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
 
 /** The control API's admin token. */
 export const token = 'f'.repeat(64);
-export const stack = 'Bees';
+export const STACK = 'Bees';
 
 export const vpc = { Vpc: { Type: 'AWS::EC2::VPC', Properties: { CidrBlock: '10.0.0.0/16' } } };
 const group = {
@@ -108,11 +108,11 @@ export class TunnelledDeployment {
     await new S3Client({ ...clientOf(moto), forcePathStyle: true }).send(
       new CreateBucketCommand({
         Bucket: bucket,
-        CreateBucketConfiguration: { LocationConstraint: emulatorRegion },
+        CreateBucketConfiguration: { LocationConstraint: EMULATOR_REGION },
       }),
     );
     const outputs = { AdminTokenSecret: ARN, ControlGroup: { Ref: 'Group' }, BundlesBucket: bucket };
-    await createOutputsStack(moto, stack, group, outputs);
+    await createOutputsStack(moto, STACK, group, outputs);
     return new TunnelledDeployment({ directory, moto, controlApi }, outputs);
   }
 

@@ -27,9 +27,9 @@ const config = {
   downloadBytesPerSecond: 0,
 };
 const environment = { SKEP_RUNNER: 'aws', SKEP_SUBNETS: '[{"subnetId":"subnet-1"}]' };
-const digest = `sha256:${'a'.repeat(64)}`;
-const fromEcr = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/trial@${digest}`;
-const fromElsewhere = `127.0.0.1:5000/trial@${digest}`;
+const DIGEST = `sha256:${'a'.repeat(64)}`;
+const FROM_ECR = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/trial@${DIGEST}`;
+const FROM_ELSEWHERE = `127.0.0.1:5000/trial@${DIGEST}`;
 
 const scratch = mkdtempSync(join(tmpdir(), 'skep-user-data-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -47,9 +47,9 @@ function check(text: string, program: string, ...args: string[]) {
 const checkSchema = (text: string) => check(text, 'cloud-init', 'schema', '--config-file');
 
 describe.each([
-  ['a node with an image from ECR', renderNodeUserData({ image: fromEcr, config }), 2],
-  ['a node with another image', renderNodeUserData({ image: fromElsewhere, config }), 2],
-  ['the control API', renderControlApiUserData({ image: fromEcr, environment }), 3],
+  ['a node with an image from ECR', renderNodeUserData({ image: FROM_ECR, config }), 2],
+  ['a node with another image', renderNodeUserData({ image: FROM_ELSEWHERE, config }), 2],
+  ['the control API', renderControlApiUserData({ image: FROM_ECR, environment }), 3],
 ])('the user data of %s', (_, userData, scriptCount) => {
   it('matches the cloud-init schema', () => {
     expect(checkSchema(userData)).toMatchObject({ status: 0 });

@@ -18,11 +18,11 @@ import { Machine, until } from './machine/machines.ts';
 import { Registry } from './machine/registry.ts';
 import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
 
-const timeoutMs = 600_000;
-const cluster = 'bees';
-const adminToken = 'admin-token-of-the-tests';
-const agentConfig = '/var/lib/skep/machine/agent.json';
-const claim = '/var/lib/skep/machine/machine.json';
+const TIMEOUT_MS = 600_000;
+const CLUSTER = 'bees';
+const ADMIN_TOKEN = 'admin-token-of-the-tests';
+const AGENT_CONFIG = '/var/lib/skep/machine/agent.json';
+const CLAIM = '/var/lib/skep/machine/machine.json';
 
 /** Allocates one fixed address. The test starts the machine itself from the recorded launch request. */
 class OneAddress extends MemoryLauncher {
@@ -41,7 +41,7 @@ class OneAddress extends MemoryLauncher {
   }
 }
 
-describe('user data of a node, on a machine', { timeout: timeoutMs }, () => {
+describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
   const name = `skep-user-data-${process.pid}`;
   const host = createNodeHost();
   const machines: Machine[] = [];
@@ -71,18 +71,18 @@ describe('user data of a node, on a machine', { timeout: timeoutMs }, () => {
     api = await createControlApi(
       { host, store, journal: store, launcher },
       {
-        adminToken,
+        adminToken: ADMIN_TOKEN,
         version: 'test',
         baseUrl: () => `http://${network.gateway}:${server.local.port}`,
         masterSecret: host.random.bytes(32),
-        joinTimeoutMs: timeoutMs,
+        joinTimeoutMs: TIMEOUT_MS,
       },
     );
     server = await host.http.serve({ host: network.gateway, port: 0 }, api.handler);
     await api.start();
     const baseUrl = `http://${network.gateway}:${server.local.port}`;
-    client = createApiClient({ baseUrl, token: adminToken, fetch });
-    await client.createCluster({ body: { name: cluster, bootstrap: 1, peers: 0 } });
+    client = createApiClient({ baseUrl, token: ADMIN_TOKEN, fetch });
+    await client.createCluster({ body: { name: CLUSTER, bootstrap: 1, peers: 0 } });
     await until(
       () => launcher.launched() !== undefined,
       () => 'nothing was launched',
@@ -91,7 +91,7 @@ describe('user data of a node, on a machine', { timeout: timeoutMs }, () => {
     node = machine('node', address(10), renderNodeUserData({ image, config }));
     const missing = image.replace(/[0-9a-f]{64}$/, '0'.repeat(64));
     withoutImage = machine('hopeless', address(11), renderNodeUserData({ image: missing, config }));
-  }, timeoutMs);
+  }, TIMEOUT_MS);
 
   afterAll(async () => {
     for (const each of machines) each.remove();
@@ -100,11 +100,11 @@ describe('user data of a node, on a machine', { timeout: timeoutMs }, () => {
     await registry?.stop();
     await network?.remove();
     await host.close();
-  }, timeoutMs);
+  }, TIMEOUT_MS);
 
   it('starts a locked-down agent that joins and serves', async () => {
     const serves = async () => {
-      const [found] = await client.listNodes({ params: { cluster } });
+      const [found] = await client.listNodes({ params: { cluster: CLUSTER } });
       return found?.state === 'serving';
     };
     await until(serves, () => `the node is not serving: ${node.console()}`);
@@ -127,7 +127,7 @@ describe('user data of a node, on a machine', { timeout: timeoutMs }, () => {
 
   it('keeps secrets in private files and out of logs, arguments and the environment', () => {
     const { joinSecret } = launcher.launched()!.config;
-    expect(node.run('stat', '--format', '%a %u', agentConfig)).toBe('600 10001\n');
+    expect(node.run('stat', '--format', '%a %u', AGENT_CONFIG)).toBe('600 10001\n');
     const places = [
       node.console(),
       node.run('journalctl', '--no-pager', '--output', 'export'),
@@ -150,17 +150,17 @@ describe('user data of a node, on a machine', { timeout: timeoutMs }, () => {
   });
 
   it('powers off when the cluster is deleted', async () => {
-    await client.deleteCluster({ params: { cluster } });
+    await client.deleteCluster({ params: { cluster: CLUSTER } });
     await node.off();
     // The reason depends on whether the deletion has finished when the agent next reports.
     expect(node.console()).toMatch(/"message":"ended","reason":"(over|drained)"/);
   });
 
   it('powers off after a restart instead of running the agent again', async () => {
-    const lived = node.read(claim);
+    const lived = node.read(CLAIM);
     node.start();
     await node.off();
-    expect(node.read(claim)).toBe(lived);
+    expect(node.read(CLAIM)).toBe(lived);
   });
 
   it('powers off if the image cannot be pulled', async () => {

@@ -12,14 +12,14 @@ export interface VpcNetwork {
 }
 
 /** Second octet of the first range to try. By default Docker creates no bridge networks in 10.0.0.0/8. */
-const firstCandidate = 64;
-const candidates = 64;
+const FIRST_CANDIDATE = 64;
+const CANDIDATES = 64;
 const overlaps = /overlaps with other one|conflicts with network/;
-const notFound = 404;
+const NOT_FOUND = 404;
 
 /** Uses the first free /16 range. */
 export async function createVpcNetwork({ docker }: { docker: Docker }, name: string): Promise<VpcNetwork> {
-  for (let second = firstCandidate; second < firstCandidate + candidates; second++) {
+  for (let second = FIRST_CANDIDATE; second < FIRST_CANDIDATE + CANDIDATES; second++) {
     const cidr = `10.${second}.0.0/16`;
     const gateway = `10.${second}.0.1`;
     try {
@@ -34,7 +34,7 @@ export async function createVpcNetwork({ docker }: { docker: Docker }, name: str
         gateway,
         remove: async () => {
           await network.remove().catch((error: { statusCode?: number }) => {
-            if (error.statusCode !== notFound) throw error;
+            if (error.statusCode !== NOT_FOUND) throw error;
           });
         },
       };

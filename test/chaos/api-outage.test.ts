@@ -14,8 +14,8 @@ import { shareContent } from './content.ts';
 import { processesWith } from './processes.ts';
 import { until } from './waiting.ts';
 
-const timeout = 180_000;
-const mebibyte = 1024 * 1024;
+const TIMEOUT = 180_000;
+const MEBIBYTE = 1024 * 1024;
 
 let cluster: ChaosCluster;
 
@@ -24,13 +24,13 @@ describe('a cluster whose control API is down', () => {
     expect(await cluster.end()).toEqual({ processes: [], files: [] });
   });
 
-  it('keeps its machines and state until the control API restarts', { timeout }, async () => {
+  it('keeps its machines and state until the control API restarts', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 3,
       peers: 3,
       leaseMs: 2_000,
       reportIntervalMs: 100,
-      downloadBytesPerSecond: 6 * mebibyte,
+      downloadBytesPerSecond: 6 * MEBIBYTE,
     });
     // Replace one machine first, so that there is a redeployment that the restart could lose.
     await cluster.signal('peer-3', 'SIGKILL');
@@ -45,7 +45,7 @@ describe('a cluster whose control API is down', () => {
     const processes = cluster.machines();
     const content = await shareContent(cluster, {
       name: 'content.bin',
-      length: 40 * mebibyte,
+      length: 40 * MEBIBYTE,
       seedSlot: 'peer-1',
     });
     const holdings = async () =>
@@ -53,7 +53,7 @@ describe('a cluster whose control API is down', () => {
         torrents.map((torrent) => ({ slot, ...torrent })),
       );
     await until('the download to be under way', async () =>
-      (await holdings())?.some(({ state, haveBytes }) => state === 'downloading' && haveBytes > mebibyte),
+      (await holdings())?.some(({ state, haveBytes }) => state === 'downloading' && haveBytes > MEBIBYTE),
     );
     const torrents = await cluster.api.listTorrents({ params: cluster.params });
     const redeployments = await cluster.redeployments();
@@ -87,9 +87,9 @@ describe('a cluster whose control API is down', () => {
     expect(complete.sort()).toEqual(['peer-1', 'peer-2', 'peer-3']);
   });
 
-  it('shuts down and removes its files once the outage exceeds orphanMs', { timeout }, async () => {
+  it('shuts down and removes its files once the outage exceeds orphanMs', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({ bootstrap: 3, peers: 2, reportIntervalMs: 200, orphanMs: 3_000 });
-    await shareContent(cluster, { name: 'content.bin', length: mebibyte, seedSlot: 'peer-1' });
+    await shareContent(cluster, { name: 'content.bin', length: MEBIBYTE, seedSlot: 'peer-1' });
     await until('the download', async () =>
       (await cluster.nodes())?.every(
         ({ role, torrents }) => role === 'bootstrap' || torrents[0]?.sha256 !== undefined,
@@ -114,7 +114,7 @@ describe('a killed demo', () => {
   async function startDemo(): Promise<{ kill(): Promise<unknown> }> {
     scratch = mkdtempSync(join(tmpdir(), 'skep-chaos-demo-'));
     mkdirSync(join(scratch, 'tmp'));
-    writeFileSync(join(scratch, 'content.bin'), new Uint8Array(mebibyte));
+    writeFileSync(join(scratch, 'content.bin'), new Uint8Array(MEBIBYTE));
     const program = fileURLToPath(import.meta.resolve('../../cli/src/main.ts'));
     const child = spawn(
       process.execPath,
@@ -137,14 +137,14 @@ describe('a killed demo', () => {
     };
   }
 
-  it('is cleaned up by its control API', { timeout }, async () => {
+  it('is cleaned up by its control API', { timeout: TIMEOUT }, async () => {
     const demo = await startDemo();
     await demo.kill();
     await until('every process to exit', () => demoProcesses().length === 0);
     expect(readdirSync(join(scratch, 'tmp'))).toEqual([]);
   });
 
-  it('is cleaned up by its machines if the control API is killed too', { timeout }, async () => {
+  it('is cleaned up by its machines if the control API is killed too', { timeout: TIMEOUT }, async () => {
     const demo = await startDemo();
     const apis = processesWith(`SKEP_STATE_DIRECTORY=${scratch}`);
     await Promise.all([demo.kill(), ...apis.map(({ process }) => signalProcess(process, 'SIGKILL'))]);

@@ -38,9 +38,9 @@ import { currentBuild } from '../../tools/current-build.ts';
 import { type MachineProcess, machinesBelow } from './processes.ts';
 import { until } from './waiting.ts';
 
-const name = 'chaos';
-const callTimeoutMs = 5_000;
-const eventPage = 1_000;
+const NAME = 'chaos';
+const CALL_TIMEOUT_MS = 5_000;
+const EVENT_PAGE = 1_000;
 
 export type Spec = Partial<Omit<z.input<typeof ClusterSpec>, 'name'>>;
 
@@ -77,7 +77,7 @@ export class ChaosCluster {
     mkdirSync(cluster.directory);
     try {
       await cluster.startApi();
-      const created = await cluster.api.createCluster({ body: { name, ephemeral: true, ...spec } });
+      const created = await cluster.api.createCluster({ body: { name: NAME, ephemeral: true, ...spec } });
       cluster.uid = created.uid;
       await cluster.awaitServing();
       await cluster.awaitLeader();
@@ -95,7 +95,7 @@ export class ChaosCluster {
     return this.#api;
   }
 
-  readonly params = { cluster: name };
+  readonly params = { cluster: NAME };
 
   /** Starts the control API. A restart uses the same state and port. */
   async startApi(): Promise<void> {
@@ -134,7 +134,7 @@ export class ChaosCluster {
     return createApiClient({
       baseUrl: `http://127.0.0.1:${this.#port}`,
       token,
-      fetch: (url, init) => this.host.http.fetch(url, { timeoutMs: callTimeoutMs, ...init }),
+      fetch: (url, init) => this.host.http.fetch(url, { timeoutMs: CALL_TIMEOUT_MS, ...init }),
     });
   }
 
@@ -178,9 +178,9 @@ export class ChaosCluster {
   async readEvents(): Promise<readonly ClusterEvent[]> {
     for (;;) {
       const after = this.events.at(-1)?.sequence ?? 0;
-      const page = await this.api.listEvents({ params: this.params, query: { after, limit: eventPage } });
+      const page = await this.api.listEvents({ params: this.params, query: { after, limit: EVENT_PAGE } });
       this.events.push(...page);
-      if (page.length < eventPage) return this.events;
+      if (page.length < EVENT_PAGE) return this.events;
     }
   }
 

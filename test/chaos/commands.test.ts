@@ -7,8 +7,8 @@ import { ChaosCluster } from './cluster.ts';
 import { shareContent } from './content.ts';
 import { until } from './waiting.ts';
 
-const commands = 20;
-const reportIntervalMs = 30_000;
+const COMMANDS = 20;
+const REPORT_INTERVAL_MS = 30_000;
 
 let cluster: ChaosCluster;
 
@@ -17,9 +17,9 @@ afterEach(async () => {
 });
 
 test('a command reaches an idle agent within a second', { timeout: 120_000 }, async () => {
-  cluster = await ChaosCluster.start({ bootstrap: 1, peers: 1, reportIntervalMs });
+  cluster = await ChaosCluster.start({ bootstrap: 1, peers: 1, reportIntervalMs: REPORT_INTERVAL_MS });
   const tookMs: number[] = [];
-  for (let round = 1; round <= commands; round++) {
+  for (let round = 1; round <= COMMANDS; round++) {
     const startMs = performance.now();
     const content = { name: `small-${round}.bin`, length: 1_000, seedSlot: 'peer-1', leeches: [] };
     const { infoHash } = await shareContent(cluster, content);

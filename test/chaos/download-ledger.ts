@@ -12,7 +12,7 @@ import type { NodeView, TorrentHolding } from '@skep/contract';
  * Allowance for duplicates in endgame mode, where the last blocks are requested from two peers. Data already
  * in a socket arrives despite the cancel message: about 1 MiB from each of the four other peers.
  */
-const maxEndgameBytes = 4 * 1024 * 1024;
+const MAX_ENDGAME_BYTES = 4 * 1024 * 1024;
 
 interface Progress {
   readonly generation: number;
@@ -53,10 +53,10 @@ export class DownloadLedger {
           );
         }
         const { wastedBytes } = progress.last;
-        if (wastedBytes > maxEndgameBytes) found.push(`${name} wasted ${wastedBytes} bytes`);
+        if (wastedBytes > MAX_ENDGAME_BYTES) found.push(`${name} wasted ${wastedBytes} bytes`);
         const wasKilled = index < history.length - 1;
         const surplus = surplusOf(progress);
-        if (!wasKilled && surplus > maxEndgameBytes)
+        if (!wasKilled && surplus > MAX_ENDGAME_BYTES)
           found.push(`${name} received ${surplus} bytes more than it verified`);
       }
       return found;

@@ -20,17 +20,17 @@ import { pause, until } from './waiting.ts';
 
 const seed = Number(process.env.SKEP_CHAOS_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 10);
-const mebibyte = 1024 * 1024;
-const pieceLength = 128 * 1024;
+const MEBIBYTE = 1024 * 1024;
+const PIECE_LENGTH = 128 * 1024;
 /** Makes a download last one to two seconds, so that the kills happen during it. */
-const rateBytesPerSecond = 24 * mebibyte;
-const latestKillMs = 1_500;
-const maxOutageMs = 300;
-const sampleMs = 25;
-const seedSlot = 'peer-1';
+const RATE_BYTES_PER_SECOND = 24 * MEBIBYTE;
+const LATEST_KILL_MS = 1_500;
+const MAX_OUTAGE_MS = 300;
+const SAMPLE_MS = 25;
+const SEED_SLOT = 'peer-1';
 const slots = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1', 'peer-2', 'peer-3', 'peer-4', 'peer-5'];
 const leeches = slots.slice(4);
-const api = 'control-api';
+const API = 'control-api';
 
 interface Kill {
   readonly victim: string;
@@ -64,15 +64,15 @@ test(`downloads survive ${rounds} rounds of kill -9, seed ${seed}`, {
     reportIntervalMs: 100,
     redeploymentsPerSlot: 100,
     redeploymentsPerCluster: 1_000,
-    downloadBytesPerSecond: rateBytesPerSecond,
+    downloadBytesPerSecond: RATE_BYTES_PER_SECOND,
   });
   const lost = { killed: 0, finished: 0 };
   for (let round = 1; round <= rounds; round++) {
-    const length = (16 + random.below(33)) * mebibyte - random.below(pieceLength);
-    const kills = random.pick([...slots, api], 1 + random.below(2)).map((victim) => ({
+    const length = (16 + random.below(33)) * MEBIBYTE - random.below(PIECE_LENGTH);
+    const kills = random.pick([...slots, API], 1 + random.below(2)).map((victim) => ({
       victim,
-      afterMs: random.below(latestKillMs),
-      outageMs: random.below(maxOutageMs),
+      afterMs: random.below(LATEST_KILL_MS),
+      outageMs: random.below(MAX_OUTAGE_MS),
     }));
     try {
       const { killed, finished } = await runRound({ round, length, kills });
@@ -91,7 +91,12 @@ test(`downloads survive ${rounds} rounds of kill -9, seed ${seed}`, {
 });
 
 async function runRound({ round, length, kills }: Round): Promise<{ killed: number; finished: number }> {
-  const content = await shareContent(cluster, { name: `round-${round}.bin`, length, pieceLength, seedSlot });
+  const content = await shareContent(cluster, {
+    name: `round-${round}.bin`,
+    length,
+    pieceLength: PIECE_LENGTH,
+    seedSlot: SEED_SLOT,
+  });
   const ledger = new DownloadLedger(content.infoHash, leeches);
   const sampling = sample(ledger);
   await Promise.all(kills.map(applyKill));
@@ -119,7 +124,7 @@ async function runRound({ round, length, kills }: Round): Promise<{ killed: numb
 
 async function applyKill({ victim, afterMs, outageMs }: Kill): Promise<void> {
   await pause(afterMs);
-  if (victim === api) {
+  if (victim === API) {
     await cluster.killApi();
     await pause(outageMs);
     await cluster.startApi();
@@ -146,7 +151,7 @@ function sample(ledger: DownloadLedger): { stop(): Promise<void> } {
   const running = (async () => {
     while (!stopped) {
       for (const node of (await cluster.nodes()) ?? []) ledger.note(node);
-      await pause(sampleMs);
+      await pause(SAMPLE_MS);
     }
     for (const node of (await cluster.nodes()) ?? []) ledger.note(node);
   })();

@@ -11,8 +11,8 @@ import { ChaosCluster } from './cluster.ts';
 import { shareContent } from './content.ts';
 import { until } from './waiting.ts';
 
-const timeout = 180_000;
-const mebibyte = 1024 * 1024;
+const TIMEOUT = 180_000;
+const MEBIBYTE = 1024 * 1024;
 
 let cluster: ChaosCluster;
 
@@ -27,7 +27,7 @@ const heardAgoMs = async (slot: string): Promise<number> =>
 
 // Each process needs its own loopback address, which only Linux provides by default.
 describe.skipIf(process.platform !== 'linux')('a partition', () => {
-  it('of the leader causes an election and a redeployment', { timeout }, async () => {
+  it('of the leader causes an election and a redeployment', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 3,
       peers: 1,
@@ -62,7 +62,7 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
     });
   });
 
-  it('from the control API expires on the isolated node', { timeout }, async () => {
+  it('from the control API expires on the isolated node', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 1,
       peers: 2,
@@ -90,10 +90,10 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
 });
 
 describe.skipIf(process.platform !== 'linux')('a degrade fault', () => {
-  it('limits the upload rate of a seed', { timeout }, async () => {
+  it('limits the upload rate of a seed', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({ bootstrap: 1, peers: 2, reportIntervalMs: 100, network: {} });
-    const length = 6 * mebibyte;
-    await inject({ kind: 'degrade', nodes: ['peer-1'], forMs: 600_000, upBytesPerSecond: mebibyte });
+    const length = 6 * MEBIBYTE;
+    await inject({ kind: 'degrade', nodes: ['peer-1'], forMs: 600_000, upBytesPerSecond: MEBIBYTE });
     const content = await shareContent(cluster, { name: 'content.bin', length, seedSlot: 'peer-1' });
     const { seconds } = await until('the download', async () => {
       const leech = (await cluster.nodes())?.find(({ slot }) => slot === 'peer-2');

@@ -23,7 +23,7 @@ const quick: Spec = {
   reportIntervalMs: 200,
   orphanMs: 60_000,
 };
-const timeout = 180_000;
+const TIMEOUT = 180_000;
 
 let cluster: ChaosCluster;
 
@@ -41,7 +41,9 @@ async function replaced(): Promise<string[]> {
 }
 
 describe('leadership', () => {
-  it('redeploys once when two leaders request it, and rejects the old leader', { timeout }, async () => {
+  it('redeploys once when two leaders request it, and rejects the old leader', {
+    timeout: TIMEOUT,
+  }, async () => {
     await start({ bootstrap: 5, graceMs: 30_000, leaseMs: 6_000 });
     const old = await cluster.awaitLeader();
     const victim = (await cluster.nodes())!.find(
@@ -83,7 +85,7 @@ describe('leadership', () => {
     });
   });
 
-  it('stops a replaced leader that resumes, and rejects its requests', { timeout }, async () => {
+  it('stops a replaced leader that resumes, and rejects its requests', { timeout: TIMEOUT }, async () => {
     await start();
     const old = await cluster.awaitLeader();
     const frozen = await cluster.signal(old.slot, 'SIGSTOP');
@@ -109,7 +111,7 @@ describe('leadership', () => {
     expect(await cluster.log(old.slot, 1)).toMatch(/"message":"ended","reason":"(over|stopped)"/);
   });
 
-  it('makes a replaced machine exit if it restarts outside the launcher', { timeout }, async () => {
+  it('makes a replaced machine exit if it restarts outside the launcher', { timeout: TIMEOUT }, async () => {
     await start();
     const nodes = (await cluster.nodes())!;
     const [first] = nodes as [NodeView];
@@ -147,7 +149,7 @@ describe('leadership', () => {
     await settled(cluster);
   });
 
-  it('reports a replaced machine as gone only after its process exits', { timeout }, async () => {
+  it('reports a replaced machine as gone only after its process exits', { timeout: TIMEOUT }, async () => {
     await start();
     const { slot } = await cluster.awaitLeader();
     const frozen = await cluster.signal(slot, 'SIGSTOP');
@@ -181,7 +183,7 @@ describe('leadership', () => {
     await settled(cluster);
   });
 
-  it('does not replace nodes that pause briefly', { timeout }, async () => {
+  it('does not replace nodes that pause briefly', { timeout: TIMEOUT }, async () => {
     await start({ graceMs: 12_000, peers: 1 });
     const before = formatNodes(await cluster.awaitServing());
     const { slot: leader } = await cluster.awaitLeader();
@@ -210,7 +212,7 @@ describe('leadership', () => {
 
   it.each([2, 3])(
     'heals through the watchdog when %i of 3 bootstrap nodes are killed',
-    { timeout },
+    { timeout: TIMEOUT },
     async (count) => {
       await start();
       const { slot, term } = await cluster.awaitLeader();
@@ -230,7 +232,7 @@ describe('leadership', () => {
     },
   );
 
-  it('lets a surviving leader replace all other members', { timeout }, async () => {
+  it('lets a surviving leader replace all other members', { timeout: TIMEOUT }, async () => {
     await start();
     const { slot, term } = await cluster.awaitLeader();
     const victims = (await cluster.nodes())!

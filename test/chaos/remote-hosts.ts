@@ -18,14 +18,14 @@ import {
 import { findFreePorts, ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 
-const maxGenerations = 200;
+const MAX_GENERATIONS = 200;
 /** Health checks are always served on 127.0.0.1, so each generation needs a different port. */
 const healthPorts = [...(await freePorts())];
 
 async function freePorts(): Promise<readonly number[]> {
   const host = createNodeHost();
   try {
-    return (await findFreePorts(host.random, '127.0.0.1', maxGenerations, new Set())) ?? [];
+    return (await findFreePorts(host.random, '127.0.0.1', MAX_GENERATIONS, new Set())) ?? [];
   } finally {
     await host.close();
   }
@@ -86,6 +86,6 @@ function withNewAddresses<A>(state: ClusterState, decision: Decision<A>): Decisi
 
 function nextAddresses({ addresses, generation }: SlotRow): SlotRow['addresses'] {
   const healthPort = healthPorts.pop();
-  if (healthPort === undefined) throw new Error(`more than ${maxGenerations} machines were replaced`);
+  if (healthPort === undefined) throw new Error(`more than ${MAX_GENERATIONS} machines were replaced`);
   return { ...addresses, listen: { ...addresses.listen, host: `127.0.1.${generation}` }, healthPort };
 }

@@ -36,21 +36,26 @@ interface Victim extends ProcessFault {
   readonly process: ProcessIdentity;
 }
 
-const bootstrap = 5;
-const peers = 2;
+const BOOTSTRAP = 5;
+const PEERS = 2;
 /** Raises the redeployment budgets, because a slot may be replaced in every round. */
-const spec: Spec = { bootstrap, peers, redeploymentsPerSlot: 100, redeploymentsPerCluster: 1_000 };
-const graceMs = 6_000;
-const shortPauseMs = 5_000;
-const longPauseMs = 60_000;
+const spec: Spec = {
+  bootstrap: BOOTSTRAP,
+  peers: PEERS,
+  redeploymentsPerSlot: 100,
+  redeploymentsPerCluster: 1_000,
+};
+const GRACE_MS = 6_000;
+const SHORT_PAUSE_MS = 5_000;
+const LONG_PAUSE_MS = 60_000;
 /** Extra wait after a short pause, to catch a late redeployment. */
-const aftermathMs = 2_000;
-const maxOutageMs = 3_000;
-const quietMs = 1_000;
-const healingMs = 120_000;
-const cutMs = 120_000;
-const zombieMs = 10_000;
-const seedSlot = 'peer-1';
+const AFTERMATH_MS = 2_000;
+const MAX_OUTAGE_MS = 3_000;
+const QUIET_MS = 1_000;
+const HEALING_MS = 120_000;
+const CUT_MS = 120_000;
+const ZOMBIE_MS = 10_000;
+const SEED_SLOT = 'peer-1';
 
 export class ChaosRounds {
   readonly #cluster: ChaosCluster;
@@ -79,10 +84,14 @@ export class ChaosRounds {
   static async start(kind: RoundKind, random: Random): Promise<ChaosRounds> {
     const cluster = await startCluster(kind);
     try {
-      const content = await shareContent(cluster, { name: 'sought.bin', length: 2 ** 20, seedSlot });
+      const content = await shareContent(cluster, {
+        name: 'sought.bin',
+        length: 2 ** 20,
+        seedSlot: SEED_SLOT,
+      });
       await until(
         'all peers to have the content',
-        async () => (await cluster.nodes())?.filter(({ torrents }) => torrents[0]?.sha256).length === peers,
+        async () => (await cluster.nodes())?.filter(({ torrents }) => torrents[0]?.sha256).length === PEERS,
       );
       return new ChaosRounds(cluster, kind, random, fromHex(content.infoHash)!);
     } catch (error) {
@@ -138,7 +147,7 @@ export class ChaosRounds {
   // ---------------------------------------------------------------- faults
 
   #choose(leader: string): string[] {
-    const ring = Array.from({ length: bootstrap }, (_, index) => `bootstrap-${index + 1}`);
+    const ring = Array.from({ length: BOOTSTRAP }, (_, index) => `bootstrap-${index + 1}`);
     const followers = ring.filter((slot) => slot !== leader);
     switch (this.#kind) {
       case 'follower':
@@ -151,7 +160,7 @@ export class ChaosRounds {
         return [leader, ...this.#random.pick(followers, 2)];
       case 'pause5':
         return this.#random.pick(
-          [...ring, ...Array.from({ length: peers }, (_, index) => `peer-${index + 1}`)],
+          [...ring, ...Array.from({ length: PEERS }, (_, index) => `peer-${index + 1}`)],
           1,
         );
       default:
@@ -170,9 +179,9 @@ export class ChaosRounds {
     switch (this.#kind) {
       case 'pause5': {
         const victims = all(await cluster.signalAll(slots, 'SIGSTOP'));
-        await pause(shortPauseMs);
+        await pause(SHORT_PAUSE_MS);
         for (const { process } of victims) signalProcess(process, 'SIGCONT');
-        await pause(graceMs - shortPauseMs + aftermathMs);
+        await pause(GRACE_MS - SHORT_PAUSE_MS + AFTERMATH_MS);
         return victims;
       }
       case 'pause60': {
@@ -190,7 +199,7 @@ export class ChaosRounds {
         await cluster.killApi();
         const victims = all(processes.map((process) => process!));
         for (const { process } of victims) signalProcess(process, 'SIGKILL');
-        await pause(this.#random.below(maxOutageMs));
+        await pause(this.#random.below(MAX_OUTAGE_MS));
         await cluster.startApi();
         this.#apiBackAtMs = Date.now();
         return victims;
@@ -200,7 +209,7 @@ export class ChaosRounds {
         const victims = all(processes.map((process) => process!));
         const { id } = await cluster.api.injectFault({
           params: cluster.params,
-          body: { kind: 'partition', nodes: [...slots], way: 'both', forMs: cutMs },
+          body: { kind: 'partition', nodes: [...slots], way: 'both', forMs: CUT_MS },
         });
         this.#faultLifted = this.#reconnect(id, victims);
         return victims;
@@ -212,19 +221,19 @@ export class ChaosRounds {
 
   /** Resumes any victims that are still alive after the long pause. */
   async #resume(victims: readonly Victim[]): Promise<void> {
-    const untilMs = performance.now() + longPauseMs;
+    const untilMs = performance.now() + LONG_PAUSE_MS;
     while (performance.now() < untilMs && victims.some(({ process }) => isAlive(process))) await pause(100);
     for (const { process } of victims) signalProcess(process, 'SIGCONT');
   }
 
   /** Resumes the victims after the long pause, and waits for them to exit on their own. */
   async #resumeZombies(victims: readonly Victim[]): Promise<void> {
-    await pause(longPauseMs);
+    await pause(LONG_PAUSE_MS);
     const after = await this.#cluster.lastSequence();
     const fromMs = performance.now();
     for (const { process } of victims) signalProcess(process, 'SIGCONT');
     const ended = victims.map(async ({ process }) => {
-      await until('the zombie to exit', () => !isAlive(process), { timeoutMs: zombieMs });
+      await until('the zombie to exit', () => !isAlive(process), { timeoutMs: ZOMBIE_MS });
       return performance.now() - fromMs;
     });
     this.#resumed = { after, exitedMs: await Promise.all(ended) };
@@ -236,7 +245,7 @@ export class ChaosRounds {
    */
   async #reconnect(fault: string, victims: readonly Victim[]): Promise<void> {
     await until('the machine to be gone', () => victims.every(({ process }) => !isAlive(process)), {
-      timeoutMs: cutMs,
+      timeoutMs: CUT_MS,
     });
     await this.#cluster.api.cancelFault({ params: { ...this.#cluster.params, fault } });
   }
@@ -251,7 +260,7 @@ export class ChaosRounds {
           (await this.#cluster.nodes())?.find(
             (node) => node.slot === slot && node.generation > generation && node.state === 'serving',
           );
-        const options = { timeoutMs: healingMs, state: () => this.#cluster.describe() };
+        const options = { timeoutMs: HEALING_MS, state: () => this.#cluster.describe() };
         const { address } = await until(`${slot} to be replaced`, isServing, options);
         await this.#lookUp(address);
         return Date.now();
@@ -262,7 +271,7 @@ export class ChaosRounds {
   async #lookUp(through: NodeView['address']): Promise<void> {
     const nodes = (await this.#cluster.nodes()) ?? [];
     const expected = nodes.filter(({ role }) => role === 'peer').map(({ address }) => address);
-    const signal = AbortSignal.timeout(healingMs);
+    const signal = AbortSignal.timeout(HEALING_MS);
     await lookUpThrough(this.#cluster.host, { through, infoHash: this.#infoHash, expected, signal });
   }
 
@@ -272,12 +281,12 @@ export class ChaosRounds {
     await until(
       'every redeployment to finish',
       async () => (await cluster.redeployments()).every(({ state }) => state === 'complete'),
-      { timeoutMs: healingMs, state: () => cluster.describe() },
+      { timeoutMs: HEALING_MS, state: () => cluster.describe() },
     );
     await cluster.awaitServing();
     await cluster.awaitLeader();
     // The random delay keeps the next fault from lining up with the probe and report intervals.
-    await pause(quietMs + this.#random.below(quietMs));
+    await pause(QUIET_MS + this.#random.below(QUIET_MS));
     return cluster.awaitServing();
   }
 

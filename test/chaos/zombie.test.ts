@@ -11,9 +11,9 @@ import { shareContent } from './content.ts';
 import { errorCodeOf } from './error-code.ts';
 import { until } from './waiting.ts';
 
-const timeout = 180_000;
+const TIMEOUT = 180_000;
 /** Timeout for steps that should be almost immediate. */
-const shortTimeoutMs = 10_000;
+const SHORT_TIMEOUT_MS = 10_000;
 
 let cluster: ChaosCluster;
 
@@ -22,7 +22,7 @@ afterEach(async () => {
 });
 
 describe('a leader that resumes after it was replaced', () => {
-  it('is ignored and exits', { timeout }, async () => {
+  it('is ignored and exits', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start(
       { bootstrap: 3, peers: 2, graceMs: 3_000, leaseMs: 2_000, reportIntervalMs: 200, orphanMs: 60_000 },
       { preload: './remote-hosts.ts' },
@@ -70,7 +70,7 @@ describe('a leader that resumes after it was replaced', () => {
         errorCodeOf(asZombie.requestLease({ params, body: { action: 'acquire', holder, term: term + 100 } })),
       ]),
     ).toEqual(['generation-over', 'generation-over', 'generation-over']);
-    await until('the zombie to exit', () => !isAlive(zombie), { timeoutMs: shortTimeoutMs });
+    await until('the zombie to exit', () => !isAlive(zombie), { timeoutMs: SHORT_TIMEOUT_MS });
     // It exited on its own: SIGCONT was the only signal after the pause.
     expect(await cluster.log(slot, 1)).toMatch(/"message":"ended","reason":"over"/);
 
@@ -78,7 +78,7 @@ describe('a leader that resumes after it was replaced', () => {
     const expected = (await cluster.nodes())!
       .filter(({ role }) => role === 'peer')
       .map(({ address }) => address);
-    const signal = AbortSignal.timeout(shortTimeoutMs);
+    const signal = AbortSignal.timeout(SHORT_TIMEOUT_MS);
     const lookup = { through: current.address, infoHash: fromHex(infoHash)!, expected, signal };
     expect(expected).toContainEqual(await lookUpThrough(cluster.host, lookup));
     const socket = await cluster.host.net.bindUdp(oldAddress, () => undefined);

@@ -28,7 +28,7 @@ import { currentBuild } from '../../tools/current-build.ts';
 
 const controlApiProgram = join(await currentBuild(), 'control-api.mjs');
 const local = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
-const unseededMagnet = `magnet:?xt=urn:btih:${'c'.repeat(40)}`;
+const UNSEEDED_MAGNET = `magnet:?xt=urn:btih:${'c'.repeat(40)}`;
 
 let directory = '';
 const cleanups: (() => unknown)[] = [];
@@ -249,7 +249,7 @@ describe('system failures', () => {
   it('an unresponsive DNS server does not delay the exit', async () => {
     const shim = fileURLToPath(new URL('../../cli/bin/skep.js', import.meta.url));
     const tracker = ['--tracker', 'http://tracker.example.com/announce'];
-    const args = ['get', unseededMagnet, '-o', join(directory, 'x'), ...local, ...tracker, '--timeout', '1'];
+    const args = ['get', UNSEEDED_MAGNET, '-o', join(directory, 'x'), ...local, ...tracker, '--timeout', '1'];
     const child = spawn('unshare', ['-n', 'sh', '-c', dropAllPackets, process.execPath, shim, ...args], {
       stdio: 'ignore',
       env: { ...process.env, SKEP_STATE: join(directory, 'state') },
@@ -270,7 +270,7 @@ describe('system failures', () => {
     const target = join(directory, 'target');
     await Promise.all([
       expectFailure(['seed', path, ...args], 7, /the port is in use/),
-      expectFailure(['get', unseededMagnet, '-o', target, ...args], 7, /the port is in use/),
+      expectFailure(['get', UNSEEDED_MAGNET, '-o', target, ...args], 7, /the port is in use/),
     ]);
     const api = startControlApi(join(directory, 'api'), `127.0.0.1:${port}`);
     expect(await api.ended).toEqual({

@@ -34,7 +34,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const timeout = 120_000;
+const TIMEOUT = 120_000;
 
 function startDemo(...args: string[]): Running {
   const fewer = ['--peers', '3', '--content', content];
@@ -58,7 +58,7 @@ function printed(demo: Running, text: string): Promise<void> {
 const controlApiOf = (demo: Running): number =>
   Number(execFileSync('pgrep', ['-P', String(demo.child.pid)], { encoding: 'utf8' }).split('\n')[0]);
 
-describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
+describe.skipIf(process.platform !== 'linux')('skep demo', { timeout: TIMEOUT }, () => {
   it('serves searches and downloads until Ctrl-C, then exits with 0', async () => {
     const demo = startDemo('--json');
     await printed(demo, 'keeps running until you press Ctrl-C');
@@ -117,7 +117,7 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
   });
 });
 
-describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', { timeout }, () => {
+describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', { timeout: TIMEOUT }, () => {
   it('starts, reports its state, replaces a killed node, and stops with its control API', async () => {
     const state = join(directory, 'state');
     const spec = join(directory, 'spec.yaml');

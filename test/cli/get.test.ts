@@ -18,7 +18,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { matcherOf } from '../../cli/src/commands/torrent/file-patterns.ts';
 import { serveFolder } from '../../p2p-core/src/testing/web-server.ts';
 
-const FILES = [
+const files = [
   'album/01 [live].flac',
   'album/art/cover.jpg',
   'album/art/.secret.key',
@@ -32,7 +32,7 @@ let web: Awaited<ReturnType<typeof serveFolder>>;
 beforeEach(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'skep-get-'));
   mkdirSync(join(scratch, 'here'));
-  for (const path of FILES) {
+  for (const path of files) {
     mkdirSync(dirname(join(scratch, 'www', path)), { recursive: true });
     writeFileSync(join(scratch, 'www', path), randomBytes(50_000));
   }
@@ -74,7 +74,7 @@ it('downloads several torrents by URL into the current folder', async () => {
   const disk = await publish('disk.iso', '--web-seed', `${web.url}disk.iso`);
   const result = await json('get', album, disk, disk, ...local);
   expect(result).toMatchObject({ ok: true, downloads: [{ bytes: 200_000 }, { bytes: 50_000 }] });
-  expectHere(FILES);
+  expectHere(files);
 });
 
 it('finishes the other downloads when one fails, and says why', async () => {

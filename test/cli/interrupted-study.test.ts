@@ -7,7 +7,7 @@ import { studyBench } from '../../cli/src/testing/study-bench.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 const patiently = { timeout: 120_000, interval: 10 };
-const folder = 'tiny-study-sim';
+const FOLDER = 'tiny-study-sim';
 
 const workerOf = ({ child }: Running) =>
   vi.waitFor(() => Number(execFileSync('pgrep', ['-P', `${child.pid}`, '-f', 'sim-worker'])), patiently);
@@ -21,7 +21,7 @@ it.each(['SIGINT', 'SIGKILL'] as const)(
     const args = ['run', file, '--jobs', '1', '--out', root];
     const running = start(...args);
     const worker = await workerOf(running);
-    const first = () => statSync(at(`${folder}/runs/0001-for-0-seed-1/run.json`)).mtimeMs;
+    const first = () => statSync(at(`${FOLDER}/runs/0001-for-0-seed-1/run.json`)).mtimeMs;
     const writtenAt = await vi.waitFor(first, patiently);
     running.child.kill(signal);
     expect((await running.finished).code).toBe(signal === 'SIGINT' ? 130 : null);
@@ -29,7 +29,7 @@ it.each(['SIGINT', 'SIGKILL'] as const)(
 
     expect(await skep(...args)).toMatchObject({ code: 0, stderr: expect.stringContaining('1 run to do') });
     expect(first()).toBe(writtenAt);
-    expect(readdirSync(at(`${folder}/runs`))).toHaveLength(2);
+    expect(readdirSync(at(`${FOLDER}/runs`))).toHaveLength(2);
   },
 );
 
@@ -39,10 +39,10 @@ it('a crashed worker makes its run inconclusive, and the next start retries that
   const running = start(...args);
   process.kill(await workerOf(running), 'SIGKILL');
   expect((await running.finished).code).toBe(9);
-  expect(read(`${folder}/runs.csv`)).toMatch(/inconclusive.*crashed \(SIGKILL\).*\n.*passed/);
+  expect(read(`${FOLDER}/runs.csv`)).toMatch(/inconclusive.*crashed \(SIGKILL\).*\n.*passed/);
 
   expect(await skep(...args)).toMatchObject({ code: 0, stderr: expect.stringContaining('1 run to do') });
-  expect(read(`${folder}/attempts/0001-seeders-1-seed-1/run.json`)).toContain('crashed');
+  expect(read(`${FOLDER}/attempts/0001-seeders-1-seed-1/run.json`)).toContain('crashed');
 });
 
 it('a full disk makes a study and a single run inconclusive, and the study continues with more space', async () => {
@@ -59,5 +59,5 @@ it('a full disk makes a study and a single run inconclusive, and the study conti
   }
   execFileSync('mount', ['-o', 'remount,size=8m', disk]);
   expect((await run('2')).code).toBe(0);
-  expect(readdirSync(disk)).toEqual([folder]);
+  expect(readdirSync(disk)).toEqual([FOLDER]);
 });

@@ -20,7 +20,7 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 const run = (...args: string[]) => runCli(args, join(directory, 'state'), { TMPDIR: scratch });
 
 /** Two peers, one of which seeds. */
-const small = `
+const SMALL = `
 name: small
 cluster: { bootstrap: 1, peers: 2, reportInterval: 200ms, grace: 2s }
 content: [{ name: a.bin, bytes: 512 KiB }]
@@ -54,7 +54,7 @@ function expectWholeBundle(bundle: string, text: string): void {
 
 describe('in the simulator', { timeout: 120_000 }, () => {
   it('the same seed repeats the bundle and the trace, and another seed changes the trace', async () => {
-    const path = scenario(small);
+    const path = scenario(SMALL);
     const trace = (name: string) => join(directory, `${name}.ndjson`);
     const runs = [
       ['one', '7'],
@@ -77,7 +77,7 @@ describe('in the simulator', { timeout: 120_000 }, () => {
         violations: [],
         traceHash: expect.stringMatching(/^[0-9a-f]{16}$/),
       });
-      expectWholeBundle(bundle, small);
+      expectWholeBundle(bundle, SMALL);
     }
     const bundle = (name: string, seed = '7') => join(directory, name, `small-${seed}-sim`);
     const same = await run('study', 'diff', bundle('one'), bundle('two'));
@@ -97,19 +97,19 @@ describe('in the simulator', { timeout: 120_000 }, () => {
       const { code, stdout } = await run('run', scenario(text), '--out', directory);
       return [code, /^ {2}bundle +(.*)$/m.exec(stdout)![1]!.slice(directory.length + 1), stdout] as const;
     };
-    const changed = small.replace('within: 60s', 'within: 1ms');
-    expect(await runs(small)).toEqual([0, 'small-1-sim', expect.stringMatching(/^passed$/m)]);
+    const changed = SMALL.replace('within: 60s', 'within: 1ms');
+    expect(await runs(SMALL)).toEqual([0, 'small-1-sim', expect.stringMatching(/^passed$/m)]);
     const [code, place, stdout] = await runs(changed);
     expect([code, place]).toEqual([1, 'small-1-sim-2']);
     expect(stdout).toContain('✗ downloads');
     expect(stdout).toMatch(/^failed$/m);
     expect(await runs(changed)).toEqual([code, place, stdout]);
-    expectWholeBundle(join(directory, 'small-1-sim'), small);
+    expectWholeBundle(join(directory, 'small-1-sim'), SMALL);
   });
 
   it('the verdict is "inconclusive" if the cluster does not start', async () => {
     const never = 'sim: { launchFailureRate: 1 }\n';
-    const path = scenario(`${small}${never}`);
+    const path = scenario(`${SMALL}${never}`);
     const { code, stdout } = await run('run', path, '--out', directory, '--json');
     expect(code).toBe(9);
     expect(JSON.parse(stdout)).toMatchObject({
@@ -123,7 +123,7 @@ describe.skipIf(process.platform !== 'linux')('on processes', { timeout: 120_000
   it('distributes a real file and leaves only the bundle behind', async () => {
     const { code, stdout, stderr } = await run(
       'run',
-      scenario(small),
+      scenario(SMALL),
       '--runner',
       'process',
       '--out',
@@ -138,7 +138,7 @@ describe.skipIf(process.platform !== 'linux')('on processes', { timeout: 120_000
       downloads: [{ leeches: 1, complete: 1 }],
     });
     expect(record.traceHash).toBeUndefined();
-    expectWholeBundle(bundle, small);
+    expectWholeBundle(bundle, SMALL);
     expect(readdirSync(scratch)).toEqual([]);
   });
 });
@@ -147,22 +147,22 @@ describe('rejects', { timeout: 60_000 }, () => {
   it.each([
     [
       'an invalid field, and reports its line',
-      small.replace('grace: 2s', 'grace: 1ms'),
+      SMALL.replace('grace: 2s', 'grace: 1ms'),
       [],
       2,
       /:3: cluster\.grace: The minimum is 500ms/,
     ],
     [
       'a misspelt field',
-      small.replace('limit:', 'limits:'),
+      SMALL.replace('limit:', 'limits:'),
       [],
       2,
       /:7: limits: There is no field limits here/,
     ],
     ['invalid YAML', 'name: [', [], 2, /:1: /],
-    ['a runner that the scenario excludes', `${small}runners: [process]\n`, [], 2, /Use --runner process/],
-    ['--trace on processes', small, ['--runner', 'process', '--trace', 't'], 2, /Remove --trace/],
-    ['an invalid seed', small, ['--seed', 'x'], 2, /whole number/],
+    ['a runner that the scenario excludes', `${SMALL}runners: [process]\n`, [], 2, /Use --runner process/],
+    ['--trace on processes', SMALL, ['--runner', 'process', '--trace', 't'], 2, /Remove --trace/],
+    ['an invalid seed', SMALL, ['--seed', 'x'], 2, /whole number/],
   ] as const)('%s', async (_what, text, flags, status, message) => {
     const { code, stderr } = await run('run', scenario(text), '--out', join(directory, 'runs'), ...flags);
     expect({ code, stderr }).toEqual({ code: status, stderr: expect.stringMatching(message) });

@@ -12,7 +12,7 @@ import { runCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { processesWith } from '../chaos/processes.ts';
 
-const timeout = 240_000;
+const TIMEOUT = 240_000;
 /** The interfaces of Docker and of other tests come and go, and Docker rewrites the source of their packets. */
 const isTemporary = (name: string) => /^(docker|br-|veth|skep)/.test(name);
 const own = Object.entries(networkInterfaces()).flatMap(([name, list = []]) =>
@@ -80,7 +80,7 @@ async function expectDhtAnswer(to: number): Promise<void> {
 }
 
 it('a ring returns on the same ports after a power cut, and moves when its options change', {
-  timeout,
+  timeout: TIMEOUT,
 }, async () => {
   const { unit, ports } = await unitFor('ring', '--address', host);
   expect(ports).toBe(`UDP ${port}-${port + 2}`);
@@ -102,7 +102,7 @@ it('a ring returns on the same ports after a power cut, and moves when its optio
   await expectDhtAnswer(port);
 });
 
-it('a seedbox continues its torrents after a power cut', { timeout }, async () => {
+it('a seedbox continues its torrents after a power cut', { timeout: TIMEOUT }, async () => {
   const { unit } = await unitFor('seedbox', '--no-lsd');
   const path = join(root, 'film.bin');
   writeFileSync(path, randomBytes(100_000));
@@ -127,7 +127,7 @@ it.each([
   ['ring --address 127.0.0.1 --port 7700', 'Change --port or --api-port'],
   ['ring --address 127.0.0.1 --port 7601', 'Change --port or --api-port'],
   ['seedbox --port 7702', 'Change --port or --api-port'],
-])('refuses to install %s', { timeout }, async (args, advice) => {
+])('refuses to install %s', { timeout: TIMEOUT }, async (args, advice) => {
   const { code, stderr } = await runCli(['service', 'install', ...args.split(' '), '--dry-run'], root);
   expect([code, stderr]).toEqual([2, expect.stringContaining(advice)]);
 });

@@ -9,14 +9,14 @@ import { readDaemonRecord } from 'skep/daemon/daemon';
 import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
-const scenario = `name: small
+const SCENARIO = `name: small
 question: How fast is it?
 cluster: { bootstrap: 1, peers: 2 }
 content: [{ name: a.bin, bytes: 1 MiB, seeders: 1 }]
 repeats: 2
 expect: { downloads: { within: 1m } }
 `;
-const endless =
+const ENDLESS =
   'name: long\ncluster: { bootstrap: 1, peers: 2 }\nfor: 10h\nlimit: 11h\nexpect: { invariants: true }\n';
 const state = mkdtempSync(join(tmpdir(), 'skep-studies-'));
 const skep = (...args: string[]) => runCli(args, state);
@@ -54,11 +54,11 @@ it('lists the example scenarios with the runners that can perform them', async (
 });
 
 it('writes the same bundles as `skep run`, and serves the answer and the replay', async () => {
-  const study = await api.createStudy({ body: { id: 'a', scenario, runner: 'sim' } });
+  const study = await api.createStudy({ body: { id: 'a', scenario: SCENARIO, runner: 'sim' } });
   expect(study).toMatchObject({ runner: 'sim', question: 'How fast is it?' });
   const answer = () => api.getStudyAnswer({ params: { study: 'a' } });
   expect(await answer()).toMatchObject({ verdict: 'inconclusive', warnings: [] });
-  writeFileSync(join(state, 'small.yaml'), scenario);
+  writeFileSync(join(state, 'small.yaml'), SCENARIO);
   await skep('run', join(state, 'small.yaml'), '--jobs', '1', '--out', join(state, 'out'));
   await reaches('a-2', { state: 'finished', record: { runner: 'sim', verdict: 'passed' } });
   for (const file of Object.values(bundleFiles)) {
@@ -67,14 +67,17 @@ it('writes the same bundles as `skep run`, and serves the answer and the replay'
     expect(readFileSync(copies[0]!, 'utf8')).toBe(readFileSync(copies[1]!, 'utf8'));
   }
   expect(await api.getStudy({ params: { study: 'a' } })).toMatchObject({ verdict: 'passed' });
-  expect(await answer()).toMatchObject({ scenario, variants: [{ runs: [{ id: 'a-1' }, { id: 'a-2' }] }] });
+  expect(await answer()).toMatchObject({
+    scenario: SCENARIO,
+    variants: [{ runs: [{ id: 'a-1' }, { id: 'a-2' }] }],
+  });
   for (const list of [api.listRunEvents, api.listRunSamples]) {
     expect((await list({ params: { run: 'a-1' } })).items).not.toEqual([]);
   }
 });
 
 it('continues after a crash of the simulator, a cancelled run, `skep down` and kill -9', async () => {
-  await api.createStudy({ body: { id: 'b', scenario: endless, runner: 'sim', repeats: 3 } });
+  await api.createStudy({ body: { id: 'b', scenario: ENDLESS, runner: 'sim', repeats: 3 } });
   const crashing = await simulatorOf('b-1');
   expect(getPriority(crashing)).toBeGreaterThan(0);
   process.kill(crashing, 'SIGKILL');

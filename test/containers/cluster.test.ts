@@ -13,8 +13,8 @@ import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { productImage } from './image.ts';
 
-const buildMs = 900_000;
-const testMs = 480_000;
+const BUILD_MS = 900_000;
+const TEST_MS = 480_000;
 
 const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8' }).trim();
 
@@ -26,7 +26,7 @@ describe('clusters in containers (need a Docker engine)', () => {
 
   beforeAll(() => {
     image = productImage();
-  }, buildMs);
+  }, BUILD_MS);
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'skep-containers-'));
     state = join(directory, 'state');
@@ -89,7 +89,7 @@ describe('clusters in containers (need a Docker engine)', () => {
       expect(readdirSync(join(directory, 'scratch'))).toEqual([]);
       expect(commandLeftovers(command)).toEqual([]);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -121,7 +121,7 @@ describe('clusters in containers (need a Docker engine)', () => {
       next.child.kill('SIGINT');
       await next.finished;
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -152,7 +152,7 @@ limit: 3m
       expect(events).toContain('redeployment-complete');
       expect(commandLeftovers(command)).toEqual([]);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -207,7 +207,7 @@ limit: 3m
       }
       expect(leftovers(owner)).toEqual([]);
     },
-    testMs,
+    TEST_MS,
   );
 });
 

@@ -16,11 +16,11 @@ import {
 import { describeLauncher, type LauncherWorld } from '../../control-api/src/ports/launcher-compliance.ts';
 import { fixtureImage, freeSubnet } from './image.ts';
 
-const buildMs = 900_000;
-const testMs = 240_000;
-const containers = 3;
+const BUILD_MS = 900_000;
+const TEST_MS = 240_000;
+const CONTAINERS = 3;
 
-describe('ComposeLauncher (needs docker-compose)', { timeout: testMs }, () => {
+describe('ComposeLauncher (needs docker-compose)', { timeout: TEST_MS }, () => {
   const project = `skeptest${randomBytes(4).toString('hex')}`;
   const directory = mkdtempSync(join(tmpdir(), 'skep-compose-'));
   const compose = (...args: string[]) =>
@@ -38,7 +38,7 @@ describe('ComposeLauncher (needs docker-compose)', { timeout: testMs }, () => {
     };
     const project = {
       services: {
-        peer: { ...service, labels: { 'skep.role': 'peer' }, scale: containers },
+        peer: { ...service, labels: { 'skep.role': 'peer' }, scale: CONTAINERS },
         seed: { ...service, labels: { 'skep.role': 'peer', 'skep.seeds': 'true' }, scale: 0 },
         leech: { ...service, labels: { 'skep.role': 'peer', 'skep.seeds': 'false' }, scale: 0 },
       },
@@ -46,11 +46,11 @@ describe('ComposeLauncher (needs docker-compose)', { timeout: testMs }, () => {
     };
     writeFileSync(join(directory, 'compose.yaml'), JSON.stringify(project));
     compose('up', '--detach');
-  }, buildMs);
+  }, BUILD_MS);
   afterAll(() => {
     compose('down', '--volumes', '--timeout', '0');
     rmSync(directory, { recursive: true });
-  }, testMs);
+  }, TEST_MS);
 
   async function createWorld(): Promise<LauncherWorld> {
     const host = createNodeHost();

@@ -13,16 +13,16 @@ import { freePort } from '../interop/clients/client.ts';
 import { freeSubnet, productImage } from './image.ts';
 
 const root = join(import.meta.dirname, '../..');
-const buildMs = 900_000;
-const testMs = 600_000;
-const settledWithinMs = 180_000;
+const BUILD_MS = 900_000;
+const TEST_MS = 600_000;
+const SETTLED_WITHIN_MS = 180_000;
 /**
  * Long enough for a clean shutdown on a busy computer. A killed container would be treated as dead and
  * replaced.
  */
-const stopTimeoutSeconds = '30';
+const STOP_TIMEOUT_SECONDS = '30';
 
-describe('compose.yaml (needs docker-compose)', { timeout: testMs }, () => {
+describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
   const project = `skeptest${randomBytes(4).toString('hex')}`;
   const content = mkdtempSync(join(tmpdir(), 'skep-content-'));
   const bytes = randomBytes(2_000_000);
@@ -61,7 +61,7 @@ describe('compose.yaml (needs docker-compose)', { timeout: testMs }, () => {
       return isThere && found;
     };
     const state = () => `${JSON.stringify(found)}\n${docker('logs', containerOf('control-api')[0]!)}`;
-    return until('the nodes to serve', check, { timeoutMs: settledWithinMs, everyMs: 200, state });
+    return until('the nodes to serve', check, { timeoutMs: SETTLED_WITHIN_MS, everyMs: 200, state });
   }
   const few = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1', 'peer-2'];
   const more = [...few, 'peer-3'];
@@ -79,11 +79,11 @@ describe('compose.yaml (needs docker-compose)', { timeout: testMs }, () => {
       SKEP_SUBNET: subnet,
       SKEP_SUBNET_REST: rest,
     };
-  }, buildMs);
+  }, BUILD_MS);
   afterAll(async () => {
     await compose('down', '--volumes', '--timeout', '0');
     rmSync(content, { recursive: true });
-  }, testMs);
+  }, TEST_MS);
 
   it('runs one node per container, distributes the content and replaces a killed node', async () => {
     await up(1);
@@ -112,10 +112,10 @@ describe('compose.yaml (needs docker-compose)', { timeout: testMs }, () => {
   it('resumes after a restart, and after down and up', async () => {
     const addresses = (found: NodeView[]) => found.map(({ slot, address }) => [slot, address]);
     const before = await nodes();
-    await compose('restart', '--timeout', stopTimeoutSeconds);
+    await compose('restart', '--timeout', STOP_TIMEOUT_SECONDS);
     const restarted = await settled(more, 2);
     expect(addresses(restarted)).toEqual(addresses(before));
-    await compose('down', '--timeout', stopTimeoutSeconds);
+    await compose('down', '--timeout', STOP_TIMEOUT_SECONDS);
     expect(containerOf('control-api')).toEqual(['']);
     await up(2);
     const again = await settled(more, 3);
@@ -138,7 +138,7 @@ describe('compose.yaml (needs docker-compose)', { timeout: testMs }, () => {
     const mounts = docker('inspect', '--format', '{{json .Mounts}}', ...containerOf('leech'));
     for (const [mount] of mounts.split('\n').map((line) => JSON.parse(line)))
       expect(mount).toMatchObject({ Name: `${project}_nodes` });
-    await compose('down', '--volumes', '--timeout', stopTimeoutSeconds);
+    await compose('down', '--volumes', '--timeout', STOP_TIMEOUT_SECONDS);
     expect(left()).toEqual(['', '', '']);
   });
 });

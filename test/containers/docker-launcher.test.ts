@@ -23,8 +23,8 @@ import {
 } from '../../control-api/src/ports/launcher-compliance.ts';
 import { fixtureImage } from './image.ts';
 
-const buildMs = 900_000;
-const testMs = 240_000;
+const BUILD_MS = 900_000;
+const TEST_MS = 240_000;
 
 const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8' }).trim();
 const inspect = (name: string) => JSON.parse(docker('inspect', name))[0];
@@ -69,8 +69,8 @@ async function createWorld(options: Partial<DockerLauncherOptions> = {}): Promis
   };
 }
 
-describe('DockerLauncher (needs a Docker engine)', { timeout: testMs }, () => {
-  beforeAll(() => void fixtureImage(), buildMs);
+describe('DockerLauncher (needs a Docker engine)', { timeout: TEST_MS }, () => {
+  beforeAll(() => void fixtureImage(), BUILD_MS);
 
   describeLauncher('DockerLauncher', createWorld);
 

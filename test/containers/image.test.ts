@@ -1,17 +1,17 @@
 /** Builds the Skep image and checks its contents, user and entry points. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { baseImage, productImage } from './image.ts';
+import { BASE_IMAGE, productImage } from './image.ts';
 
 /** Python, for test scripts, takes 39 MB of this. */
-const maxBytesAboveBase = 65_000_000;
-const buildMs = 900_000;
+const MAX_BYTES_ABOVE_BASE = 65_000_000;
+const BUILD_MS = 900_000;
 
 describe('the image (needs a Docker engine)', () => {
   let image: string;
   beforeAll(() => {
     image = productImage();
-  }, buildMs);
+  }, BUILD_MS);
 
   const inspect = (name: string) =>
     JSON.parse(execFileSync('docker', ['image', 'inspect', name], { encoding: 'utf8' }))[0];
@@ -27,7 +27,7 @@ describe('the image (needs a Docker engine)', () => {
 
   it('adds little size to its base and has the expected metadata', () => {
     const { Size, Config } = inspect(image);
-    expect(Size - inspect(baseImage).Size).toBeLessThan(maxBytesAboveBase);
+    expect(Size - inspect(BASE_IMAGE).Size).toBeLessThan(MAX_BYTES_ABOVE_BASE);
     expect(Config).toMatchObject({
       User: '10001:10001',
       Entrypoint: ['tini', '--'],

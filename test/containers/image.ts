@@ -16,17 +16,17 @@ import { fileURLToPath } from 'node:url';
 const root = join(import.meta.dirname, '../..');
 
 /** The value of the BASE_IMAGE build argument in tests. */
-export const baseImage = 'skep-test-base:24';
+export const BASE_IMAGE = 'skep-test-base:24';
 /** Skep images are tagged with a hash of their sources. */
-const productRepository = 'skep-test';
-const fixtureRepository = 'skep-test-fixture';
-const testLabel = 'skep.test=image';
+const PRODUCT_REPOSITORY = 'skep-test';
+const FIXTURE_REPOSITORY = 'skep-test-fixture';
+const TEST_LABEL = 'skep.test=image';
 
 /** Directory of the fake agent for launcher tests. */
-const fixture = 'control-api/src/launchers/fixtures';
+const FIXTURE = 'control-api/src/launchers/fixtures';
 
 /** The npm version in node:24-slim. */
-const npmVersion = '11.21.2';
+const NPM_VERSION = '11.21.2';
 /** Installed in addition to Debian's essential packages. */
 const debianPackages = ['ca-certificates'];
 /** Removed from the base image to save space. */
@@ -77,8 +77,8 @@ export function productImage(flavor: Flavor = 'plain'): string {
 /** Returns the name of a Skep image in which the fake agent replaces the real one. */
 export function fixtureImage(): string {
   const product = productImage();
-  const content = readFileSync(join(root, fixture, 'agent.ts'));
-  const image = `${fixtureRepository}:${createHash('sha256').update(`${product}\0`).update(content).digest('hex').slice(0, 16)}`;
+  const content = readFileSync(join(root, FIXTURE, 'agent.ts'));
+  const image = `${FIXTURE_REPOSITORY}:${createHash('sha256').update(`${product}\0`).update(content).digest('hex').slice(0, 16)}`;
   if (imageExists(image)) return image;
   const dockerfile = [
     `FROM ${product}`,
@@ -87,13 +87,13 @@ export function fixtureImage(): string {
     'RUN chmod 755 /skep/fake-agent.mts && ln -sf /skep/fake-agent.mts /usr/local/bin/agent',
     'USER 10001:10001',
   ];
-  const build = ['build', '--quiet', '--file', '-', '--tag', image, join(root, fixture)];
+  const build = ['build', '--quiet', '--file', '-', '--tag', image, join(root, FIXTURE)];
   run('docker', build, dockerfile.join('\n'));
   return image;
 }
 
 function imageName(flavor: Flavor): string {
-  return `${productRepository}:${sourceHash()}${flavor === 'clients' ? '-clients' : ''}`;
+  return `${PRODUCT_REPOSITORY}:${sourceHash()}${flavor === 'clients' ? '-clients' : ''}`;
 }
 
 function imageExists(image: string): boolean {
@@ -128,9 +128,9 @@ function runLocked(program: string, argument: string): void {
 function build(flavor: Flavor): string {
   const image = imageName(flavor);
   if (imageExists(image)) return image;
-  if (!imageExists(baseImage)) buildBase();
+  if (!imageExists(BASE_IMAGE)) buildBase();
   const buildArguments = {
-    BASE_IMAGE: baseImage,
+    BASE_IMAGE: BASE_IMAGE,
     VERSION: 'test',
     REVISION: 'test',
     CLIENTS: flavor === 'clients' ? '1' : '',
@@ -140,9 +140,9 @@ function build(flavor: Flavor): string {
     `${name}=${value}`,
   ]);
   const build = ['build', '--quiet', '--network', 'host', '--tag', image];
-  run('docker', [...build, ...given, '--label', testLabel, '.']);
+  run('docker', [...build, ...given, '--label', TEST_LABEL, '.']);
   // Remove test images that are older than a day. Docker keeps any that a container uses.
-  const filters = [`label=${testLabel}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
+  const filters = [`label=${TEST_LABEL}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
   run('docker', ['image', 'prune', '--all', '--force', ...filters]);
   return image;
 }
@@ -162,14 +162,14 @@ function buildBase(): void {
     mkdirSync(at('var/lib/apt/lists/partial'), { recursive: true });
     cpSync('/etc/ssl/certs/ca-certificates.crt', at('etc/ssl/certs/ca-certificates.crt'));
     copyFileSync(process.execPath, at('usr/local/bin/node'));
-    run('npm', ['install', '--global', '--prefix', at('usr/local'), `npm@${npmVersion}`]);
+    run('npm', ['install', '--global', '--prefix', at('usr/local'), `npm@${NPM_VERSION}`]);
     execFileSync(
       'sh',
       [
         '-c',
         'tar --create --one-file-system --directory "$0" . | docker import --change "CMD node" - "$1"',
         directory,
-        baseImage,
+        BASE_IMAGE,
       ],
       { stdio: ['ignore', 'ignore', 'inherit'] },
     );

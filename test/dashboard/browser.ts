@@ -7,7 +7,7 @@ import { type Browser, type ElementHandle, launch, type Page } from 'puppeteer-c
 
 export const isFirefox = process.env.SKEP_BROWSER === 'firefox';
 const executablePath = isFirefox ? '/usr/bin/firefox-esr' : '/usr/bin/chromium';
-const timeout = 45_000;
+const TIMEOUT = 45_000;
 
 /** Reduced motion saves the processor time of the moving dots. */
 export function startBrowser({ hasMotion = false, downloads = '' } = {}): Promise<Browser> {
@@ -41,7 +41,7 @@ export class Tab {
   static async open(browser: Browser, url: string, { isPrivate = false } = {}): Promise<Tab> {
     const page = await (isPrivate ? await browser.createBrowserContext() : browser).newPage();
     const tab = new Tab(page);
-    page.setDefaultTimeout(timeout);
+    page.setDefaultTimeout(TIMEOUT);
     page.on('pageerror', (error) => tab.problems.push(String(error)));
     page.on('request', (request) => {
       const isOwn = request.url().startsWith(new URL(url).origin) || /^(data|blob|file):/.test(request.url());
@@ -61,7 +61,7 @@ export class Tab {
 
   /** Waits until a matching element shows the text, and returns that element's whole text. */
   async sees(selector: string, pattern: RegExp | string): Promise<string> {
-    for (const endMs = Date.now() + timeout; ; await new Promise((next) => setTimeout(next, 100))) {
+    for (const endMs = Date.now() + TIMEOUT; ; await new Promise((next) => setTimeout(next, 100))) {
       const texts = await this.texts(selector);
       const found = texts.find((text) =>
         typeof pattern === 'string' ? text.includes(pattern) : pattern.test(text),

@@ -11,7 +11,7 @@ import { runCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { linkIn, savedFiles, startBrowser, Tab } from './browser.ts';
 
-const hostileName = '<img src=x onerror=alert(1)> waggle.bin';
+const HOSTILE_NAME = '<img src=x onerror=alert(1)> waggle.bin';
 const content = randomBytes(4_000_000);
 const patiently = { timeout: 45_000, interval: 500 };
 
@@ -106,14 +106,14 @@ describe('the dashboard', { timeout: 180_000 }, () => {
         dataTransfer.items.add(new File([Uint8Array.from(atob(base64), (each) => each.charCodeAt(0))], name));
         dispatchEvent(Object.assign(new Event('drop'), { dataTransfer }));
       },
-      hostileName,
+      HOSTILE_NAME,
       content.toString('base64'),
     );
-    expect(await tab.sees('.torrents tr', '2 of 2 copies')).toContain(hostileName);
+    expect(await tab.sees('.torrents tr', '2 of 2 copies')).toContain(HOSTILE_NAME);
     await tab.sees('figcaption', /\d+ pieces/);
     await vi.waitFor(async () => {
       await tab.fill('[name=q]', 'waggle\n');
-      expect(await tab.texts('.search li')).toEqual([expect.stringContaining(hostileName)]);
+      expect(await tab.texts('.search li')).toEqual([expect.stringContaining(HOSTILE_NAME)]);
     }, patiently);
     await tab.click('Save to this computer');
     await vi.waitFor(() => expect(savedFiles(join(directory, 'saved'))).toEqual([content]), patiently);
@@ -125,7 +125,7 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     );
     await tab.click('Resume');
     await tab.click('Cluster');
-    await tab.sees('.feed li', `peer-2 has a verified copy of ${hostileName}`);
+    await tab.sees('.feed li', `peer-2 has a verified copy of ${HOSTILE_NAME}`);
     expect(await tab.page.$('img')).toBeNull();
   });
 

@@ -1,38 +1,38 @@
 /** A cluster of 1,000 nodes for the dashboard. The control API is real, but scripts stand in for the agents. */
 import { encodePieceMap } from '@skep/contract';
 import { createPages } from '@skep/control-api';
-import { adminToken, createWorld, viewerToken } from '@skep/control-api/testing';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN } from '@skep/control-api/testing';
 import { dashboardHtml } from '@skep/dashboard';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import type { Page } from 'puppeteer-core';
 import { isFirefox, type Tab } from './browser.ts';
 
-const peers = 997;
-const lengthBytes = 2 ** 30;
-export const roundMs = 4_000;
+const PEERS = 997;
+const LENGTH_BYTES = 2 ** 30;
+export const ROUND_MS = 4_000;
 const params = { cluster: 'hive' };
 
 export async function startLargeCluster() {
   const world = await createWorld(1, { joinTimeoutMs: 600_000 });
-  const admin = world.client(adminToken);
-  const patient = { graceMs: 600_000, leaseMs: 600_000, reportIntervalMs: roundMs };
-  await admin.createCluster({ body: { name: 'hive', bootstrap: 3, peers, ...patient } });
+  const admin = world.client(ADMIN_TOKEN);
+  const patient = { graceMs: 600_000, leaseMs: 600_000, reportIntervalMs: ROUND_MS };
+  await admin.createCluster({ body: { name: 'hive', bootstrap: 3, peers: PEERS, ...patient } });
   const agents = [];
   for (const { slot } of await world.nodes('hive')) agents.push(await (await world.agent(slot)).serve());
   await agents[0]!.acquire(1);
-  const metainfo = `d4:infod6:lengthi${lengthBytes}e4:name4:film12:piece lengthi${2 ** 22}e6:pieces5120:${'x'.repeat(5_120)}ee`;
+  const metainfo = `d4:infod6:lengthi${LENGTH_BYTES}e4:name4:film12:piece lengthi${2 ** 22}e6:pieces5120:${'x'.repeat(5_120)}ee`;
   const seeds = [{ slot: 'peer-1', contentRoot: '/data' }];
   const { infoHash } = await admin.addTorrent({ params, body: { metainfo: btoa(metainfo), seeds } });
   const [ring, leeches] = [agents.slice(0, 3), agents.slice(3)];
   let round = 0;
 
   async function reportAll() {
-    await world.advance(roundMs);
+    await world.advance(ROUND_MS);
     round += 1;
     for (const agent of ring) await agent.report();
     for (const [place, agent] of leeches.entries()) {
       const share = Math.min(1, (round * (1 + (place % 17))) / 200);
-      const bytes = Math.round(share * lengthBytes);
+      const bytes = Math.round(share * LENGTH_BYTES);
       const counters = {
         haveBytes: bytes,
         downloadedBytes: bytes,
@@ -42,7 +42,7 @@ export async function startLargeCluster() {
       const holding = {
         infoHash,
         state: 'downloading',
-        lengthBytes,
+        lengthBytes: LENGTH_BYTES,
         downloadRate: 0,
         uploadRate: 0,
         peers: 9,
@@ -72,7 +72,7 @@ export async function startLargeCluster() {
     admin,
     reportAll,
     /** Returns a new link like the one that `skep` prints. */
-    link: async () => `${origin}/#token=${viewerToken}&code=${(await admin.createSignInCode({})).code}`,
+    link: async () => `${origin}/#token=${VIEWER_TOKEN}&code=${(await admin.createSignInCode({})).code}`,
     async close() {
       await Promise.all([world.api.stop(), world.advance(2_000)]);
       await host.close();

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { runCli } from 'skep/testing';
 import { linkIn, startBrowser, Tab } from './browser.ts';
 
-const peers = 19;
+const PEERS = 19;
 const directory = mkdtempSync(join(tmpdir(), 'skep-screenshot-'));
 const [state, spec, film] = [
   join(directory, 'state'),
@@ -18,7 +18,15 @@ const rates = { uploadBytesPerSecond: 600_000, downloadBytesPerSecond: 400_000 }
 const patience = { graceMs: 20_000, leaseMs: 10_000 };
 writeFileSync(
   spec,
-  JSON.stringify({ name: 'lecture', bootstrap: 5, index: 2, peers, network: {}, ...rates, ...patience }),
+  JSON.stringify({
+    name: 'lecture',
+    bootstrap: 5,
+    index: 2,
+    peers: PEERS,
+    network: {},
+    ...rates,
+    ...patience,
+  }),
 );
 writeFileSync(film, randomBytes(20_000_000));
 
@@ -30,7 +38,7 @@ try {
   await tab.click('Files');
   await tab.fill('.add input', `${film}\n`);
   // The peers join the download in groups, so that their cells differ.
-  for (const count of [2, 4, 7, 10, 13, 16, peers]) {
+  for (const count of [2, 4, 7, 10, 13, 16, PEERS]) {
     await tab.click('Choose peers');
     await tab.fill('[name=leeches]', Array.from({ length: count }, (_, place) => `peer-${place + 1}`).join());
     await tab.confirm('Apply');

@@ -14,7 +14,7 @@ import { encodeHandshake, encodeMessage, encodePieceHeader } from '../../p2p-cor
 
 const swarm = new LocalSwarm();
 const data = new Uint8Array(16_384);
-const visitors = 8;
+const VISITORS = 8;
 
 /** Connects, and waits until the node has sent `awaited`. */
 async function visit(node: Node, infoHash: Uint8Array, greeting: Uint8Array[], awaited: Uint8Array) {
@@ -43,7 +43,7 @@ test('an unfinished piece does not keep the connections that sent its blocks', a
   const torrent = await node.add({ metainfo, contentRoot: swarm.scratch, mode: 'download' });
   await torrent.waitFor(({ state }) => state === 'downloading');
   const offer = [encodeMessage({ type: 'have', index: 0 }), encodeMessage({ type: 'unchoke' })];
-  for (let count = 0; count < visitors; count++) {
+  for (let count = 0; count < VISITORS; count++) {
     const block = { index: 0, begin: count * data.length, length: data.length };
     const socket = await visit(node, torrent.infoHash, offer, encodeMessage({ type: 'request', ...block }));
     await leave(socket, encodePieceHeader(block), data);
@@ -80,7 +80,7 @@ test('unfinished metadata does not keep the connections that sent its pieces', a
   const request = (piece: number) => encodeMetadataMessage({ type: 'request', piece });
   // This peer stays, so that the node keeps the received pieces. It is asked for pieces 0 to 3.
   await visit(node, infoHash, hello, request(3));
-  for (let piece = 4; piece < 4 + visitors; piece++) {
+  for (let piece = 4; piece < 4 + VISITORS; piece++) {
     const socket = await visit(node, infoHash, hello, request(piece));
     const payload = encodeMetadataMessage({ type: 'data', piece, totalSize, data });
     await leave(socket, encodeMessage({ type: 'extended', id: 1, payload }));

@@ -11,11 +11,11 @@ export interface MutationSource {
 
 /** Long enough to reveal quadratic work. */
 const MAX_LENGTH = 1 << 16;
-const NUMBERS = [0, 1, 7, 8, 14, 16, 31, 32, 53, 63, 64].flatMap((bits) =>
+const numbers = [0, 1, 7, 8, 14, 16, 31, 32, 53, 63, 64].flatMap((bits) =>
   [-1n, 0n, 1n].flatMap((step) => [`${2n ** BigInt(bits) + step}`, `-${2n ** BigInt(bits) + step}`]),
 );
 const utf8 = (text: string) => Buffer.from(text).toString('latin1');
-const FRAGMENTS = [
+const fragments = [
   ...[
     '\0',
     '\x7f',
@@ -59,11 +59,11 @@ function changeBytes(input: string, source: MutationSource): string {
     () => '',
     () => String.fromCharCode(below(256)),
     () => String.fromCharCode((input.charCodeAt(at) ^ (1 << below(8))) & 255),
-    () => pick(FRAGMENTS, source),
-    () => pick(NUMBERS, source),
+    () => pick(fragments, source),
+    () => pick(numbers, source),
     () => pick(source.words, source),
     () => other.slice(below(other.length)).slice(0, below(80)),
-    () => repeat(part || pick(FRAGMENTS, source), source),
+    () => repeat(part || pick(fragments, source), source),
   ];
   const text = pick(makers, source)();
   // Overwrite, insert or replace. Rarely cut off the rest.
@@ -104,13 +104,13 @@ function changeValue(input: string, values: readonly Span[], source: MutationSou
     if (/^\d/.test(value)) return string(changeBytes(value.slice(value.indexOf(':') + 1), source));
     if (value[0] === 'd') return `d${word()}${borrowed()}${value.slice(1)}`;
     if (value[0] === 'l') return `l${repeat(borrowed(), source)}${value.slice(1)}`;
-    return `i${source.below(2) ? pick(NUMBERS, source) : Number(value.slice(1, -1)) + source.below(5) - 2}e`;
+    return `i${source.below(2) ? pick(numbers, source) : Number(value.slice(1, -1)) + source.below(5) - 2}e`;
   };
   const nested = () => {
     const opening = repeat(pick(['l', 'd1:a'], source), source);
     return opening + value + 'e'.repeat(opening.match(/[ld]/g)!.length);
   };
-  const constant = () => pick(['', 'le', 'de', '0:', 'i0e', string(pick(FRAGMENTS, source))], source);
+  const constant = () => pick(['', 'le', 'de', '0:', 'i0e', string(pick(fragments, source))], source);
   const text = pick([edited, edited, edited, edited, borrowed, word, nested, constant], source)();
   return input.slice(0, start) + text + input.slice(end);
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { concatBytes } from '@skep/p2p-core/bytes';
 import type { Files } from '@skep/p2p-core/host';
-import { REPUTATION_POLICIES } from '../../p2p-core/src/reputation/policies/index.ts';
+import { reputationPolicies } from '../../p2p-core/src/reputation/policies/index.ts';
 import { Reputation } from '../../p2p-core/src/reputation/reputation.ts';
 import { createDatagramCodec } from '../../p2p-core/src/ring/messages.ts';
 import { IndexError } from '../../p2p-core/src/search/errors.ts';
@@ -101,7 +101,7 @@ export const nodeDecoders: Record<string, Decoder> = {
     ],
     check(input) {
       const clock = { ...host.clock, now: () => 0, wallTime: () => 1_000 };
-      const reputation = new Reputation({ clock, policy: REPUTATION_POLICIES.shares });
+      const reputation = new Reputation({ clock, policy: reputationPolicies.shares });
       reputation.restore(input);
       assert.doesNotMatch(new TextDecoder().decode(reputation.snapshot()), /"(received|sent|\w+Ms)":null/);
       return reputation.isBanned(ban.peer);

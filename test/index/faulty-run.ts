@@ -8,7 +8,7 @@ import type { TorrentInfo } from '@skep/p2p-core/metainfo';
 import { searchIndex, startAnnouncer } from '@skep/p2p-core/search';
 import { decodeHashes, infoNamed, seeded } from '@skep/p2p-core/search/testing';
 import { SimWorld } from '@skep/sim';
-import { PLANTED, type Planted } from './planted.ts';
+import { type Planted, plantedBugs } from './planted.ts';
 import { Replica } from './replica.ts';
 import { addressOf, advance, type Exchange, HOUR_MS, withExchanges } from './world.ts';
 
@@ -18,7 +18,7 @@ const QUIET_MS = 10_000;
 const FAULTS_PER_ROUND = 6;
 const TORRENTS_PER_ROUND = 12;
 
-export const INVARIANTS = {
+export const invariants = {
   kept: 'an acknowledged row is on every replica',
   equal: 'all replicas hold the same rows',
   numbers: 'no change number is used twice',
@@ -37,7 +37,7 @@ export interface RunResult {
 
 /** The same seed repeats the run. */
 export function runWithFaults(seed: number, planted?: Planted): Promise<RunResult> {
-  return new FaultyRun(seed, planted === undefined ? (host) => host : PLANTED[planted]).run();
+  return new FaultyRun(seed, planted === undefined ? (host) => host : plantedBugs[planted]).run();
 }
 
 class FaultyRun {
@@ -161,11 +161,11 @@ class FaultyRun {
         if (wrong.length > 0)
           this.#violations.push({ invariant, detail: `round ${round}, ${host.address}: ${wrong}` });
       };
-      expectNone(INVARIANTS.kept, missing(this.#promised, names));
-      expectNone(INVARIANTS.equal, missing(all, names));
-      expectNone(INVARIANTS.numbers, reusedNumbers);
+      expectNone(invariants.kept, missing(this.#promised, names));
+      expectNone(invariants.equal, missing(all, names));
+      expectNone(invariants.numbers, reusedNumbers);
       expectNone(
-        INVARIANTS.private,
+        invariants.private,
         [...names].filter((name) => name.endsWith('private')),
       );
       const { rows, isCaughtUp } = await this.#world.complete(
@@ -173,9 +173,9 @@ class FaultyRun {
       );
       const expected = new Set([...names].filter((name) => name.startsWith(`round${round}`)));
       const found = new Set(rows.map(({ name }) => name));
-      expectNone(INVARIANTS.found, [...missing(expected, found), ...missing(found, expected)]);
+      expectNone(invariants.found, [...missing(expected, found), ...missing(found, expected)]);
       if (!isCaughtUp || running?.node.stats().rows !== names.size)
-        expectNone(INVARIANTS.found, ['wrong stats']);
+        expectNone(invariants.found, ['wrong stats']);
     }
   }
 

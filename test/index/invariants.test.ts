@@ -1,6 +1,6 @@
 /** The short form of `npm run soak -- index`. */
 import { expect, it } from 'vitest';
-import { INVARIANTS, runWithFaults } from './faulty-run.ts';
+import { invariants, runWithFaults } from './faulty-run.ts';
 
 it.each(Array.from({ length: 40 }, (_, at) => at + 1))('the invariants hold with seed %i', async (seed) => {
   const { violations, story } = await runWithFaults(seed);
@@ -14,9 +14,9 @@ it('a seed repeats its run', async () => {
 });
 
 it.each([
-  ['cursor-before-rows', INVARIANTS.kept],
-  ['reused-numbers', INVARIANTS.numbers],
-  ['answer-before-sync', INVARIANTS.kept],
+  ['cursor-before-rows', invariants.kept],
+  ['reused-numbers', invariants.numbers],
+  ['answer-before-sync', invariants.kept],
 ] as const)('random runs find the planted fault %s', async (planted, broken) => {
   for (let seed = 1; seed <= 100; seed++) {
     const { violations } = await runWithFaults(seed, planted);

@@ -3,7 +3,7 @@ import type { Database, Host } from '@skep/p2p-core/host';
 import { decodeChanges } from '@skep/p2p-core/search/testing';
 import { withDatabase, withExchanges, withHandler } from './world.ts';
 
-export const PLANTED = {
+export const plantedBugs = {
   /** Saves a cursor as soon as the changes are listed. */
   'cursor-before-rows'(host: Host): Host {
     let opened: Database;
@@ -37,4 +37,4 @@ export const PLANTED = {
     }),
 };
 
-export type Planted = keyof typeof PLANTED;
+export type Planted = keyof typeof plantedBugs;

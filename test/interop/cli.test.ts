@@ -21,15 +21,15 @@ import { opentracker } from './clients/opentracker.ts';
 import { transmission } from './clients/transmission.ts';
 
 /** Covers a short last piece, file boundaries inside pieces, an empty file and a one-byte file. */
-const FILES = { 'a.bin': 1_500_017, 'sub/b.bin': 400_001, 'sub/empty': 0, 'sub/deeper/c': 1 };
+const files = { 'a.bin': 1_500_017, 'sub/b.bin': 400_001, 'sub/empty': 0, 'sub/deeper/c': 1 };
 const ENCRYPTED = "magnet, Skep's UDP tracker and required encryption";
-const METHODS = [
+const methods = [
   '.torrent and a direct peer',
   '.torrent and a tracker',
   'magnet and the DHT',
   ENCRYPTED,
 ] as const;
-type Method = (typeof METHODS)[number];
+type Method = (typeof methods)[number];
 /** Transmission is slow to search the DHT and to start transfers. */
 const TIMEOUT_MS = 300_000;
 /** Transmission trusts a DHT only if it knows more than eight of its nodes. */
@@ -73,7 +73,7 @@ class Fixture {
     // This also runs after a timeout. A leftover client would keep Vitest from exiting.
     onTestFinished(() => this.#cleanUp());
     this.name = name;
-    for (const [path, length] of Object.entries(FILES)) {
+    for (const [path, length] of Object.entries(files)) {
       const file = join(this.original, name, path);
       mkdirSync(dirname(file), { recursive: true });
       writeFileSync(file, randomBytes(length));
@@ -158,7 +158,7 @@ class Fixture {
   }
 
   expectCopy(options: { createsEmptyFiles: boolean }): void {
-    for (const [path, length] of Object.entries(FILES)) {
+    for (const [path, length] of Object.entries(files)) {
       const copy = join(this.copy, this.name, path);
       if (length === 0 && !options.createsEmptyFiles && !existsSync(copy)) continue;
       const isSame = readFileSync(copy).equals(readFileSync(join(this.original, this.name, path)));
@@ -173,12 +173,12 @@ class Fixture {
 }
 
 const clients = [transmission, libtorrent, aria2];
-const cases = METHODS.flatMap((method) =>
-  clients.map((client) => ({ client, method, name: client.name })),
-).reverse();
+const cases = methods
+  .flatMap((method) => clients.map((client) => ({ client, method, name: client.name })))
+  .reverse();
 
 describe.concurrent.each(cases)('$name, using $method', { timeout: TIMEOUT_MS }, ({ client, method }) => {
-  const slug = `${client.name}-${METHODS.indexOf(method)}`;
+  const slug = `${client.name}-${methods.indexOf(method)}`;
 
   test('downloads from skep seed', async (context) => {
     const fixture = new Fixture(`${slug}-down`, context);

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
-const python = '/usr/bin/python3';
+const PYTHON = '/usr/bin/python3';
 
 interface Message {
   port?: number;
@@ -23,7 +23,7 @@ export class LibtorrentDht {
 
   constructor(bootstrap: string, listen = '127.0.0.1:0') {
     const script = join(import.meta.dirname, 'libtorrent-dht.py');
-    this.#child = spawn(python, [script, bootstrap, listen], { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.#child = spawn(PYTHON, [script, bootstrap, listen], { stdio: ['pipe', 'pipe', 'inherit'] });
     this.#exited = new Promise((resolve) => this.#child.once('exit', resolve));
     createInterface({ input: this.#child.stdout! }).on('line', (line) => {
       for (const listener of [...this.#listeners]) listener(JSON.parse(line));

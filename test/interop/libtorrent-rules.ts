@@ -192,19 +192,19 @@ const torrentsV2 = {
   'hybrid with different lengths': hybrid([a, pad, file(['b'], { length: 11 })]),
 };
 
-const HEX = '5e'.repeat(20);
-const BASE32 = 'K7'.repeat(16);
+const hex = '5e'.repeat(20);
+const base32 = 'K7'.repeat(16);
 const topic = (urn: string) => `magnet:?xt=urn:${urn}`;
-const plus = (rest: string) => topic(`btih:${HEX}&${rest}`);
+const plus = (rest: string) => topic(`btih:${hex}&${rest}`);
 
 const magnet = {
-  'hex hash': topic(`btih:${HEX}`),
-  'base32 hash': topic(`btih:${BASE32}`),
-  'lower-case base32 hash': topic(`btih:${BASE32.toLowerCase()}`),
-  'escaped topic': `magnet:?xt=urn%3abtih%3A%35${HEX.slice(1)}`,
-  'upper-case keys': `magnet:?XT=urn:btih:${HEX}&DN=n&Ws=http://w.example/`,
-  'quote before a key': `magnet:?"k=v&xt=urn:btih:${HEX}`,
-  'foreign topic first': topic(`ed2k:00&xt=urn:btih:${HEX}`),
+  'hex hash': topic(`btih:${hex}`),
+  'base32 hash': topic(`btih:${base32}`),
+  'lower-case base32 hash': topic(`btih:${base32.toLowerCase()}`),
+  'escaped topic': `magnet:?xt=urn%3abtih%3A%35${hex.slice(1)}`,
+  'upper-case keys': `magnet:?XT=urn:btih:${hex}&DN=n&Ws=http://w.example/`,
+  'quote before a key': `magnet:?"k=v&xt=urn:btih:${hex}`,
+  'foreign topic first': topic(`ed2k:00&xt=urn:btih:${hex}`),
   'v2 hash': topic(`btmh:1220${'7a'.repeat(32)}`),
   'v1 and v2 hash': plus(`xt=urn:btmh:1220${'7a'.repeat(32)}`),
   'name with plus and escapes': plus('dn=a+%28b%29'),
@@ -228,15 +228,15 @@ const magnet = {
   'broken escape in the topic': 'magnet:?xt=urn%zz',
   'broken escape in a tracker': plus('tr=http://a/%zz'),
   'broken escape in a web seed': plus('ws=http://a/%zz'),
-  'short hash': topic(`btih:${HEX.slice(2)}`),
-  'long hash': topic(`btih:${HEX}00`),
-  'space in the hash': topic(`btih: ${HEX.slice(1)}`),
+  'short hash': topic(`btih:${hex.slice(2)}`),
+  'long hash': topic(`btih:${hex}00`),
+  'space in the hash': topic(`btih: ${hex.slice(1)}`),
   'invalid hex digits': topic(`btih:${'g'.repeat(40)}`),
-  'line break after the hash': topic(`btih:${BASE32}\n`),
+  'line break after the hash': topic(`btih:${base32}\n`),
   'short v2 hash': topic(`btmh:1220${'7a'.repeat(31)}`),
   'v2 hash of another algorithm': topic(`btmh:1320${'7a'.repeat(32)}`),
   'v2 hash with invalid digits': topic(`btmh:1220${'g'.repeat(64)}`),
-  'other scheme': `http:?xt=urn:btih:${HEX}`,
+  'other scheme': `http:?xt=urn:btih:${hex}`,
 };
 
 export const rules = { bencode, torrent: { ...torrentsV1, ...torrentsV2 }, magnet };

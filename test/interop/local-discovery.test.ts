@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { freePort, type RunningClient } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
-const host = '127.0.0.1';
+const HOST = '127.0.0.1';
 let directory = '';
 let content = '';
 let copy = '';
@@ -31,8 +31,8 @@ afterEach(async () => {
 });
 
 async function startLibtorrent(torrent: string, target: string): Promise<RunningClient> {
-  const job = { torrent, directory: target, stateDirectory: directory, commandPrefix: [], host };
-  client = await libtorrent.start({ ...job, port: await freePort(host), localDiscovery: true });
+  const job = { torrent, directory: target, stateDirectory: directory, commandPrefix: [], host: HOST };
+  client = await libtorrent.start({ ...job, port: await freePort(HOST), localDiscovery: true });
   return client;
 }
 

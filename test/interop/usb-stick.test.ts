@@ -9,7 +9,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { killAndWait, pause } from './clients/client.ts';
 
 /** The system Python, which can import Debian packages such as python3-fusepy. */
-const python = '/usr/bin/python3';
+const PYTHON = '/usr/bin/python3';
 let directory = '';
 let stick = '';
 let driver: ChildProcess;
@@ -34,7 +34,7 @@ async function plugIn(): Promise<void> {
   mkdirSync(stick);
   writeFileSync(join(storage, 'label'), '');
   const script = join(import.meta.dirname, 'clients/usb_stick.py');
-  driver = spawn(python, [script, storage, stick], { stdio: 'inherit' });
+  driver = spawn(PYTHON, [script, storage, stick], { stdio: 'inherit' });
   while (!existsSync(join(stick, 'label'))) {
     expect(driver.exitCode).toBeNull();
     await pause(50);

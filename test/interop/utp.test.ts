@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePort, type RunningClient } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
-const host = '127.0.0.1';
+const HOST = '127.0.0.1';
 const content = randomBytes(3_000_017);
 let directory = '';
 let skep: Running | undefined;
@@ -33,12 +33,19 @@ describe.each([
   ['off', 'utp'],
   ['require', 'both'],
 ] as const)('with --encryption %s --transport %s', (encryption, transport) => {
-  const flags = ['--encryption', encryption, '--transport', transport, '--host', host, '--no-lsd', '--json'];
+  const flags = ['--encryption', encryption, '--transport', transport, '--host', HOST, '--no-lsd', '--json'];
   const expectCopy = () => expect(readFileSync(path('copy/content')).equals(content)).toBe(true);
 
   async function runLibtorrent(torrent: string, target: string): Promise<number> {
-    const port = await freePort(host);
-    const job = { torrent, directory: target, stateDirectory: directory, commandPrefix: [], host, port };
+    const port = await freePort(HOST);
+    const job = {
+      torrent,
+      directory: target,
+      stateDirectory: directory,
+      commandPrefix: [],
+      host: HOST,
+      port,
+    };
     client = await libtorrent.start({
       ...job,
       transport: 'utp',
@@ -49,17 +56,17 @@ describe.each([
   }
 
   test('libtorrent downloads from skep seed', async () => {
-    const port = await freePort(host);
+    const port = await freePort(HOST);
     skep = startCli(['seed', path('content'), '--port', `${port}`, ...flags], path('state'));
     const { infoHash } = JSON.parse(await skep.line());
-    await runLibtorrent(`magnet:?xt=urn:btih:${infoHash}&x.pe=${host}:${port}`, path('copy'));
+    await runLibtorrent(`magnet:?xt=urn:btih:${infoHash}&x.pe=${HOST}:${port}`, path('copy'));
     expectCopy();
   });
 
   test('skep get downloads from libtorrent', async () => {
     const file = path('content.torrent');
     await runCli(['torrent', 'create', path('content'), '-o', file], path('state'));
-    const peer = `${host}:${await runLibtorrent(file, directory)}`;
+    const peer = `${HOST}:${await runLibtorrent(file, directory)}`;
     skep = startCli(['get', file, '-o', path('copy'), '--peer', peer, ...flags], path('state'));
     expect(await skep.finished).toMatchObject({ code: 0 });
     expectCopy();

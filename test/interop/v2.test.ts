@@ -20,8 +20,8 @@ import { freePort, waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
 const swarm = new LocalSwarm();
-const host = '127.0.0.1';
-const FILES = {
+const HOST = '127.0.0.1';
+const files = {
   'b.bin': 700_001,
   'a/one-piece': 40_000,
   'a/tiny': 1,
@@ -33,7 +33,7 @@ const FILES = {
 
 /** Asks a seed for each range in turn. Returns its hashes in hex, or `hash-reject`. */
 async function ask(port: number, infoHash: Uint8Array, ranges: readonly HashRange[]): Promise<string[]> {
-  const socket = connect(port, host);
+  const socket = connect(port, HOST);
   onTestFinished(() => void socket.destroy());
   let received = Buffer.alloc(0);
   socket.on('data', (bytes: Buffer) => {
@@ -81,7 +81,7 @@ describe('libtorrent', () => {
   ] as const)(
     'creates the same %s torrent for %s with pieces of %i bytes',
     async (format, name, pieceLength) => {
-      await swarm.makeContent(FILES);
+      await swarm.makeContent(files);
       const path = join(swarm.scratch, 'seed', name);
       const script = join(import.meta.dirname, 'libtorrent-v2.py');
       const own = swarm.makeHost();
@@ -104,7 +104,7 @@ describe('libtorrent', () => {
   test.each(['hybrid', 'v2'] as const)(
     'downloads a %s magnet from a node that had only the magnet too',
     async (format) => {
-      const metainfo = await swarm.makeContent({ ...FILES, large: 600 * 16_384 }, 'content', 16_384, {
+      const metainfo = await swarm.makeContent({ ...files, large: 600 * 16_384 }, 'content', 16_384, {
         format,
       });
       const [seed, relay] = [await swarm.makeNode(), await swarm.makeNode()];
@@ -120,10 +120,10 @@ describe('libtorrent', () => {
         directory,
         stateDirectory: directory,
         commandPrefix: [],
-        host,
+        host: HOST,
         transport: 'tcp',
       } as const;
-      const other = await libtorrent.start({ ...job, torrent: magnetAt(relay), port: await freePort(host) });
+      const other = await libtorrent.start({ ...job, torrent: magnetAt(relay), port: await freePort(HOST) });
       onTestFinished(other.stop);
       await other.complete;
       expect(await digests(metainfo, directory)).toEqual(
@@ -133,13 +133,13 @@ describe('libtorrent', () => {
   );
 
   test('answers hash requests with the same bytes', async () => {
-    const metainfo = await swarm.makeContent(FILES, 'content', 65_536, { format: 'v2' });
+    const metainfo = await swarm.makeContent(files, 'content', 65_536, { format: 'v2' });
     const node = await swarm.makeNode();
     await swarm.seed(node, metainfo);
     const [torrent, directory, port] = [
       join(swarm.scratch, 't.torrent'),
       join(swarm.scratch, 'seed'),
-      await freePort(host),
+      await freePort(HOST),
     ];
     writeFileSync(torrent, encodeMetainfo(metainfo));
     const other = await libtorrent.start({
@@ -147,12 +147,12 @@ describe('libtorrent', () => {
       directory,
       stateDirectory: directory,
       commandPrefix: [],
-      host,
+      host: HOST,
       port,
     });
     onTestFinished(other.stop);
     await other.complete;
-    await waitForPort(host, port);
+    await waitForPort(HOST, port);
     const rootOf = (length: number) => metainfo.info.v2!.files.find((file) => file.length === length)!.root;
     // b.bin has 43 leaves and 11 pieces. Its piece layer has height 2, and its root has height 6.
     const ranges = [

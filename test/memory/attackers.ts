@@ -21,7 +21,7 @@ import {
 } from '../../p2p-core/src/wire/peer-messages.ts';
 import { downloads, magnets, seeds } from './torrents.ts';
 
-const BLOCK = new Uint8Array(16_384);
+const emptyBlock = new Uint8Array(16_384);
 const METADATA_PIECES = 610;
 const RECONNECT_MS = 3_000;
 
@@ -35,20 +35,20 @@ const withholdBlocks: Behaviour = (connection) => {
   return (message) => {
     if (message.type !== 'request' || message.begin + message.length === downloads[0]!.pieceLength) return;
     connection.send(encodePieceHeader(message));
-    connection.send(BLOCK);
+    connection.send(emptyBlock);
   };
 };
 
 /** Sends 10 MB of metadata, except for the last piece. */
 const withholdMetadata: Behaviour = (connection) => {
-  const totalSize = METADATA_PIECES * BLOCK.length;
+  const totalSize = METADATA_PIECES * emptyBlock.length;
   const send = (id: number, payload: Uint8Array) =>
     connection.send(encodeMessage({ type: 'extended', id, payload }));
   send(0, encodeBencode({ m: { ut_metadata: 1 }, metadata_size: totalSize }));
   return (message) => {
     const request = message.type === 'extended' && message.id === 1 && decodeMetadataMessage(message.payload);
     if (!request || request.piece === METADATA_PIECES - 1) return;
-    const answer = encodeMetadataMessage({ type: 'data', piece: request.piece, totalSize, data: BLOCK });
+    const answer = encodeMetadataMessage({ type: 'data', piece: request.piece, totalSize, data: emptyBlock });
     // Without the delay, this would take all of the node's time from the other attackers.
     setTimeout(() => send(1, answer), 100).unref();
   };
@@ -71,7 +71,7 @@ const requestWithoutReading: Behaviour = (connection) => {
   connection.send(encodeMessage({ type: 'interested' }));
   return ({ type }) => {
     if (type !== 'unchoke') return;
-    const block = (at: number) => ({ index: at % 4, begin: at * 256, length: BLOCK.length });
+    const block = (at: number) => ({ index: at % 4, begin: at * 256, length: emptyBlock.length });
     connection.send(
       encodeBlocks(
         'request',

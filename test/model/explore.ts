@@ -7,7 +7,7 @@
 import { currentMachine, isHeld, machineKey } from '@skep/control-api/decisions';
 import { checkState, checkStep, type Finding } from './invariants.ts';
 import type { Rules } from './rules.ts';
-import { canonical, isLiving, type ModelState, now, vmKey } from './state.ts';
+import { canonical, isLiving, type ModelState, NOW, vmKey } from './state.ts';
 import { type Bounds, Steps } from './steps.ts';
 
 export interface World {
@@ -25,7 +25,7 @@ export interface Explored {
   readonly complete: boolean;
 }
 
-const heals = 'the cluster heals once faults stop';
+const HEALS = 'the cluster heals once faults stop';
 
 export function explore(world: World, rules: Rules, maxStates = Number.POSITIVE_INFINITY): Explored {
   return new Exploration(world, rules).run(maxStates);
@@ -66,7 +66,7 @@ class Exploration {
     return stuck === undefined
       ? this.#result()
       : this.#result({
-          invariant: heals,
+          invariant: HEALS,
           detail: 'no healthy state is reachable',
           trace: this.#traceTo(stuck),
         });
@@ -120,7 +120,7 @@ class Exploration {
   #outOfTerms({ lease, slots, vms, machines }: ModelState): boolean {
     const { terms } = this.#world.bounds;
     if (terms === 0 || lease.term < terms) return false;
-    if (!isHeld(lease, now)) return true;
+    if (!isHeld(lease, NOW)) return true;
     if (lease.holder?.kind !== 'machine') return false;
     const machine = machines.get(machineKey(lease.holder.slot, lease.holder.generation));
     if (machine === undefined) return false;

@@ -6,7 +6,7 @@
  */
 import type { RingConfiguration } from '@skep/contract';
 import { formatActor, isHeld, isSameHolder, machineKey } from '@skep/control-api/decisions';
-import { isLiving, longAgo, type ModelState, now, vmKey } from './state.ts';
+import { isLiving, LONG_AGO, type ModelState, NOW, vmKey } from './state.ts';
 import type { Step } from './steps.ts';
 
 export interface Finding {
@@ -154,7 +154,7 @@ const stateInvariants: readonly Rule<[ModelState, boolean]>[] = [
     'redeployments stay within their budget',
     ({ redeployments, about }) => {
       const counted = [...redeployments.values()].filter(
-        ({ times, askedBy }) => times.acceptedMs > longAgo && askedBy.kind !== 'operator',
+        ({ times, askedBy }) => times.acceptedMs > LONG_AGO && askedBy.kind !== 'operator',
       );
       const ofRing = counted.filter(({ slot }) => slot.startsWith('bootstrap-')).length;
       const recent = Math.max(ofRing, counted.length - ofRing);
@@ -181,7 +181,7 @@ const stepInvariants: readonly Rule<[ModelState, Step]>[] = [
     'requests from old generations are rejected',
     ({ slots, machines, lease }, { move, after }) => {
       const isPast = (slot: string, generation: number) => slots.get(slot)?.generation !== generation;
-      if (after.lease.untilMs > longAgo && after.lease !== lease && after.lease.holder?.kind === 'machine') {
+      if (after.lease.untilMs > LONG_AGO && after.lease !== lease && after.lease.holder?.kind === 'machine') {
         const { slot, generation } = after.lease.holder;
         if (isPast(slot, generation)) return `the lease was granted to ${formatActor(after.lease.holder)}`;
       }
@@ -206,7 +206,7 @@ const stepInvariants: readonly Rule<[ModelState, Step]>[] = [
     ({ lease }, { move }) => {
       if (move.kind !== 'ask') return undefined;
       const { by, term } = move;
-      if (isSameHolder(by, lease.holder) && term === lease.term && isHeld(lease, now)) return undefined;
+      if (isSameHolder(by, lease.holder) && term === lease.term && isHeld(lease, NOW)) return undefined;
       return `${formatActor(by)} acted under term ${term}, and ${formatActor(lease.holder)} has term ${lease.term}`;
     },
   ],

@@ -7,12 +7,12 @@ import { explore } from './explore.ts';
 import { allRules, removed } from './rules.ts';
 import { small } from './worlds.ts';
 
-const limitMs = 120_000;
-const maxStates = 200_000;
+const LIMIT_MS = 120_000;
+const MAX_STATES = 200_000;
 
 describe('a small world', () => {
-  it.each(Object.entries(small))('(%s) satisfies all invariants', { timeout: limitMs }, (name, world) => {
-    const { found, complete, states, steps, depth } = explore(world, allRules, maxStates);
+  it.each(Object.entries(small))('(%s) satisfies all invariants', { timeout: LIMIT_MS }, (name, world) => {
+    const { found, complete, states, steps, depth } = explore(world, allRules, MAX_STATES);
     expect(found).toBeUndefined();
     expect(complete).toBe(true);
     // Guard against a world that is too small to prove anything.
@@ -24,9 +24,9 @@ describe('a small world', () => {
 describe('removing a safety rule', () => {
   it.each(Object.entries(removed))(
     '(%s) causes a violation',
-    { timeout: limitMs },
+    { timeout: LIMIT_MS },
     (_, { world, rules, finds }) => {
-      const { found } = explore(small[world]!, rules, maxStates);
+      const { found } = explore(small[world]!, rules, MAX_STATES);
       expect(found?.invariant).toMatch(finds);
       expect(found?.trace.length).toBeGreaterThan(0);
     },

@@ -14,9 +14,9 @@ import {
   type TableName,
 } from '@skep/control-api/decisions';
 
-/** Every step happens at `now`. Expired leases and old redeployments use `longAgo`. */
-export const now = 10_000_000;
-export const longAgo = 0;
+/** Every step happens at `now`. Expired leases and old redeployments use `LONG_AGO`. */
+export const NOW = 10_000_000;
+export const LONG_AGO = 0;
 
 /** The actual state of a launch attempt. It may stay `pending` forever. Once `cancelled`, it never runs. */
 export type VmStatus = 'pending' | 'booting' | 'alive' | 'exited' | 'cancelled';
@@ -80,7 +80,7 @@ export function canonical(state: ModelState): string {
   const { about, lease, ring } = state;
   return [
     `${about.state}${about.nextBootstrap ?? 0}`,
-    `${lease.term}${formatActor(lease.holder)}${isHeld(lease, now) ? '!' : ''}`,
+    `${lease.term}${formatActor(lease.holder)}${isHeld(lease, NOW) ? '!' : ''}`,
     encoded(ring),
     table(state.slots),
     table(state.machines),
@@ -121,7 +121,7 @@ function encode(row: object): string {
   if ('askedBy' in row) {
     const { id, state, times, askedBy } = row as RedeploymentRow;
     const reached = Object.keys(times).map((name) => name.slice(0, 2));
-    return `${id}${state[0]}${state[1]}${reached.sort().join('')}${times.acceptedMs > longAgo ? '!' : ''}${askedBy.kind === 'operator' ? 'o' : ''}`;
+    return `${id}${state[0]}${state[1]}${reached.sort().join('')}${times.acceptedMs > LONG_AGO ? '!' : ''}${askedBy.kind === 'operator' ? 'o' : ''}`;
   }
   if ('status' in row) {
     const vm = row as Vm;

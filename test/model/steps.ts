@@ -20,7 +20,7 @@ import {
   type RingReports,
 } from '@skep/control-api/decisions';
 import type { Guarantees, Rules } from './rules.ts';
-import { addressesOf, committed, longAgo, type ModelState, now, type Vm, vmKey, withVm } from './state.ts';
+import { addressesOf, committed, LONG_AGO, type ModelState, NOW, type Vm, vmKey, withVm } from './state.ts';
 
 export interface Bounds {
   readonly generations: number;
@@ -103,7 +103,7 @@ export class Steps {
     if (this.#bounds.operator) this.#operator();
     if (this.#bounds.sizes) this.#sizes(this.#bounds.sizes);
     if (this.#bounds.deletion) {
-      this.#decided('delete', { kind: 'rows' }, false, this.#rules.decisions.decideDelete(state, now));
+      this.#decided('delete', { kind: 'rows' }, false, this.#rules.decisions.decideDelete(state, NOW));
     }
     if (this.#bounds.races) this.#races();
     return this.#steps;
@@ -174,7 +174,7 @@ export class Steps {
         `${vmKey(machine)} did not join in time`,
         { kind: 'rows' },
         false,
-        decisions.decideGivenUp(this.#state, machine, 'late', 0, now),
+        decisions.decideGivenUp(this.#state, machine, 'late', 0, NOW),
       );
     }
   }
@@ -194,7 +194,7 @@ export class Steps {
           `${key} is recorded as cancelled`,
           move,
           true,
-          decisions.decideGivenUp(this.#state, effect, 'cancelled', 0, now),
+          decisions.decideGivenUp(this.#state, effect, 'cancelled', 0, NOW),
         );
       }
     } else if (vm.status !== 'pending') {
@@ -202,7 +202,7 @@ export class Steps {
         `${key} is recorded as launched`,
         move,
         true,
-        decisions.decideLaunched(this.#state, effect, 'machine', now),
+        decisions.decideLaunched(this.#state, effect, 'machine', NOW),
       );
       if (!guarantees.tokensAreUnique && vm.duplicates === 0) {
         this.#world(`${key} is launched again`, true, { ...vm, duplicates: 1 });
@@ -231,7 +231,7 @@ export class Steps {
         `${key} is recorded as gone`,
         { kind: 'rows' },
         true,
-        this.#rules.decisions.decideStopped(this.#state, effect, now),
+        this.#rules.decisions.decideStopped(this.#state, effect, NOW),
       );
     }
   }
@@ -244,7 +244,7 @@ export class Steps {
       `${vmKey(vm)} is recorded as exited`,
       { kind: 'rows' },
       true,
-      this.#rules.decisions.decideExit(this.#state, vm, 'exited', 0, now),
+      this.#rules.decisions.decideExit(this.#state, vm, 'exited', 0, NOW),
     );
   }
 
@@ -264,7 +264,7 @@ export class Steps {
           this.#state,
           { machine: { slot, generation }, attempt, joinSecret: '', tokenSha256: credential } as never,
           hasSecret,
-          now,
+          NOW,
         );
         const move: Move = { kind: 'join', vm, hasSecret, credential };
         this.#decided(`${credential} joins${hasSecret ? '' : ' without the secret'}`, move, true, decision);
@@ -282,7 +282,7 @@ export class Steps {
           `${vmKey(machine)} reports ${state}`,
           move,
           state === 'serving',
-          decisions.decideReport(this.#state, report, now),
+          decisions.decideReport(this.#state, report, NOW),
         );
       }
     }
@@ -302,15 +302,15 @@ export class Steps {
           `${slot}@${generation} asks for the lease of term ${term}`,
           { kind: 'lease', holder: request.holder },
           true,
-          decisions.decideLease(this.#state, request as never, now),
+          decisions.decideLease(this.#state, request as never, NOW),
         );
       }
     }
     for (const by of askers) {
       for (const term of new Set([lease.term, Math.max(1, lease.term - 1)])) this.#asks(by, term);
     }
-    if (isHeld(lease, now) && lease.term < this.#bounds.terms) {
-      const ended = { ...lease, untilMs: longAgo };
+    if (isHeld(lease, NOW) && lease.term < this.#bounds.terms) {
+      const ended = { ...lease, untilMs: LONG_AGO };
       this.#steps.push({
         label: `the lease of ${formatActor(lease.holder)} expires`,
         move: { kind: 'world' },
@@ -318,7 +318,7 @@ export class Steps {
         after: { ...this.#state, lease: ended },
       });
     }
-    if ([...this.#state.redeployments.values()].some(({ times }) => times.acceptedMs > longAgo))
+    if ([...this.#state.redeployments.values()].some(({ times }) => times.acceptedMs > LONG_AGO))
       this.#minute();
     this.#watchdog();
   }
@@ -339,7 +339,7 @@ export class Steps {
     const decision = this.#rules.decisions.decideRedeployment(
       this.#state,
       { slot, generation, term, by, cause: 'silence', reason: '', heard: false, drainMs: 0, reportedTerm: 0 },
-      now,
+      NOW,
     );
     if (!('answer' in decision)) return;
     const { fromGeneration, toGeneration } = decision.answer;
@@ -357,7 +357,7 @@ export class Steps {
     const { redeploymentsPerCluster } = this.#state.about.spec;
     if (redeploymentsPerCluster >= 100) return;
     const aged = [...this.#state.redeployments].map(
-      ([id, row]) => [id, { ...row, times: { ...row.times, acceptedMs: longAgo } }] as const,
+      ([id, row]) => [id, { ...row, times: { ...row.times, acceptedMs: LONG_AGO } }] as const,
     );
     this.#steps.push({
       label: 'a minute passes',
@@ -369,13 +369,13 @@ export class Steps {
 
   #watchdog(): void {
     const { lease, ring } = this.#state;
-    if (lease.term >= this.#bounds.terms && !(lease.holder?.kind === 'watchdog' && isHeld(lease, now)))
+    if (lease.term >= this.#bounds.terms && !(lease.holder?.kind === 'watchdog' && isHeld(lease, NOW)))
       return;
     const decision = this.#rules.decisions.decideWatchdog(
       this.#state,
       new Set(ring.members.map(({ slot }) => slot)),
-      longAgo,
-      now,
+      LONG_AGO,
+      NOW,
     );
     this.#decided('the watchdog runs', { kind: 'rows' }, true, decision);
   }
@@ -387,7 +387,7 @@ export class Steps {
         `an operator cancels ${id}`,
         { kind: 'rows' },
         false,
-        decisions.decideCancelRedeployment(this.#state, id, now),
+        decisions.decideCancelRedeployment(this.#state, id, NOW),
       );
     }
     for (const { slot, generation } of this.#state.slots.values()) {
@@ -397,7 +397,7 @@ export class Steps {
         `an operator redeploys ${slot}`,
         { kind: 'redeploy-node' },
         true,
-        decisions.decideRedeployNode(this.#state, ask, now),
+        decisions.decideRedeployNode(this.#state, ask, NOW),
       );
     }
   }
@@ -429,18 +429,18 @@ export class Steps {
         'a slot is added',
         move,
         false,
-        decisions.decideAddNode(this.#state, node, addresses, now),
+        decisions.decideAddNode(this.#state, node, addresses, NOW),
       );
     }
     for (const { slot } of present.length > min ? present : []) {
-      const decision = decisions.decideRemoveNode(this.#state, slot, reports, 0, now);
+      const decision = decisions.decideRemoveNode(this.#state, slot, reports, 0, NOW);
       this.#decided(`${slot} is removed`, move, false, decision);
     }
     this.#decided(
       'the ring change advances',
       move,
       true,
-      decisions.decideRingStep(this.#state, reports, 0, now),
+      decisions.decideRingStep(this.#state, reports, 0, NOW),
     );
   }
 

@@ -4,7 +4,7 @@
 import { ClusterSpec } from '@skep/contract';
 import { decideCreateCluster } from '@skep/control-api/decisions';
 import type { World } from './explore.ts';
-import { addressesOf, committed, type ModelState, now, type Vm, vmKey } from './state.ts';
+import { addressesOf, committed, type ModelState, NOW, type Vm, vmKey } from './state.ts';
 import type { Bounds } from './steps.ts';
 
 interface Shape extends Bounds {
@@ -35,11 +35,11 @@ function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100, ...bou
     redeploymentsPerCluster,
   });
   const addresses = Array.from({ length: bootstrap + peers }, (_, index) => addressesOf(index + 1));
-  const { changes = [] } = decideCreateCluster(spec, 'uid', addresses, now);
+  const { changes = [] } = decideCreateCluster(spec, 'uid', addresses, NOW);
   // If the bounds allow no elections, the watchdog holds the lease.
   const { lease: none } = blank;
   const lease =
-    bounds.terms === 0 ? { term: 1, holder: { kind: 'watchdog' } as const, untilMs: now + 1 } : none;
+    bounds.terms === 0 ? { term: 1, holder: { kind: 'watchdog' } as const, untilMs: NOW + 1 } : none;
   const created: ModelState = { ...committed(blank, changes), lease };
   return { bounds, start: from === 'created' ? created : serving(created) };
 }

@@ -5,12 +5,12 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, it } from 'vitest';
 
 const project = join(import.meta.dirname, '../../bindings/python');
-const timeout = 900_000;
+const TIMEOUT = 900_000;
 
 /** Rejects with the program's output if it fails. */
 async function run(program: string, ...args: string[]): Promise<void> {
   // After SIGINT, pytest still stops its clusters.
-  const options = { cwd: project, timeout: timeout - 60_000, killSignal: 'SIGINT' } as const;
+  const options = { cwd: project, timeout: TIMEOUT - 60_000, killSignal: 'SIGINT' } as const;
   await promisify(execFile)(join(project, program), args, options).catch((error) => {
     throw new Error(`${error.message}\n${error.stdout}`);
   });
@@ -20,8 +20,8 @@ const pytest = (...args: string[]) =>
   run('.venv/bin/pytest', '--tb=short', '-p', 'no:cacheprovider', ...args);
 
 // The two halves of pytest overlap, because clusters spend much of their time waiting for timers.
-describe.concurrent('the Python bindings', { timeout }, () => {
-  beforeAll(() => run('scripts/install-tools'), timeout);
+describe.concurrent('the Python bindings', { timeout: TIMEOUT }, () => {
+  beforeAll(() => run('scripts/install-tools'), TIMEOUT);
 
   it('pass mypy --strict', () => run('.venv/bin/mypy', '--strict'));
   it('pass their tests', () => pytest('--ignore', 'tests/test_examples.py'));

@@ -44,11 +44,11 @@ const projectFiles = {
   'world.test.ts': `
     import assert from 'node:assert/strict';
     import { test } from 'node:test';
-    import { leaderNode, simulate } from '@skep/sim';
+    import { LEADER_NODE, simulate } from '@skep/sim';
     test('replaces a crashed leader', async () => {
       const world = await simulate({ seed: 1, cluster: { bootstrap: 3, peers: 2 } });
       const leader = world.leader!;
-      world.inject({ kind: 'crash', nodes: [leaderNode] });
+      world.inject({ kind: 'crash', nodes: [LEADER_NODE] });
       await world.until(() => world.generationOf(leader) === 2);
       assert.deepEqual(world.violations, []);
     });

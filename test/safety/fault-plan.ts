@@ -1,6 +1,6 @@
 /** Generates a random schedule of faults from a seed. */
-import { controlApiNode } from '@skep/contract';
-import { type ClusterFault, type ClusterWorld, leaderNode, RandomStream } from '@skep/sim';
+import { CONTROL_API_NODE } from '@skep/contract';
+import { type ClusterFault, type ClusterWorld, LEADER_NODE, RandomStream } from '@skep/sim';
 import type { Operator } from './operator.ts';
 
 /** A fault or script that starts `atMs` after the cluster is first ready. */
@@ -23,7 +23,7 @@ export interface FaultPlan {
   readonly endMs: number;
 }
 
-const longestWindowMs = 40_000;
+const LONGEST_WINDOW_MS = 40_000;
 /** The fault generators, with their relative probabilities. */
 const kinds: readonly (readonly [weight: number, draw: Draw])[] = [
   [14, drawCrash],
@@ -60,7 +60,7 @@ type Draw = (random: RandomStream, slots: readonly string[]) => Drawn;
 /** Returns the same plan for the same seed and slots. */
 export function planFaults(seed: number | string, slots: readonly string[]): FaultPlan {
   const random = new RandomStream(seed, 'faults');
-  const windowMs = random.between(5_000, longestWindowMs);
+  const windowMs = random.between(5_000, LONGEST_WINDOW_MS);
   const count = 1 + Math.floor(random.float() * 6);
   const faults: PlannedFault[] = [];
   for (let index = 0; index < count; index++) {
@@ -117,14 +117,14 @@ function drawPause(random: RandomStream, slots: readonly string[]): Drawn {
 }
 
 function drawControlPause(random: RandomStream): Drawn {
-  return timed({ kind: 'pause', nodes: [controlApiNode], forMs: duration(random, 1_000, 40_000) });
+  return timed({ kind: 'pause', nodes: [CONTROL_API_NODE], forMs: duration(random, 1_000, 40_000) });
 }
 
 /** In half of the cases, the control API restarts with a wall clock that is wrong by up to an hour. */
 function drawControlCrash(random: RandomStream): Drawn {
-  const crash: ClusterFault = { kind: 'crash', nodes: [controlApiNode] };
+  const crash: ClusterFault = { kind: 'crash', nodes: [CONTROL_API_NODE] };
   const skewMs = random.between(-3_600_000, 3_600_000);
-  const clock: ClusterFault = { kind: 'clock', nodes: [controlApiNode], skewMs, forMs: 60_000 };
+  const clock: ClusterFault = { kind: 'clock', nodes: [CONTROL_API_NODE], skewMs, forMs: 60_000 };
   const back = { forMs: 20_000, what: crash };
   return random.chance(0.5) ? [{ forMs: 0, what: clock }, back] : [back];
 }
@@ -219,7 +219,7 @@ function drawLostResponses(random: RandomStream, slots: readonly string[]): Draw
   const victim = oneOf(random, slots);
   const forMs = duration(random, 1_000, 15_000);
   const begin = (world: ClusterWorld, operator: Operator) => {
-    operator.onceReplaced(victim, () => world.inject({ kind: 'lost-answers', nodes: [leaderNode], forMs }));
+    operator.onceReplaced(victim, () => world.inject({ kind: 'lost-answers', nodes: [LEADER_NODE], forMs }));
     world.inject({ kind: 'crash', nodes: [victim] });
   };
   return [
@@ -278,7 +278,7 @@ function drawHandover(random: RandomStream): Drawn {
   const times = 1 + Math.floor(random.float() * 3);
   return Array.from({ length: times }, (_, index) => {
     const what: PlannedFault['what'] = random.chance(0.6)
-      ? { kind: 'terminate', nodes: [leaderNode] }
+      ? { kind: 'terminate', nodes: [LEADER_NODE] }
       : {
           name: 'an operator redeploys the leader',
           begin: (world, operator) => operator.redeploy(world.leader ?? world.slots[0] ?? ''),
@@ -375,7 +375,7 @@ function ringOf(slots: readonly string[]): string[] {
 }
 
 function drawGroup(random: RandomStream, slots: readonly string[]): string[] {
-  return random.chance(0.5) ? [leaderNode] : someOf(random, slots, 1);
+  return random.chance(0.5) ? [LEADER_NODE] : someOf(random, slots, 1);
 }
 
 function drawWay(random: RandomStream): 'both' | 'in' | 'out' {
@@ -383,7 +383,7 @@ function drawWay(random: RandomStream): 'both' | 'in' | 'out' {
 }
 
 function drawSlot(random: RandomStream, slots: readonly string[]): string {
-  return random.chance(0.4) ? leaderNode : oneOf(random, slots);
+  return random.chance(0.4) ? LEADER_NODE : oneOf(random, slots);
 }
 
 function oneOf(random: RandomStream, slots: readonly string[]): string {

@@ -1,10 +1,16 @@
 import { fromHex, toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
-import { headerBytes, keyNameBytes, leader, tagBytes, textOf } from '../../sim/src/cluster/ring-datagrams.ts';
+import {
+  HEADER_BYTES,
+  KEY_NAME_BYTES,
+  leader,
+  TAG_BYTES,
+  textOf,
+} from '../../sim/src/cluster/ring-datagrams.ts';
 
 const suspicion = /l(\d+:[a-z]+-\d+)(i\d+e)(i\d+e)i1e\d+:[a-z]+-\d+i\d+ei\d+ee/g;
-/** The wire value for a dead member: an index into the ring's `STANDINGS`. */
-const provenDead = 3;
+/** The wire value for a dead member: an index into the ring's `standings`. */
+const PROVEN_DEAD = 3;
 
 /** Changes datagrams and signs them again. */
 export class Forger {
@@ -29,21 +35,21 @@ export class Forger {
 
   /** Turns every suspicion in the datagram into a confirmed death. */
   withDeaths(datagram: Uint8Array): Uint8Array {
-    return this.#rewritten(datagram, (text) => text.replace(suspicion, `l$1$2$3i${provenDead}ee`));
+    return this.#rewritten(datagram, (text) => text.replace(suspicion, `l$1$2$3i${PROVEN_DEAD}ee`));
   }
 
   #rewritten(datagram: Uint8Array, rewrite: (text: string) => string): Uint8Array {
     const text = textOf(datagram);
     const rewritten = rewrite(text);
     if (rewritten === text) return datagram;
-    const name = datagram.subarray(0, keyNameBytes);
+    const name = datagram.subarray(0, KEY_NAME_BYTES);
     const key = this.#keyOf(toHex(name));
     if (key === undefined) return datagram;
     const body = new TextEncoder().encode(rewritten);
-    const forged = new Uint8Array(headerBytes + body.length);
+    const forged = new Uint8Array(HEADER_BYTES + body.length);
     forged.set(name);
-    forged.set(this.#compute.hmacSha256(key, body).subarray(0, tagBytes), keyNameBytes);
-    forged.set(body, headerBytes);
+    forged.set(this.#compute.hmacSha256(key, body).subarray(0, TAG_BYTES), KEY_NAME_BYTES);
+    forged.set(body, HEADER_BYTES);
     return forged;
   }
 
@@ -51,7 +57,7 @@ export class Forger {
     if (!this.#byName.has(name)) {
       for (const text of this.#keys) {
         const key = fromHex(text)!;
-        const start = this.#compute.hmacSha256(key, new Uint8Array(0)).subarray(0, keyNameBytes);
+        const start = this.#compute.hmacSha256(key, new Uint8Array(0)).subarray(0, KEY_NAME_BYTES);
         this.#byName.set(toHex(start), key);
       }
     }

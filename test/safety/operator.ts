@@ -20,7 +20,7 @@ interface Step {
   readonly send?: () => Promise<unknown>;
 }
 
-const everyMs = 300;
+const EVERY_MS = 300;
 
 export class Operator {
   readonly #world: ClusterWorld;
@@ -193,7 +193,7 @@ export class Operator {
   async #untilDone(): Promise<void> {
     for (let step = this.#next(); step !== undefined; step = this.#next()) {
       if (step.send !== undefined) await this.#trySend(step.what, step.send);
-      await sleep(this.#world.control.adminHost.clock, everyMs);
+      await sleep(this.#world.control.adminHost.clock, EVERY_MS);
     }
   }
 

@@ -1,5 +1,5 @@
 /** Planted faults that rewrite requests to bypass the control API's checks, or that falsify its responses. */
-import { type Command, lamportHeader, type ReportAnswer } from '@skep/contract';
+import { type Command, LAMPORT_HEADER, type ReportAnswer } from '@skep/contract';
 import type { AgentRequest, ClusterWorld, Layer } from '@skep/sim';
 
 interface Forged {
@@ -73,11 +73,11 @@ export function withCurrentRing(world: ClusterWorld, parsed: AgentRequest): Forg
   return { body: { ring: { ...parsed.ring, configurationVersion: ring.version } } };
 }
 
-const leaseStretch = 6;
+const LEASE_STRETCH = 6;
 
 /** Reports a much longer lease to the leader than the control API granted. */
 export const grantsLongLeases: Layer = rewritingResponses('lease', (answer) =>
-  answer.granted === true ? { ...answer, durationMs: answer.durationMs * leaseStretch } : answer,
+  answer.granted === true ? { ...answer, durationMs: answer.durationMs * LEASE_STRETCH } : answer,
 );
 
 /** Sends each node a ring configuration in which it is the only voter. */
@@ -102,7 +102,7 @@ export const hidesStamps: Layer = (handler) => async (request, remote) => {
   if (request.method === 'GET' || !agentPaths.has(lastSegment(request))) return handler(request, remote);
   const body = lastSegment(request) === 'reports' ? { lamport: 0 } : {};
   const unstamped = await rewritten(request, { body });
-  unstamped.headers.delete(lamportHeader);
+  unstamped.headers.delete(LAMPORT_HEADER);
   return handler(unstamped, remote);
 };
 

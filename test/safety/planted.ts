@@ -104,12 +104,12 @@ function withoutTokens(launcher: Launcher, fleet: Fleet): Launcher {
   });
 }
 
-const lateStopMs = 20_000;
+const LATE_STOP_MS = 20_000;
 
 function stoppingTooEarly(launcher: Launcher, world: ClusterWorld): Launcher {
   return launcherWith(launcher, {
     stop: async (machine, options) => {
-      world.in(lateStopMs, () => void launcher.stop(machine, options).catch(() => undefined));
+      world.in(LATE_STOP_MS, () => void launcher.stop(machine, options).catch(() => undefined));
     },
   });
 }
@@ -126,7 +126,7 @@ function cuttingGrace(launcher: Launcher): Launcher {
   return launcherWith(launcher, { launch: (request) => launcher.launch(rewrite(request)) });
 }
 
-const checkEveryMs = 1_000;
+const CHECK_EVERY_MS = 1_000;
 
 function reportingPausedAsDead(launcher: Launcher, world: ClusterWorld): Launcher {
   return launcherWith(launcher, {
@@ -137,9 +137,9 @@ function reportingPausedAsDead(launcher: Launcher, world: ClusterWorld): Launche
         for (const { ref, host } of world.fleet.living()) {
           if (host?.state === 'paused') onExit({ machine: ref, evidence: 'it failed its health check' });
         }
-        world.in(checkEveryMs, check);
+        world.in(CHECK_EVERY_MS, check);
       };
-      world.in(checkEveryMs, check);
+      world.in(CHECK_EVERY_MS, check);
       const end = launcher.watch(onExit);
       return () => {
         isWatching = false;

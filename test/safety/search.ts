@@ -25,15 +25,15 @@ export interface SafetyResult {
 }
 
 /** Timeout for the cluster to start. It allows for slow and failed launches. */
-const startMs = 90_000;
+const START_MS = 90_000;
 /**
  * Timeout for healing after the last fault. It allows for the join timeout, backoff and the redeployment
  * budget.
  */
-const healMs = 240_000;
+const HEAL_MS = 240_000;
 /** How long to keep checking invariants after the cluster has healed. */
-const quietMs = 5_000;
-const pollMs = 200;
+const QUIET_MS = 5_000;
+const POLL_MS = 200;
 
 export async function runSafety(seed: number, options: SafetyOptions = {}): Promise<SafetyResult> {
   const { planted } = options;
@@ -115,15 +115,15 @@ class SafetySearch {
 
   async run(seed: number): Promise<void> {
     const cluster = this.#cluster;
-    if (!(await this.#healedWithin('every slot is filled at startup', startMs))) return;
+    if (!(await this.#healedWithin('every slot is filled at startup', START_MS))) return;
     const plan = planFaults(seed, cluster.slots);
     schedule(cluster, this.#operator, plan);
     for (const atMs of drawTests(seed, plan.endMs)) cluster.in(atMs, () => this.#operator.test());
     await this.#runFor(plan.endMs);
     if (cluster.violations.length > 0) return;
     cluster.log('FAULTS finished');
-    if (!(await this.#healedWithin('every dead slot is filled once faults have ended', healMs))) return;
-    await this.#runFor(quietMs);
+    if (!(await this.#healedWithin('every dead slot is filled once faults have ended', HEAL_MS))) return;
+    await this.#runFor(QUIET_MS);
   }
 
   async #healedWithin(invariant: string, withinMs: number): Promise<boolean> {
@@ -135,7 +135,7 @@ class SafetySearch {
         cluster.monitor.record(invariant, `after ${withinMs} ms ${missing()}`);
         return false;
       }
-      await this.#runFor(pollMs);
+      await this.#runFor(POLL_MS);
     }
     return cluster.violations.length === 0;
   }

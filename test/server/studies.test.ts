@@ -13,12 +13,12 @@ import { currentBuild } from '../../tools/current-build.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 
-const scenario = `name: small
+const SCENARIO = `name: small
 cluster: { bootstrap: 1, peers: 2 }
 content: [{ name: a.bin, bytes: 1 MiB, seeders: 1 }]
 expect: { downloads: { within: 1m } }
 `;
-const endless =
+const ENDLESS =
   'name: long\ncluster: { bootstrap: 1, peers: 0 }\nfor: 10m\nlimit: 20m\nexpect: { invariants: true }\n';
 const directory = mkdtempSync(join(tmpdir(), 'skep-server-'));
 const tokenOf = (who: string) => readFileSync(join(directory, `${who}-token`), 'utf8');
@@ -70,7 +70,7 @@ afterAll(async () => {
 });
 
 it('keeps finished runs after kill -9, and repeats the interrupted run on a new cluster', async () => {
-  const body = { id: 'a', scenario, repeats: 2 };
+  const body = { id: 'a', scenario: SCENARIO, repeats: 2 };
   await api.createStudy({ body });
   const processes = await processesOf('a-2');
   const first = await show('a-1');
@@ -103,7 +103,7 @@ it('serves the results in pages', async () => {
 });
 
 it('deletes the cluster of a cancelled study, and skips its other runs', async () => {
-  await api.createStudy({ body: { id: 'b', scenario: endless, repeats: 3, only: [1, 3] } });
+  await api.createStudy({ body: { id: 'b', scenario: ENDLESS, repeats: 3, only: [1, 3] } });
   const processes = await processesOf('b-1');
   expect(await api.cancelRun({ params: { run: 'b-3' } })).toMatchObject({ state: 'cancelled' });
   await api.cancelStudy({ params: { study: 'b' } });
@@ -117,7 +117,7 @@ it('deletes the cluster of a cancelled study, and skips its other runs', async (
 });
 
 it('gives up on a run after three interruptions', async () => {
-  const { id } = await api.createRun({ body: { scenario: endless } });
+  const { id } = await api.createRun({ body: { scenario: ENDLESS } });
   for (const attempts of [1, 2, 3]) {
     await reaches(id, { attempts });
     await stop(attempts === 1 ? 'SIGTERM' : 'SIGKILL');
@@ -132,13 +132,13 @@ it('gives up on a run after three interruptions', async () => {
 });
 
 it.each([
-  [{ scenario: `${scenario}colour: red` }, /scenario:5: .*colour/],
-  [{ scenario: `${scenario}runners: [sim]` }, /only on sim/],
+  [{ scenario: `${SCENARIO}colour: red` }, /scenario:5: .*colour/],
+  [{ scenario: `${SCENARIO}runners: [sim]` }, /only on sim/],
   [{ scenario: '#'.repeat(1_100_000) }, /longer than/],
-  [{ scenario, repeats: 1_001 }, /at most 1000/],
-  [{ scenario, only: [2] }, /has 1 runs/],
-  [{ scenario, id: '../a' }, /letters and digits/],
-  [{ scenario, id: 'a' }, /different study/],
+  [{ scenario: SCENARIO, repeats: 1_001 }, /at most 1000/],
+  [{ scenario: SCENARIO, only: [2] }, /has 1 runs/],
+  [{ scenario: SCENARIO, id: '../a' }, /letters and digits/],
+  [{ scenario: SCENARIO, id: 'a' }, /different study/],
 ])('refuses invalid study %#', async (body, message) => {
   await expect(api.createStudy({ body })).rejects.toThrow(message);
 });
@@ -146,7 +146,7 @@ it.each([
 it('does not read a script from its own disk', async () => {
   const file = join(directory, 'secret.sh');
   writeFileSync(file, 'true');
-  const body = { scenario: `${scenario}timeline: [{ at: 1s, script: { file: ${file} } }]` };
+  const body = { scenario: `${SCENARIO}timeline: [{ at: 1s, script: { file: ${file} } }]` };
   for (const create of [api.createStudy, api.createRun]) {
     await expect(create({ body })).rejects.toThrow('text of the script is missing');
   }

@@ -1,6 +1,6 @@
 /** Each behaviour must have its effect on a victim without the matching defence, or a limit proves nothing. */
 import { createNode, type NodeOptions } from '@skep/p2p-core';
-import { BEHAVIOURS, type Behaviour, createAttacker } from '@skep/p2p-core/attacks';
+import { type Behaviour, behaviours, createAttacker } from '@skep/p2p-core/attacks';
 import { isSpareAddress } from '@skep/p2p-core/host';
 import { decodeCredit, SK_CREDIT, subnetOf } from '@skep/p2p-core/reputation';
 import { SimWorld } from '@skep/sim';
@@ -177,7 +177,7 @@ describe('the effect of each behaviour', () => {
   });
 });
 
-describe.each(Object.keys(BEHAVIOURS) as Behaviour[])('%s', (behaviour) => {
+describe.each(Object.keys(behaviours) as Behaviour[])('%s', (behaviour) => {
   test('repeats with the same seed, and leaves nothing running after its node closes', async () => {
     const traceHash = async () => {
       const { world, runFor, honest, attackers } = await attackedSwarm({

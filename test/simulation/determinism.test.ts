@@ -5,14 +5,14 @@ import { promisify } from 'node:util';
 import { afterEach, beforeAll, expect, it } from 'vitest';
 import { type TraceHashes, traceHashes } from './trace-hashes.ts';
 
-const timeoutMs = 120_000;
+const TIMEOUT_MS = 120_000;
 const program = join(import.meta.dirname, 'trace-hashes.ts');
 const busyProcesses: ChildProcess[] = [];
 let expected: TraceHashes;
 
 beforeAll(async () => {
   expected = await traceHashes();
-}, timeoutMs);
+}, TIMEOUT_MS);
 
 afterEach(() => {
   for (const child of busyProcesses.splice(0)) child.kill('SIGKILL');
@@ -24,21 +24,23 @@ async function hashesInChildProcess(
 ): Promise<TraceHashes> {
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, program], {
     env: { ...process.env, ...environment },
-    timeout: timeoutMs,
+    timeout: TIMEOUT_MS,
   });
   return JSON.parse(stdout);
 }
 
-it('repeats the same traces in the same process', { timeout: timeoutMs }, async () => {
+it('repeats the same traces in the same process', { timeout: TIMEOUT_MS }, async () => {
   expect(await traceHashes()).toEqual(expected);
 });
 
-it('repeats the same traces at UTC+14 with a Turkish locale', { timeout: timeoutMs }, async () => {
+it('repeats the same traces at UTC+14 with a Turkish locale', { timeout: TIMEOUT_MS }, async () => {
   const environment = { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' };
   expect(await hashesInChildProcess(environment)).toEqual(expected);
 });
 
-it('repeats the same traces at UTC-3:30, under load, with a small heap', { timeout: timeoutMs }, async () => {
+it('repeats the same traces at UTC-3:30, under load, with a small heap', {
+  timeout: TIMEOUT_MS,
+}, async () => {
   for (let count = 0; count < 2; count++) {
     busyProcesses.push(spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' }));
   }

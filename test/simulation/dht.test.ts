@@ -3,8 +3,8 @@ import { createDht, type Dht } from '@skep/p2p-core/discovery/dht';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const size = 60;
-const port = 6881;
+const SIZE = 60;
+const PORT = 6881;
 const infoHash = new Uint8Array(20).fill(0xab);
 const addressOf = (index: number) => `10.0.0.${index + 1}`;
 
@@ -15,11 +15,11 @@ interface Member {
 
 /** Starts the nodes one by one, bootstrapping from the first three, then runs them for a minute. */
 async function cluster(world: SimWorld): Promise<Member[]> {
-  const bootstrap = [0, 1, 2].map((index) => ({ host: addressOf(index), port }));
+  const bootstrap = [0, 1, 2].map((index) => ({ host: addressOf(index), port: PORT }));
   const members: Member[] = [];
-  for (let index = 0; index < size; index++) {
+  for (let index = 0; index < SIZE; index++) {
     const host = world.createHost({ address: addressOf(index) });
-    const local = { host: host.address, port };
+    const local = { host: host.address, port: PORT };
     members.push({ host, dht: await world.complete(createDht({ host }, { local, bootstrap })) });
     await world.run({ untilMs: world.nowMs + 20 });
   }

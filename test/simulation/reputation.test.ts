@@ -13,7 +13,7 @@ import { expect, test } from 'vitest';
 
 const LENGTH = 2 ** 20;
 const [ANN, BOB, EVE] = ['10.0.1.1', '10.0.2.1', '10.0.6.1'];
-const SLOW = { uploadBytesPerSecond: 16_384 };
+const slow = { uploadBytesPerSecond: 16_384 };
 
 /** Every machine has the files `/seed/a` and `/seed/b`. */
 async function makeWorld() {
@@ -78,7 +78,7 @@ test('credit survives a restart, counts in other torrents, and is divided among 
       return defaultChokePolicy.rank(peers, round);
     },
   };
-  const bob = await start(BOB, { ...SLOW, dataDirectory: '/state', chokePolicy });
+  const bob = await start(BOB, { ...slow, dataDirectory: '/state', chokePolicy });
   await seed(bob, 'b');
   for (const node of [ann, await start(ANN), await start(EVE)]) await get(node, 'b', [bob]);
   await runFor(15);
@@ -87,7 +87,7 @@ test('credit survives a restart, counts in other torrents, and is divided among 
 
 test('a seed learns from a witness which leech uploads', async () => {
   const { start, seed, get, runFor } = await makeWorld();
-  const [ann, bob, eve] = [await start(ANN, SLOW), await start(BOB), await start(EVE)];
+  const [ann, bob, eve] = [await start(ANN, slow), await start(BOB), await start(EVE)];
   await seed(ann, 'a');
   await get(bob, 'a', [ann]);
   await get(eve, 'a', [ann, bob]);
@@ -101,7 +101,7 @@ test('a seed learns from a witness which leech uploads', async () => {
 test('a ban covers all torrents and all ports of an address for an hour', async () => {
   const { start, seed, get, runFor } = await makeWorld();
   const { extensions, ban } = makeBanner();
-  const [ann, eve] = [await start(ANN, { ...SLOW, extensions }), await start(EVE)];
+  const [ann, eve] = [await start(ANN, { ...slow, extensions }), await start(EVE)];
   const torrents = [await seed(ann, 'a'), await seed(ann, 'b')];
   await get(eve, 'a', [ann]);
   await get(eve, 'b', [ann]);
@@ -119,7 +119,7 @@ test('a ban covers all torrents and all ports of an address for an hour', async 
 test('a ban ends early only if a download has no other source', async () => {
   const { world, start, seed, get, runFor } = await makeWorld();
   const { extensions, ban } = makeBanner();
-  const [ann, eve, bob] = [await start(ANN, SLOW), await start(EVE, SLOW), await start(BOB, { extensions })];
+  const [ann, eve, bob] = [await start(ANN, slow), await start(EVE, slow), await start(BOB, { extensions })];
   for (const node of [ann, eve]) for (const name of ['a', 'b'] as const) await seed(node, name);
   const torrent = await get(bob, 'a', [ann, eve]);
   await runFor(10);

@@ -4,7 +4,7 @@ import type { HostError } from '@skep/p2p-core/host';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 const params = { cluster: 'bees' };
 
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
@@ -74,7 +74,7 @@ describe('the ring', () => {
       // The removed members left gracefully, so none was redeployed.
       expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it.each([1, 2, 3, 4, 5, 6])(
@@ -103,6 +103,6 @@ describe('the ring', () => {
       expect(voters(cluster)).toEqual(['bootstrap-2', 'bootstrap-3', 'bootstrap-5']);
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 });

@@ -1,9 +1,9 @@
 /** Hand-written failure sequences, taken from the design and from bugs that the safety search found. */
-import { controlApiNode } from '@skep/contract';
+import { CONTROL_API_NODE } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const timeoutMs = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /** Creates a cluster and waits until it is ready. */
 async function serving(options: Partial<ClusterWorldOptions>): Promise<ClusterWorld> {
@@ -33,13 +33,13 @@ describe('healing', () => {
       cluster.crash('bootstrap-1', 'process');
       cluster.crash('bootstrap-2', 'process');
       await pass(cluster, 3_000);
-      cluster.inject({ kind: 'pause', nodes: [controlApiNode], forMs: 40_000 });
+      cluster.inject({ kind: 'pause', nodes: [CONTROL_API_NODE], forMs: 40_000 });
       await pass(cluster, 41_000);
       await healed(cluster);
       expect(cluster.violations).toEqual([]);
       expect(generations(cluster)).toEqual([2, 2, 1]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -56,7 +56,7 @@ describe('healing', () => {
       expect(cluster.ledger.slots.get(old)?.generation).toBe(2);
       expect(generations(cluster).reduce((sum, generation) => sum + generation)).toBe(4);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -75,7 +75,7 @@ describe('healing', () => {
       expect(generations(cluster)).toEqual([1, 2, 1]);
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -91,7 +91,7 @@ describe('healing', () => {
       await healed(cluster);
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -105,7 +105,7 @@ describe('healing', () => {
       expect(cluster.violations).toEqual([]);
       expect(generations(cluster)).toEqual([2, 2, 2, 2, 2, 2, 2]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 });
 
@@ -118,6 +118,6 @@ describe('creation', () => {
         expect(cluster.violations).toEqual([]);
       }
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 });

@@ -3,7 +3,7 @@ import { parseMagnet } from '@skep/p2p-core/metainfo';
 import { simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const name = 'Bee.Dance.mkv';
+const NAME = 'Bee.Dance.mkv';
 
 /** Starts a cluster whose only peer seeds one file. A dead peer stays dead. */
 async function start(spec: Partial<ClusterSpec> = {}) {
@@ -11,7 +11,7 @@ async function start(spec: Partial<ClusterSpec> = {}) {
     seed: 1,
     cluster: { bootstrap: 1, index: 2, peers: 1, heal: ['bootstrap', 'index'], ...spec },
   });
-  const { infoHash } = await world.share({ name, sizeBytes: 1_000 });
+  const { infoHash } = await world.share({ name: NAME, sizeBytes: 1_000 });
   await world.pass(6_000);
   const { client } = world.cluster;
   const params = { cluster: world.cluster.spec.name, infoHash };
@@ -46,7 +46,7 @@ describe('a search in a cluster', { timeout: 60_000 }, () => {
     const answer = await search();
     expect(answer).toMatchObject({
       isPartial: false,
-      results: [{ infoHash: params.infoHash, name, lengthBytes: 1_000, fileCount: 1, seeds: 1 }],
+      results: [{ infoHash: params.infoHash, name: NAME, lengthBytes: 1_000, fileCount: 1, seeds: 1 }],
     });
     expect(parseMagnet(answer.results[0]!.magnet).peers).toEqual([nodes[3]!.address]);
     expect(await outcome({ q: 'wasp' })).toBe('nothing');
@@ -65,7 +65,7 @@ describe('a search in a cluster', { timeout: 60_000 }, () => {
     world.inject({ kind: 'crash', nodes: ['peer-1'] });
     for (const slot of ['index-1', 'index-2']) {
       await erase(slot);
-      expect(await outcomes(6_000)).toEqual([name]);
+      expect(await outcomes(6_000)).toEqual([NAME]);
       expect(world.generationOf(slot)).toBe(2);
     }
   });
@@ -77,7 +77,7 @@ describe('a search in a cluster', { timeout: 60_000 }, () => {
       const { world, outcomes, erase } = await start({ index: slots.length, network });
       world.inject({ kind: 'degrade', nodes: ['peer-1'], delayMs: 200, forMs: 20_000 });
       await erase(...slots);
-      expect(await outcomes(8_000)).toEqual(['index-unavailable', name]);
+      expect(await outcomes(8_000)).toEqual(['index-unavailable', NAME]);
     },
   );
 
@@ -87,16 +87,16 @@ describe('a search in a cluster', { timeout: 60_000 }, () => {
     world.inject({ kind: 'partition', nodes: ['index-1'], from: ['index-2'], way: 'both', forMs: 15_000 });
     await erase('index-1');
     expect(await outcomes(10_000, { node: 'index-1' })).toEqual(['index-unavailable']);
-    expect(await outcomes(1_000)).toEqual([name]);
+    expect(await outcomes(1_000)).toEqual([NAME]);
     await world.pass(14_000);
-    expect(await outcome({ node: 'index-1' })).toBe(name);
+    expect(await outcome({ node: 'index-1' })).toBe(NAME);
   });
 
   it('needs an index node, which can be added later', async () => {
     const { client, params, run, outcome, outcomes } = await start({ index: 0 });
     expect(await outcome()).toBe('no-index');
     await run(client.addNode({ params, body: { role: 'index' } }));
-    expect(await outcomes(6_000)).toEqual(['index-unavailable', name]);
+    expect(await outcomes(6_000)).toEqual(['index-unavailable', NAME]);
   });
 
   it('hides a blocked torrent at once, and after a loss of all disks, until it is unblocked', async () => {
@@ -110,7 +110,7 @@ describe('a search in a cluster', { timeout: 60_000 }, () => {
     expect(await outcome()).toBe('nothing');
     await run(client.unblockTorrent({ params }));
     await world.pass(1_000);
-    expect(await outcome()).toBe(name);
+    expect(await outcome()).toBe(NAME);
   });
 
   it('gets all its pages from one machine', async () => {

@@ -6,7 +6,7 @@ import { hasPassed, type SelfTestRun } from '@skep/contract';
 import { type ClusterFault, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 const cluster = { bootstrap: 3, index: 1, peers: 2 };
 const nodes = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1', 'peer-2'];
 
@@ -45,7 +45,7 @@ function selfTestFiles(world: Simulation): string[] {
   );
 }
 
-describe('a healthy cluster', { timeout: timeoutMs }, () => {
+describe('a healthy cluster', { timeout: TIMEOUT_MS }, () => {
   it.each([1, 2, 3])('passes on every node and leaves no files behind (seed %i)', async (seed) => {
     const world = await simulate({ seed, cluster });
     const run = await runSelfTests(world);
@@ -98,7 +98,7 @@ describe('a healthy cluster', { timeout: timeoutMs }, () => {
   });
 });
 
-describe('a faulty cluster', { timeout: timeoutMs }, () => {
+describe('a faulty cluster', { timeout: TIMEOUT_MS }, () => {
   const forMs = 120_000;
   const heal: [] = [];
   const others = (slot: string) => nodes.filter((node) => node !== slot);
@@ -180,7 +180,7 @@ describe('a faulty cluster', { timeout: timeoutMs }, () => {
   });
 });
 
-describe('a self-test run', { timeout: timeoutMs }, () => {
+describe('a self-test run', { timeout: TIMEOUT_MS }, () => {
   it('finishes and marks a crashed node as missing', async () => {
     const world = await simulate({ seed: 9, cluster });
     const params = { cluster: world.cluster.spec.name };

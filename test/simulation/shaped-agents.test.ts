@@ -5,7 +5,7 @@ import type { Fault } from '@skep/contract';
 import { ClusterWorld, safetyInvariants } from '@skep/sim';
 import { expect, test } from 'vitest';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Creates a cluster with network shaping and waits until it is ready. */
 async function serving(): Promise<ClusterWorld> {
@@ -55,7 +55,7 @@ test(
     expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
     expect(cluster.violations).toEqual([]);
   },
-  timeoutMs,
+  TIMEOUT_MS,
 );
 
 test(
@@ -76,5 +76,5 @@ test(
     expect(Math.max(...silences)).toBeLessThan(1_500);
     expect(cluster.violations).toEqual([]);
   },
-  timeoutMs,
+  TIMEOUT_MS,
 );

@@ -1,9 +1,9 @@
 /** The leader replaces peers that are silent for longer than the grace period, and no others. */
-import { controlApiNode } from '@skep/contract';
+import { CONTROL_API_NODE } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
   await cluster.world.run({ untilMs: cluster.nowMs + forMs });
@@ -63,7 +63,7 @@ describe('a peer', () => {
       ]);
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -76,14 +76,14 @@ describe('a peer', () => {
       }
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it.each(['both', 'in', 'out'] as const)(
     'is not replaced when the control API is partitioned from all nodes (%s)',
     async (way) => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 4 } });
-      cluster.inject({ kind: 'partition', nodes: [controlApiNode], way, forMs: 20_000 });
+      cluster.inject({ kind: 'partition', nodes: [CONTROL_API_NODE], way, forMs: 20_000 });
       await pass(cluster, 45_000);
       await healed(cluster);
       expect([...cluster.ledger.slots.values()].map(({ generation }) => generation)).toEqual(
@@ -91,7 +91,7 @@ describe('a peer', () => {
       );
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it.each([102, 104, 106, 112])(
@@ -109,6 +109,6 @@ describe('a peer', () => {
       expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
       expect(cluster.violations).toEqual([]);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 });

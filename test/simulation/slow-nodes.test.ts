@@ -4,12 +4,12 @@ import { describe, expect, it } from 'vitest';
 
 type Faults = readonly { readonly atMs: number; readonly fault: ClusterFault }[];
 
-const timeoutMs = 60_000;
-const durationMs = 30_000;
+const TIMEOUT_MS = 60_000;
+const DURATION_MS = 30_000;
 
 /** Pauses the node for `forMs` once every `everyMs`. */
 const repeatedPauses = (slot: string, everyMs: number, forMs: number): Faults =>
-  Array.from({ length: durationMs / everyMs }, (_, turn) => ({
+  Array.from({ length: DURATION_MS / everyMs }, (_, turn) => ({
     atMs: turn * everyMs,
     fault: { kind: 'pause', nodes: [slot], forMs },
   }));
@@ -18,10 +18,10 @@ const slowdowns: Readonly<Record<string, (slot: string) => Faults>> = {
   'pauses three times for 5 s': (slot) => repeatedPauses(slot, 10_000, 5_000),
   'gets 10% of a CPU': (slot) => repeatedPauses(slot, 1_000, 900),
   'loses 30 % of all datagrams': (slot) => [
-    { atMs: 0, fault: { kind: 'degrade', nodes: [slot], lossRate: 0.3, forMs: durationMs } },
+    { atMs: 0, fault: { kind: 'degrade', nodes: [slot], lossRate: 0.3, forMs: DURATION_MS } },
   ],
   'waits 2 s for its disk': (slot) => [
-    { atMs: 0, fault: { kind: 'disk', nodes: [slot], delayMs: 2_000, forMs: durationMs } },
+    { atMs: 0, fault: { kind: 'disk', nodes: [slot], delayMs: 2_000, forMs: DURATION_MS } },
   ],
 };
 
@@ -35,7 +35,7 @@ async function runWithFaults(
   const { leader } = world;
   const slot = role === 'leader' ? leader! : world.slots.find((other) => other !== leader)!;
   for (const { atMs, fault } of faultsOf(slot)) world.at(atMs, fault);
-  await world.pass(durationMs + 10_000);
+  await world.pass(DURATION_MS + 10_000);
   await world.healed();
   return { world, slot };
 }
@@ -46,14 +46,14 @@ const isSuspected = ({ world, slot }: { world: Simulation; slot: string }): bool
   );
 
 describe.each(['leader', 'follower'])('a %s', (role) => {
-  it.each(Object.keys(slowdowns))('that %s is not replaced', { timeout: timeoutMs }, async (slowdown) => {
+  it.each(Object.keys(slowdowns))('that %s is not replaced', { timeout: TIMEOUT_MS }, async (slowdown) => {
     const { world } = await runWithFaults(role, slowdowns[slowdown]!);
     expect(world.slots.map((each) => world.generationOf(each))).toEqual(world.slots.map(() => 1));
     expect(world.violations).toEqual([]);
   });
 
   it('is suspected while paused, and replaced if the grace period is short', {
-    timeout: timeoutMs,
+    timeout: TIMEOUT_MS,
   }, async () => {
     const pauses = slowdowns['pauses three times for 5 s']!;
     expect(isSuspected(await runWithFaults(role, pauses))).toBe(true);
@@ -68,7 +68,7 @@ it.each([
   { bootstrap: 5, slow: 3 },
 ])(
   'a ring of $bootstrap elects a leader while $slow members need 2 s to save a vote',
-  { timeout: timeoutMs },
+  { timeout: TIMEOUT_MS },
   async ({ bootstrap, slow }) => {
     for (let seed = 1; seed <= 5; seed++) {
       const world = await simulate({ seed, cluster: { bootstrap, peers: 1 } });

@@ -7,7 +7,7 @@ import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { runSafety } from '../safety/search.ts';
 
-const port = 6881;
+const PORT = 6881;
 const addressOf = (number: number) => `10.0.0.${number}`;
 
 export interface TraceHashes {
@@ -33,7 +33,7 @@ async function swarm(seed: number): Promise<string> {
   await world.complete(nodes[0]!.add({ metainfo, contentRoot: '/data', mode: 'seed' }));
   const torrents = [];
   for (const node of nodes.slice(1)) {
-    const peers = [{ host: addressOf(1), port }];
+    const peers = [{ host: addressOf(1), port: PORT }];
     torrents.push(
       await world.complete(node.add({ metainfo, contentRoot: '/data', mode: 'download', peers })),
     );
@@ -61,8 +61,8 @@ function hostsIn(world: SimWorld, count: number): SimHost[] {
 async function nodesOn(world: SimWorld, hosts: readonly SimHost[], withDht: boolean): Promise<Node[]> {
   const nodes: Node[] = [];
   for (const host of hosts) {
-    const bootstrap = host === hosts[0] ? [] : [{ host: addressOf(1), port }];
-    const listen = { host: host.address, port };
+    const bootstrap = host === hosts[0] ? [] : [{ host: addressOf(1), port: PORT }];
+    const listen = { host: host.address, port: PORT };
     nodes.push(await world.complete(createNode({ host }, { listen, dht: withDht ? { bootstrap } : false })));
   }
   return nodes;

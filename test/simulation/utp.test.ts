@@ -11,7 +11,7 @@ import {
   DATA,
   decodePacket,
   encodePacket,
-  NO_BYTES,
+  noBytes,
   type Packet,
   RESET,
   STATE,
@@ -48,7 +48,7 @@ async function startMachine(world: SimWorld, options: SimHostOptions, adapt = (h
 class Sink extends Probe {
   count = 0;
   isSame = true;
-  expected: Uint8Array = NO_BYTES;
+  expected: Uint8Array = noBytes;
 
   override onBytes(view: Uint8Array): number {
     const { expected } = this;
@@ -288,7 +288,7 @@ describe('LEDBAT', () => {
     // The competitor keeps a fixed window of 30 kB in flight, like TCP that ignores the delay.
     let isCompeting = true;
     const echo = await world.complete(
-      far.raw.net.bindUdp({ host: far.address, port: 80 }, (_, from) => echo.send(NO_BYTES, from)),
+      far.raw.net.bindUdp({ host: far.address, port: 80 }, (_, from) => echo.send(noBytes, from)),
     );
     const send = () => isCompeting && competitor.send(new Uint8Array(1_000), echo.local);
     const competitor = await world.complete(near.raw.net.bindUdp({ host: near.address, port: 0 }, send));
@@ -318,9 +318,9 @@ describe('hostile packets', () => {
     seq: 0,
     ack: 0,
   };
-  const forge = ({ payload = NO_BYTES, ...fields }: Partial<Packet>) =>
+  const forge = ({ payload = noBytes, ...fields }: Partial<Packet>) =>
     concatBytes([
-      encodePacket({ type: DATA, ...blank, selectiveAck: NO_BYTES, payload: NO_BYTES, ...fields }),
+      encodePacket({ type: DATA, ...blank, selectiveAck: noBytes, payload: noBytes, ...fields }),
       payload,
     ]);
 
@@ -346,7 +346,7 @@ describe('hostile packets', () => {
     const { accepted, answers, send, wait } = await startAttack();
     send({ type: SYN, connectionId: 10 });
     await wait(10_000);
-    expect(answers).toMatchObject([{ type: STATE, connectionId: 10, payload: NO_BYTES }]);
+    expect(answers).toMatchObject([{ type: STATE, connectionId: 10, payload: noBytes }]);
     for (const ack of [answers[0]!.seq + 5, answers[0]!.seq - 1]) send({ connectionId: 11, seq: 1, ack });
     await wait(60_000);
     expect(answers.map(({ type }) => type)).toEqual([STATE, RESET, RESET]);

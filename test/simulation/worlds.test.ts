@@ -1,9 +1,9 @@
 /** Examples of `simulate`: start a cluster in virtual time, inject faults and check the results. */
-import { controlApiNode } from '@skep/contract';
+import { CONTROL_API_NODE } from '@skep/contract';
 import {
   forSeeds,
   type Invariant,
-  leaderNode,
+  LEADER_NODE,
   SimulationFailure,
   safetyInvariants,
   simulate,
@@ -11,14 +11,14 @@ import {
 import { describe, expect, it } from 'vitest';
 import { plants } from '../safety/planted.ts';
 
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 /** `SKEP_SEED=17 npx vitest run test/simulation/worlds.test.ts -t NAME` runs only that seed. */
 const only = process.env.SKEP_SEED === undefined ? undefined : Number(process.env.SKEP_SEED);
 const replay = (name: string) => (seed: number) =>
   `SKEP_SEED=${seed} npx vitest run test/simulation/worlds.test.ts -t "${name}"`;
 
 describe('a simulated cluster', () => {
-  it('distributes a file while its leader crashes', { timeout: timeoutMs }, async () => {
+  it('distributes a file while its leader crashes', { timeout: TIMEOUT_MS }, async () => {
     const world = await simulate({
       seed: 1,
       cluster: { bootstrap: 3, peers: 4 },
@@ -26,14 +26,14 @@ describe('a simulated cluster', () => {
     });
     const film = await world.share({ name: 'film.mkv', sizeBytes: 4_000_000 });
     const old = world.leader!;
-    world.inject({ kind: 'crash', nodes: [leaderNode] });
+    world.inject({ kind: 'crash', nodes: [LEADER_NODE] });
     await film.spread();
     await world.healed();
     expect(world.generationOf(old)).toBe(2);
     expect(film.holders).toHaveLength(4);
   });
 
-  it('distributes a file although a disk is temporarily full', { timeout: timeoutMs }, async () => {
+  it('distributes a file although a disk is temporarily full', { timeout: TIMEOUT_MS }, async () => {
     const world = await simulate({ seed: 3, cluster: { bootstrap: 1, peers: 3 } });
     const [, slot] = world.slots.filter((each) => each.startsWith('peer'));
     world.inject({ kind: 'disk', nodes: [slot!], full: true, forMs: 15_000 });
@@ -44,7 +44,7 @@ describe('a simulated cluster', () => {
     expect(film.holders).toContain(slot);
   });
 
-  it('heals after a partition', { timeout: timeoutMs }, async () => {
+  it('heals after a partition', { timeout: TIMEOUT_MS }, async () => {
     const world = await simulate({ seed: 2, cluster: { bootstrap: 5, peers: 0 } });
     const minority = ['bootstrap-1', 'bootstrap-2'];
     world.inject({ kind: 'partition', nodes: minority, way: 'both', forMs: 20_000 });
@@ -53,7 +53,7 @@ describe('a simulated cluster', () => {
     expect(world.violations).toEqual([]);
   });
 
-  it('survives crashes on a lossy network', { timeout: timeoutMs }, async () => {
+  it('survives crashes on a lossy network', { timeout: TIMEOUT_MS }, async () => {
     await forSeeds({ count: 5, only, replay: replay('survives crashes') }, async (seed) => {
       const world = await simulate({
         seed,
@@ -63,7 +63,7 @@ describe('a simulated cluster', () => {
         faults: [
           { atMs: 1_000, fault: { kind: 'crash', nodes: ['bootstrap-2'], power: true } },
           { atMs: 2_000, fault: { kind: 'store-outage', way: 'hang', forMs: 8_000 } },
-          { atMs: 4_000, fault: { kind: 'crash', nodes: [controlApiNode] } },
+          { atMs: 4_000, fault: { kind: 'crash', nodes: [CONTROL_API_NODE] } },
         ],
       });
       await world.pass(20_000);
@@ -71,7 +71,7 @@ describe('a simulated cluster', () => {
     });
   });
 
-  it('boots machines as slowly as EC2 with the aws preset', { timeout: timeoutMs }, async () => {
+  it('boots machines as slowly as EC2 with the aws preset', { timeout: TIMEOUT_MS }, async () => {
     const world = await simulate({ seed: 4, cluster: { bootstrap: 3, peers: 1 }, fleet: 'aws' });
     const beganMs = world.nowMs;
     world.inject({ kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
@@ -80,7 +80,7 @@ describe('a simulated cluster', () => {
     expect(world.nowMs - beganMs).toBeGreaterThan(15_000);
   });
 
-  it('checks custom invariants', { timeout: timeoutMs }, async () => {
+  it('checks custom invariants', { timeout: TIMEOUT_MS }, async () => {
     const twoAreUp: Invariant = {
       id: 'two of three bootstrap nodes are up',
       assert: (world) => {
@@ -100,7 +100,7 @@ describe('a simulated cluster', () => {
   });
 
   it('reports the seed, the last log lines and a replay command on failure', {
-    timeout: timeoutMs,
+    timeout: TIMEOUT_MS,
   }, async () => {
     const property = async (seed: number) => {
       const world = await simulate({ seed, cluster: { bootstrap: 3, peers: 0 } });
@@ -118,7 +118,7 @@ describe('a simulated cluster', () => {
     await expect(failure).rejects.toMatchObject({ cause: expect.any(SimulationFailure) });
   });
 
-  it('detects a planted fault', { timeout: timeoutMs }, async () => {
+  it('detects a planted fault', { timeout: TIMEOUT_MS }, async () => {
     const invariants = safetyInvariants();
     const faulty = simulate({ seed: 7, cluster: { bootstrap: 3 }, invariants, hooks: plants.majority });
     await expect(faulty.then((world) => world.pass(60_000))).rejects.toThrow(

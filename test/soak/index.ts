@@ -1,7 +1,7 @@
 /** `npm run soak -- index` checks the invariants of index nodes with many random seeds. */
 import { parseArgs } from 'node:util';
 import { runWithFaults } from '../index/faulty-run.ts';
-import { PLANTED, type Planted } from '../index/planted.ts';
+import { type Planted, plantedBugs } from '../index/planted.ts';
 import { withOptions } from './options.ts';
 
 /** Returns the exit code: 0 for success, 1 for a violation, 2 for invalid options. */
@@ -21,8 +21,8 @@ function readOptions(args: readonly string[]) {
   const { count, from, planted } = values;
   if (!/^[1-9]\d*$/.test(count) || !/^\d+$/.test(from))
     throw new Error('--count and --from take whole numbers');
-  if (planted !== undefined && !Object.hasOwn(PLANTED, planted))
-    throw new Error(`--planted takes one of ${Object.keys(PLANTED).join(', ')}, not ${planted}`);
+  if (planted !== undefined && !Object.hasOwn(plantedBugs, planted))
+    throw new Error(`--planted takes one of ${Object.keys(plantedBugs).join(', ')}, not ${planted}`);
   return { count: Number(count), from: Number(from), planted: planted as Planted | undefined };
 }
 

@@ -2,14 +2,14 @@
 import { parseArgs } from 'node:util';
 import { forEachLimit } from '@skep/p2p-core/timing';
 import { openTestNetwork } from '../interop/clients/network.ts';
-import { CELLS, type Cell, nameOf, obstacleOf } from '../interop/matrix/cells.ts';
+import { allCells, type Cell, nameOf, obstacleOf } from '../interop/matrix/cells.ts';
 import { runCell } from '../interop/matrix/run-cell.ts';
 
 export async function soakInterop(args: readonly string[]): Promise<number> {
   const options = { only: { type: 'string', default: '' }, jobs: { type: 'string', default: '6' } } as const;
   const { values } = parseArgs({ args: [...args], options });
   const words = values.only.split(' ').filter(Boolean);
-  const cells = CELLS.filter((cell) => words.every((word) => nameOf(cell).split(' ').includes(word)));
+  const cells = allCells.filter((cell) => words.every((word) => nameOf(cell).split(' ').includes(word)));
   const network = openTestNetwork();
   const installed = new Set(
     [...new Set(cells.map(({ client }) => client))].filter((client) => client.isInstalled()),

@@ -13,7 +13,7 @@ import type { Measurement } from '../memory/victim.ts';
 import { withOptions } from './options.ts';
 
 /** The limits that the node must hit, by the names under which it reports them. */
-const LIMITS = {
+const limits = {
   'node/tcp': 'TCP buffers',
   'utp/connection': 'uTP buffers',
   'extensions/ut-metadata': 'metadata',
@@ -56,7 +56,7 @@ async function check({ memoryBytes, seconds }: ReturnType<typeof readOptions>): 
 function filledLimits({ limitsHit, peaks }: Measurement, memoryBytes: number): Result[] {
   const budget = memoryBudget(memoryBytes);
   const results: Result[] = [];
-  for (const [key, name] of Object.entries(LIMITS))
+  for (const [key, name] of Object.entries(limits))
     results.push([`${name}: limit hit`, limitsHit.includes(key)]);
   for (const key of Object.keys(peaks) as (keyof typeof peaks)[])
     results.push([`${key}: ${peaks[key]} of ${budget[key]}`, peaks[key] >= FULL * budget[key]]);

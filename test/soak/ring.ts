@@ -10,16 +10,16 @@ import { runInWorkers, WorkerExited } from './pool.ts';
 
 type Conditions = Pick<LongRunOptions, 'loss' | 'pauses' | 'starved'>;
 
-const minuteMs = 60_000;
+const MINUTE_MS = 60_000;
 const conditions: Readonly<Record<string, Conditions>> = {
   loss: { loss: 0.1 },
-  pauses: { loss: 0.3, pauses: { everyMs: minuteMs, forMs: 5_000 } },
+  pauses: { loss: 0.3, pauses: { everyMs: MINUTE_MS, forMs: 5_000 } },
   starved: { loss: 0.1, starved: 1 },
 };
 const program = join(import.meta.dirname, 'ring-worker.ts');
 /** Node-hours simulated per seed. */
-const worldHours = 50;
-const progressMs = 60_000;
+const WORLD_HOURS = 50;
+const PROGRESS_MS = 60_000;
 
 interface Options {
   readonly hours: number;
@@ -86,9 +86,9 @@ async function simulate(name: string, { hours, members, jobs, from }: Options): 
   let seed = from;
   let lastProgressMs = performance.now();
   const next = (): LongRunOptions | undefined => {
-    if ((seed - from) * worldHours >= hours) return undefined;
+    if ((seed - from) * WORLD_HOURS >= hours) return undefined;
     const size = members[(seed - from) % members.length]!;
-    return { ...conditions[name], members: size, nodeHours: worldHours, seed: seed++ };
+    return { ...conditions[name], members: size, nodeHours: WORLD_HOURS, seed: seed++ };
   };
   await runInWorkers<LongRunOptions, FalseVerdicts>(program, jobs, next, (request, result) => {
     if (result instanceof WorkerExited) throw new Error(`${name}, seed ${request.seed}: ${result.message}`);
@@ -99,7 +99,7 @@ async function simulate(name: string, { hours, members, jobs, from }: Options): 
         `  ${name}, ${request.members} members, seed ${request.seed}: ${when}, ${result.replacements} replacement requests`,
       );
     }
-    if (performance.now() - lastProgressMs < progressMs) return;
+    if (performance.now() - lastProgressMs < PROGRESS_MS) return;
     lastProgressMs = performance.now();
     console.log(`  ${name}: ${describe(sum([...rows.values()]))} so far`);
   });

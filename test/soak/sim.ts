@@ -10,8 +10,8 @@ import { outcomeOf, type SeedOutcome, type SeedRequest } from './seeds.ts';
 const seedsPath = join(import.meta.dirname, 'seeds.ts');
 const foundPath = join(import.meta.dirname, '../safety/found-seeds.json');
 /** Default first seed. It is above the range that safety.test.ts covers. */
-const firstUntested = 51;
-const progressMs = 60_000;
+const FIRST_UNTESTED = 51;
+const PROGRESS_MS = 60_000;
 
 /** Returns the exit code: 0 for success, 1 for violations, 2 for invalid options. */
 export async function soakSim(args: readonly string[]): Promise<number> {
@@ -38,7 +38,7 @@ function readOptions(args: readonly string[]): Options {
     options: {
       minutes: { type: 'string' },
       count: { type: 'string' },
-      from: { type: 'string', default: String(firstUntested) },
+      from: { type: 'string', default: String(FIRST_UNTESTED) },
       jobs: { type: 'string', default: '1' },
       seed: { type: 'string' },
       planted: { type: 'string' },
@@ -93,7 +93,7 @@ async function search(options: Options): Promise<number> {
       const off = planted === undefined ? '' : ` --planted ${planted}`;
       console.log(`  replay: npm run soak -- sim --seed ${finishedSeed}${off}`);
     }
-    if (performance.now() - lastProgressMs < progressMs) return;
+    if (performance.now() - lastProgressMs < PROGRESS_MS) return;
     lastProgressMs = performance.now();
     console.log(`${done} seeds so far, ${failed.length} with violations`);
   };

@@ -14,16 +14,16 @@ const { values } = parseArgs({
     json: { type: 'boolean', default: false },
   },
 });
-const lengthBytes = Number(values.mib) * 2 ** 20;
+const LENGTH_BYTES = Number(values.mib) * 2 ** 20;
 const directory = mkdtempSync(join(values.dir, 'skep-create-'));
 const [content, ours, theirs] = ['content', 'skep.torrent', 'other.torrent'].map((name) =>
   join(directory, name),
 ) as [string, string, string];
-const exponent = String(Math.log2(choosePieceLength(lengthBytes)));
+const exponent = String(Math.log2(choosePieceLength(LENGTH_BYTES)));
 const piecesOf = (path: string) => readFileSync(path, 'latin1').split('6:pieces')[1];
 
 try {
-  writeRandomFile(content, lengthBytes);
+  writeRandomFile(content, LENGTH_BYTES);
   timed('sync', [content]);
   const rounds = Array.from({ length: Number(values.rounds) }, () => {
     for (const path of [ours, theirs]) rmSync(path, { force: true });

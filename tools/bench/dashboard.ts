@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { dashboardHtml } from '@skep/dashboard';
 import { startBrowser, Tab } from '../../test/dashboard/browser.ts';
-import { measureFrames, metricsOf, roundMs, startLargeCluster } from '../../test/dashboard/large-cluster.ts';
+import { measureFrames, metricsOf, ROUND_MS, startLargeCluster } from '../../test/dashboard/large-cluster.ts';
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '1' } } });
 const minutes = Number(values.minutes);
@@ -34,8 +34,8 @@ try {
   const metric = await metricsOf(tab.page);
   let peakBytes = 0;
   for (let minute = 1; minute <= minutes; minute++) {
-    for (let round = 0; round < 60_000 / roundMs; round++) {
-      await Promise.all([cluster.reportAll(), sleep(roundMs)]);
+    for (let round = 0; round < 60_000 / ROUND_MS; round++) {
+      await Promise.all([cluster.reportAll(), sleep(ROUND_MS)]);
       peakBytes = Math.max(peakBytes, await metric('JSHeapUsedSize'));
     }
     if (minute % 5 === 0 || minute === minutes)

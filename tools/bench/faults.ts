@@ -34,7 +34,7 @@ const changes: Readonly<Record<string, string>> = {
   '+': '-',
 };
 /** Tests are killed after this time, because some faults cause an infinite loop. */
-const testTimeoutMs = 180_000;
+const TEST_TIMEOUT_MS = 180_000;
 
 interface Fault {
   readonly file: string;
@@ -98,7 +98,7 @@ async function firstFailure(filter: string): Promise<string | undefined> {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   const kill = () => process.kill(-child.pid!, 'SIGKILL');
-  const timer = setTimeout(kill, testTimeoutMs);
+  const timer = setTimeout(kill, TEST_TIMEOUT_MS);
   process.once('exit', kill);
   let output = '';
   child.stderr.on('data', (chunk) => (output += chunk));

@@ -17,7 +17,7 @@ import { percentile } from './healing/percentiles.ts';
 import { type FaultName, faultNames, type Round, runRound } from './healing/round.ts';
 import type { TrafficFigures } from './healing/traffic.ts';
 
-const latencyMs = 25;
+const LATENCY_MS = 25;
 
 /** Time of each event in ms since the fault. Absent if the event did not happen. */
 type Times = { readonly [time in Time]?: number | undefined };
@@ -40,7 +40,7 @@ async function measure(members: number, fault: FaultName, seeds: number): Promis
   let failure: string | undefined;
   for (let seed = 1; seed <= seeds && failure === undefined; seed++) {
     try {
-      rounds.push(await runRound(fault, { seed, members, latencyMs }));
+      rounds.push(await runRound(fault, { seed, members, latencyMs: LATENCY_MS }));
     } catch (error) {
       failure = error instanceof Error ? error.message : String(error);
     }
@@ -130,7 +130,7 @@ async function reportRounds(
   }
   if (typeof memberlist !== 'string') memberlist.remove();
   if (values.json) {
-    console.log(JSON.stringify({ latencyMs, summaries, published }, null, 2));
+    console.log(JSON.stringify({ latencyMs: LATENCY_MS, summaries, published }, null, 2));
     return;
   }
   if (typeof memberlist === 'string') console.log(`\n${memberlist}`);
@@ -141,9 +141,9 @@ async function reportRounds(
 async function reportCurve(members: number, seeds: number, nodeHours: number): Promise<void> {
   const points: CurvePoint[] = [];
   for (const graceMs of gracePeriodsMs) {
-    points.push(await curvePoint(graceMs, { members, nodeHours, seeds, latencyMs }));
+    points.push(await curvePoint(graceMs, { members, nodeHours, seeds, latencyMs: LATENCY_MS }));
   }
-  if (values.json) console.log(JSON.stringify({ latencyMs, points }, null, 2));
+  if (values.json) console.log(JSON.stringify({ latencyMs: LATENCY_MS, points }, null, 2));
   else
     console.log(
       `\n## grace period, ${members} members: time to replace a silent node, and requests to replace live nodes\n\n${describeCurve(points)}`,

@@ -17,7 +17,7 @@ import { throughHost } from './host/through-host.ts';
 import { withoutHost } from './host/without-host.ts';
 import { median, sha256Of, writeRandomFile } from './measure.ts';
 
-const VARIANTS: Readonly<Record<string, Variant>> = { host: throughHost, raw: withoutHost };
+const variants: Readonly<Record<string, Variant>> = { host: throughHost, raw: withoutHost };
 
 /** Runs the comparison, prints it, and resolves to an exit status. */
 async function run(args: readonly string[]): Promise<number> {
@@ -119,7 +119,7 @@ function linesOf(child: ChildProcess): () => Promise<string> {
 }
 
 async function child([variant, role, planText, port]: readonly string[]): Promise<void> {
-  const program = VARIANTS[variant!]!;
+  const program = variants[variant!]!;
   const plan = JSON.parse(planText!) as Plan;
   if (role === 'send') {
     const sending = await program.send(plan);

@@ -8,7 +8,7 @@ import { commandOf, studies } from './studies.ts';
 
 const names = Object.keys(studies);
 const long = names.filter((name) => studies[name]!.isLong);
-const usage = `Usage: npm run report [-- --fresh [STUDY... | all]]
+const USAGE = `Usage: npm run report [-- --fresh [STUDY... | all]]
 
 Builds docs/report/report.pdf from the runs in docs/report/data/.
 
@@ -22,9 +22,9 @@ function main(): string {
     options: { fresh: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
     allowPositionals: true,
   });
-  if (values.help) return usage;
+  if (values.help) return USAGE;
   const unknown = positionals.find((name) => !values.fresh || (name !== 'all' && !names.includes(name)));
-  if (unknown !== undefined) throw new Error(`Unexpected argument ${unknown}.\n\n${usage}`);
+  if (unknown !== undefined) throw new Error(`Unexpected argument ${unknown}.\n\n${USAGE}`);
   if (values.fresh) {
     const named = positionals.includes('all') ? names : positionals;
     const chosen = named.length > 0 ? named : names.filter((name) => !long.includes(name));

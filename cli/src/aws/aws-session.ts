@@ -34,18 +34,18 @@ export interface AwsSessionOptions {
 }
 
 /** Time to live of a temporary deployment. It limits the cost if the command never cleans up. */
-export const temporaryStackHours = 2;
+export const TEMPORARY_STACK_HOURS = 2;
 
-const hourMs = 3_600_000;
+const HOUR_MS = 3_600_000;
 /**
  * Timeout for the first connection. It is long because the control API's instance may still be starting when
  * CloudFormation reports the stack as complete.
  */
-const controlApiMs = 600_000;
-const controlApiEveryMs = 5_000;
-const deleteMs = 600_000;
-const deleteEveryMs = 2_000;
-const leftoversMs = 600_000;
+const CONTROL_API_MS = 600_000;
+const CONTROL_API_EVERY_MS = 5_000;
+const DELETE_MS = 600_000;
+const DELETE_EVERY_MS = 2_000;
+const LEFTOVERS_MS = 600_000;
 
 export class AwsSession {
   /** The control API outlives this process, so the cluster must be deleted explicitly. */
@@ -164,7 +164,7 @@ export class AwsSession {
     return deployStack(this.#context, {
       deployment,
       account,
-      expiresAt: new Date(clock.wallTime() + temporaryStackHours * hourMs).toISOString(),
+      expiresAt: new Date(clock.wallTime() + TEMPORARY_STACK_HOURS * HOUR_MS).toISOString(),
       // The demo creates the cluster itself.
       context: { ...this.#options.context, cluster: 'false' },
     });
@@ -175,12 +175,12 @@ export class AwsSession {
     const timing = {
       clock: host.clock,
       signal: interrupts.signal,
-      timeoutMs: controlApiMs,
-      everyMs: controlApiEveryMs,
+      timeoutMs: CONTROL_API_MS,
+      everyMs: CONTROL_API_EVERY_MS,
       awaited: () => "the deployment's control API to respond",
     };
     await until(timing, () =>
-      remote.open(controlApiMs).catch((error) => {
+      remote.open(CONTROL_API_MS).catch((error) => {
         if (error instanceof CliError && error.code === 'not-running') return undefined;
         throw error;
       }),
@@ -192,8 +192,8 @@ export class AwsSession {
     const timing = {
       clock: this.#context.host.clock,
       signal: hurry,
-      timeoutMs: deleteMs,
-      everyMs: deleteEveryMs,
+      timeoutMs: DELETE_MS,
+      everyMs: DELETE_EVERY_MS,
       awaited: () => `${params.cluster} to be deleted`,
     };
     await until(timing, async () => {
@@ -217,7 +217,7 @@ export class AwsSession {
       deployment,
       account,
       stackArn: found.id,
-      timeoutMs: leftoversMs,
+      timeoutMs: LEFTOVERS_MS,
     });
     const all = [...left.machines, ...left.others];
     if (all.length > 0)

@@ -32,7 +32,7 @@ export interface CdkResult {
   readonly stderr: string;
 }
 
-const maxStderrLength = 20_000;
+const MAX_STDERR_LENGTH = 20_000;
 
 /** Runs `cdk` and waits for it to exit. Rejects with `CliError` if it is not installed. */
 export async function runCdk(args: readonly string[], options: CdkOptions): Promise<CdkResult> {
@@ -60,7 +60,7 @@ export async function runCdk(args: readonly string[], options: CdkOptions): Prom
     });
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       writeSync(log, text);
-      stderr = (stderr + text).slice(-maxStderrLength);
+      stderr = (stderr + text).slice(-MAX_STDERR_LENGTH);
     });
     const exitCode = await new Promise<number | null>((resolve, reject) => {
       child.once('error', reject);

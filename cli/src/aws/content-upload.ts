@@ -9,7 +9,7 @@ export interface UploadedContent {
   remove(): Promise<void>;
 }
 
-const urlLifetimeSeconds = 3_600;
+const URL_LIFETIME_SECONDS = 3_600;
 
 /** Rejects with CliError. */
 export async function uploadContent(
@@ -25,7 +25,7 @@ export async function uploadContent(
     s3.send(new PutObjectCommand({ ...place, ContentLength, Body: createReadStream(path) }), { abortSignal }),
   );
   const url = await account.ask(() =>
-    getSignedUrl(s3, new GetObjectCommand(place), { expiresIn: urlLifetimeSeconds }),
+    getSignedUrl(s3, new GetObjectCommand(place), { expiresIn: URL_LIFETIME_SECONDS }),
   );
   return {
     url,

@@ -16,16 +16,16 @@ export interface StackFlags extends AwsFlags {
   readonly stack: string;
 }
 
-export const defaultStack = 'Skep';
+export const DEFAULT_STACK = 'Skep';
 /** Region for cost estimates if none is set. */
-const exampleRegion = 'us-east-1';
+const EXAMPLE_REGION = 'us-east-1';
 
 export function withRegionOption(command: Command): Command {
   return withJson(addRegion(command));
 }
 
 export function withStackOptions(command: Command): Command {
-  return withJson(addAccount(addStack(command, defaultStack)));
+  return withJson(addAccount(addStack(command, DEFAULT_STACK)));
 }
 
 /** Like `withStackOptions`, but without --json and without a default stack. */
@@ -55,7 +55,7 @@ function addRegion(command: Command): Command {
 
 /** Returns the region for cost estimates, without reading the AWS configuration files. */
 export function priceRegion({ env }: Context, flags: RegionFlags): string {
-  return flags.region ?? (env.AWS_REGION || env.AWS_DEFAULT_REGION || exampleRegion);
+  return flags.region ?? (env.AWS_REGION || env.AWS_DEFAULT_REGION || EXAMPLE_REGION);
 }
 
 function parseRegion(text: string): string {

@@ -16,11 +16,11 @@ import { freePort, openTunnel, requireSessionManager, type Tunnel } from './sess
 import type { StackOutputs } from './stack-outputs.ts';
 
 /** The control API's loopback port on its instance. */
-const controlApiPort = 7701;
-const pollMs = 300;
+const CONTROL_API_PORT = 7701;
+const POLL_MS = 300;
 /** Delay before reopening a tunnel. The instance may be restarting or being replaced. */
-const reopenMs = 3_000;
-const reopenTimeoutMs = 60_000;
+const REOPEN_MS = 3_000;
+const REOPEN_TIMEOUT_MS = 60_000;
 /** Session Manager's error for an instance that has not registered yet. */
 const notRegistered = /TargetNotConnected/;
 
@@ -90,7 +90,7 @@ export class RemoteApi {
       closeReason = undefined;
       const tunnel = openTunnel({
         instanceId,
-        remotePort: controlApiPort,
+        remotePort: CONTROL_API_PORT,
         localPort: port,
         region,
         profile,
@@ -105,7 +105,7 @@ export class RemoteApi {
       clock: host.clock,
       signal: interrupts.signal,
       timeoutMs,
-      everyMs: pollMs,
+      everyMs: POLL_MS,
       awaited: () => `the control API on ${instanceId} to respond through the tunnel`,
     };
     return until(timing, async (signal) => {
@@ -117,7 +117,7 @@ export class RemoteApi {
             `The tunnel to ${instanceId} closed: ${printable(closeReason)}`,
           );
         }
-        await sleep(host.clock, reopenMs, signal);
+        await sleep(host.clock, REOPEN_MS, signal);
         begin();
       }
       const healthy = await this.api.health({}).catch((error) => {
@@ -136,7 +136,7 @@ export class RemoteApi {
       if (signal.aborted) return;
       this.#options.note(`The tunnel closed (${printable(closeReason ?? '')}); opening it again.`);
       for (let isOpen = false; !isOpen && !signal.aborted; ) {
-        await sleep(clock, reopenMs, signal).catch(() => undefined);
+        await sleep(clock, REOPEN_MS, signal).catch(() => undefined);
         isOpen = await this.#reopened(signal);
       }
     }
@@ -149,7 +149,7 @@ export class RemoteApi {
   async #reopened(signal: AbortSignal): Promise<boolean> {
     await this.close();
     try {
-      await this.open(reopenTimeoutMs);
+      await this.open(REOPEN_TIMEOUT_MS);
       this.#options.note('The tunnel is open again.');
       return true;
     } catch (error) {

@@ -11,10 +11,10 @@ import { CliError } from '../failure.ts';
 import { RemoteStudy, type RunFollower } from '../run/remote-study.ts';
 import type { RunOptions, StudyRunOptions } from '../run/run-options.ts';
 import { AwsSession } from './aws-session.ts';
-import { defaultStack } from './flags.ts';
+import { DEFAULT_STACK } from './flags.ts';
 
 /** Holds the id of the study on AWS until all its runs are downloaded. */
-const pendingFile = '.pending-study';
+const PENDING_FILE = '.pending-study';
 const newId = () => randomBytes(6).toString('hex');
 
 /** See `Runner.run`. */
@@ -43,7 +43,7 @@ export function runStudyOnAws(
   options: StudyRunOptions,
 ): Promise<void> {
   const { scenario, seed, vary, repeats } = folder.study.manifest;
-  const pending = join(folder.path, pendingFile);
+  const pending = join(folder.path, PENDING_FILE);
   const missing = new Map(runs.map((run) => [run.number, run]));
   return withDeployment(context, options, async (open) => {
     const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
@@ -98,7 +98,7 @@ async function withDeployment<T>(
   work: (open: (id: string) => RemoteStudy) => Promise<T>,
 ): Promise<T> {
   const { host, interrupts } = context;
-  const { stack = defaultStack } = flags;
+  const { stack = DEFAULT_STACK } = flags;
   const session = new AwsSession(context, {
     flags: { ...flags, stack },
     cluster: 'run',

@@ -4,9 +4,9 @@ import type * as z from 'zod';
 import type { TargetDeployment } from './deployment.ts';
 
 /** Extra time for the function to start and respond. */
-const marginMs = 30_000;
+const MARGIN_MS = 30_000;
 /** Stays below Lambda's limit of 15 minutes. */
-const maxWaitMs = 840_000;
+const MAX_WAIT_MS = 840_000;
 
 /** `cluster` defaults to the stack name in lower case. Rejects with `CliError`. */
 export async function runRemoteTests(
@@ -19,11 +19,11 @@ export async function runRemoteTests(
   const request: RunTestsRequest = {
     cluster: cluster ?? stack.toLowerCase(),
     ...(script && { script }),
-    waitMs: Math.min(timeoutMs, maxWaitMs),
+    waitMs: Math.min(timeoutMs, MAX_WAIT_MS),
   };
   const answer = await account.invoke(RunTestsFunction, request, {
     answer: RunTestsAnswer,
-    timeoutMs: request.waitMs + (script?.limitMs ?? 0) + marginMs,
+    timeoutMs: request.waitMs + (script?.limitMs ?? 0) + MARGIN_MS,
   });
   return { cluster: request.cluster, ...answer };
 }

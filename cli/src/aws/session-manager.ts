@@ -34,9 +34,9 @@ const programs = [
     'https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-install-plugin.html',
   ],
 ] as const;
-const maxOutputLength = 2_000;
+const MAX_OUTPUT_LENGTH = 2_000;
 /** Grace period for the plugin to close its session. */
-const closeMs = 3_000;
+const CLOSE_MS = 3_000;
 
 /** Throws `CliError` if the AWS CLI or the plugin is missing. */
 export function requireSessionManager(path: string): void {
@@ -71,7 +71,7 @@ export function openTunnel(options: TunnelOptions): Tunnel {
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      output = (output + text).slice(-maxOutputLength);
+      output = (output + text).slice(-MAX_OUTPUT_LENGTH);
     });
   }
   const ended = new Promise<string>((resolve) => {
@@ -82,7 +82,7 @@ export function openTunnel(options: TunnelOptions): Tunnel {
     ended,
     async close() {
       endGroup(child, 'SIGTERM');
-      const timer = setTimeout(() => endGroup(child, 'SIGKILL'), closeMs);
+      const timer = setTimeout(() => endGroup(child, 'SIGKILL'), CLOSE_MS);
       await ended;
       clearTimeout(timer);
     },

@@ -8,7 +8,7 @@ import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
 
 /** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
-export const stackId = 'Skep';
+export const STACK_ID = 'Skep';
 
 export interface StackChange {
   readonly args: readonly string[];

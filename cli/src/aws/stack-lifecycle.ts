@@ -10,7 +10,7 @@ import type { AppContext } from './app-context.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
-import { changeStack, stackId } from './stack-change.ts';
+import { changeStack, STACK_ID } from './stack-change.ts';
 import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
 export interface DeployOptions {
@@ -22,7 +22,7 @@ export interface DeployOptions {
   readonly context: AppContext;
 }
 
-const pollMs = 5_000;
+const POLL_MS = 5_000;
 
 /** Runs `cdk deploy`. Rejects with `CliError` or `Interrupted`. */
 export async function deployStack(
@@ -37,7 +37,7 @@ export async function deployStack(
     rememberDeployment(stateDirectory(context.env), { stack, region, profile, expiresAt });
     await changeStack(context, {
       args: [
-        ...['deploy', stackId, '--require-approval', 'never', '--progress', 'events'],
+        ...['deploy', STACK_ID, '--require-approval', 'never', '--progress', 'events'],
         ...['--outputs-file', outputsFile],
       ],
       stack,
@@ -69,7 +69,7 @@ export async function destroyStack(
 ): Promise<Leftovers> {
   const { stack, region, profile } = deployment;
   await changeStack(context, {
-    args: ['destroy', stackId, '--force', '--progress', 'events'],
+    args: ['destroy', STACK_ID, '--force', '--progress', 'events'],
     stack,
     account,
     region,
@@ -92,7 +92,7 @@ async function waitForCleanup(
     clock: host.clock,
     signal: interrupts.signal,
     timeoutMs,
-    everyMs: pollMs,
+    everyMs: POLL_MS,
     awaited: () => 'the remaining resources to disappear',
   };
   return until(timing, async () => {

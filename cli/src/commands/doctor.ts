@@ -3,7 +3,7 @@ import { clientPrograms } from '@skep/contract';
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
-import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
 import { runnersFor } from '../runners/registry.ts';
 import { aptInstall, type Finding, type Requirement, succeeds } from '../runners/requirement.ts';
 import { formatTable } from '../terminal/format.ts';
@@ -36,7 +36,7 @@ export function doctorCommand(perform: Perform): Command {
     .addHelpText(
       'after',
       '\nThe exit status is 1 if a named runner or client is not ready. Without names, only sim and process count.' +
-        `\n${exitCodeHelp}`,
+        `\n${EXIT_CODE_HELP}`,
     )
     .action((names: string[], flags: DoctorFlags) =>
       perform(flags, async (context) => {

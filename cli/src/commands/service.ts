@@ -8,7 +8,7 @@ import { isOffline } from '@skep/p2p-core/host/node';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
-import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { runService } from '../service/run.ts';
 import {
@@ -43,7 +43,7 @@ export function serviceCommand(perform: Perform): Command {
       .description(description)
       .addArgument(new Argument('<kind>', 'the service').choices(serviceKinds))
       .option('--json', 'print the result as JSON')
-      .addHelpText('after', exitCodeHelp);
+      .addHelpText('after', EXIT_CODE_HELP);
   const userOption = () => new Option('--user', 'use a user unit, which does not need root');
 
   withServiceOptions(subcommand('install', 'Install and start a service, or change its options'))

@@ -40,9 +40,9 @@ export interface ControlApiProcess {
 
 const Ready = z.object({ url: z.url({ protocol: /^https?$/ }) });
 
-const readyMs = 20_000;
+const READY_MS = 20_000;
 const EXIT_MS = 10_000;
-const maxReadyLineLength = 65_536;
+const MAX_READY_LINE_LENGTH = 65_536;
 
 /** Resolves when the control API is listening. On failure, kills it and rejects with `CliError`. */
 export async function startControlApi(
@@ -117,13 +117,13 @@ function readyLine(child: ChildProcess, { logFile }: ControlApiLaunch): Promise<
       code === exitCodes.machine
         ? fail(`could not start: ${lastErrorLine(logFile)}`, exitCodes.machine)
         : fail(`exited during startup (${signal ?? `status ${code}`})`);
-    const timer = setTimeout(() => fail(`was not ready within ${readyMs / 1000} s`), readyMs);
+    const timer = setTimeout(() => fail(`was not ready within ${READY_MS / 1000} s`), READY_MS);
     child.once('error', (error) => fail(`could not be started (${error.message})`));
     child.once('exit', ended);
     const onData = (chunk: string) => {
       text += chunk;
       const end = text.indexOf('\n');
-      if (end < 0 && text.length < maxReadyLineLength) return;
+      if (end < 0 && text.length < MAX_READY_LINE_LENGTH) return;
       child.stdout?.off('data', onData).resume();
       const ready = Ready.safeParse(jsonOf(text.slice(0, end)));
       if (!ready.success) return fail('printed unexpected output instead of its URL');

@@ -216,7 +216,7 @@ export function writePrivately(path: string, text: string): void {
   renameSync(draft, path);
 }
 
-const lockStaleMs = 60_000;
+const LOCK_STALE_MS = 60_000;
 
 /** Runs `work` under a lock file, so that concurrent commands do not start two daemons. */
 async function locked<T>(
@@ -248,7 +248,7 @@ function isAbandoned(path: string, clock: Clock): boolean {
   if (holder.success) return !isAlive(holder.data);
   // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
   const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;
-  return clock.wallTime() - modifiedMs > lockStaleMs;
+  return clock.wallTime() - modifiedMs > LOCK_STALE_MS;
 }
 
 const Identity = z.object({ pid: z.int(), startTime: z.string() });

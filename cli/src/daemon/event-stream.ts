@@ -16,7 +16,7 @@ export interface FollowOptions {
   readonly onEvent: (event: ClusterEvent) => void;
 }
 
-const reconnectMs = 300;
+const RECONNECT_MS = 300;
 
 /**
  * Calls `onEvent` once per event, in order. Resolves when the signal is aborted or the cluster is deleted.
@@ -48,7 +48,7 @@ export async function followEvents(options: FollowOptions): Promise<void> {
       // now have its port and would receive the token.
       if (isEnding) return;
     }
-    await sleep(clock, reconnectMs, signal).catch(() => undefined);
+    await sleep(clock, RECONNECT_MS, signal).catch(() => undefined);
   }
 }
 

@@ -20,8 +20,8 @@ import { newToken, writePrivately } from './daemon.ts';
 import { shareApi, unshareApi } from './shared-apis.ts';
 import { supervise } from './supervise.ts';
 
-const maxRestarts = 5;
-const deleteMs = 20_000;
+const MAX_RESTARTS = 5;
+const DELETE_MS = 20_000;
 
 export interface SessionOptions {
   /** Name of the cluster; the directory is named after it too. */
@@ -175,7 +175,7 @@ export class PrivateSession {
     const { signalCode, exitCode } = this.#process!.child;
     const how = signalCode ?? `status ${exitCode}`;
     this.#restarts += 1;
-    if (this.#restarts > maxRestarts) {
+    if (this.#restarts > MAX_RESTARTS) {
       const message = `The control API keeps crashing (${how}). See ${this.logFile}.`;
       return this.#failure.abort(new CliError('control-api', exitCodes.failed, message));
     }
@@ -186,7 +186,7 @@ export class PrivateSession {
   async #deleteCluster(clock: Clock, hurry: AbortSignal): Promise<void> {
     const params = { cluster: this.#options.cluster };
     const call = { params, timeoutMs: 5_000, signal: hurry };
-    const giveUpAt = clock.now() + deleteMs;
+    const giveUpAt = clock.now() + DELETE_MS;
     try {
       await this.api.deleteCluster(call);
       while (clock.now() < giveUpAt) {

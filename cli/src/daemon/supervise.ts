@@ -15,7 +15,7 @@ export interface Supervised {
 }
 
 const POLL_MS = 500;
-const RESTART: Backoff = { firstMs: 500, maxMs: 30_000 };
+const restart: Backoff = { firstMs: 500, maxMs: 30_000 };
 /** Uptime after which the crash count is reset. */
 const STABLE_MS = 60_000;
 
@@ -29,7 +29,7 @@ export async function supervise(api: Supervised, clock: Clock, signal: AbortSign
     if (!api.isRunning()) {
       crashes = clock.now() - startedMs > STABLE_MS ? 1 : crashes + 1;
       // Restart immediately after the first crash, then back off exponentially.
-      if (crashes > 1) await sleep(clock, backoffMs(RESTART, crashes - 2), signal);
+      if (crashes > 1) await sleep(clock, backoffMs(restart, crashes - 2), signal);
       await api.restart().catch((error) => api.onError(describeFailure(error).message));
       startedMs = clock.now();
     }

@@ -1,5 +1,5 @@
 import { costSettings } from '../aws/app-context.ts';
-import { AwsSession, temporaryStackHours } from '../aws/aws-session.ts';
+import { AwsSession, TEMPORARY_STACK_HOURS } from '../aws/aws-session.ts';
 import { printCost } from '../aws/cost/cost-table.ts';
 import { deploymentSize } from '../aws/cost/deployment-size.ts';
 import { resolveDeployment } from '../aws/deployment.ts';
@@ -9,7 +9,7 @@ import { confirm } from '../terminal/confirm.ts';
 import type { Staged, StageFlags, StageOptions } from './stages.ts';
 
 /** Instances take minutes to start. */
-const instanceMs = 600_000;
+const INSTANCE_MS = 600_000;
 
 /** Rejects with CliError if the user declines the cost. */
 export async function awsStage(context: Context, { flags, note }: StageOptions): Promise<Staged> {
@@ -29,8 +29,8 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
     cluster,
     nodeIs: 'an instance',
     howKilled: 'by terminating its instance',
-    servingMs: instanceMs,
-    healingMs: instanceMs,
+    servingMs: INSTANCE_MS,
+    healingMs: INSTANCE_MS,
     orphanMs: 60_000,
     reachesNodes: false,
     offer: (content) => session.upload(content),
@@ -43,7 +43,7 @@ async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const { region } = await resolveDeployment(context, { ...flags, stack: '' });
   printCost(
     context.output,
-    deploymentSize(spec, { region, hours: temporaryStackHours, ...costSettings(flags.context ?? {}) }),
+    deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(flags.context ?? {}) }),
   );
   await confirm(context, {
     text: `Deploy these resources to ${region} for the demo, and destroy them afterwards?`,

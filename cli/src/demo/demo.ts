@@ -94,14 +94,14 @@ export interface DemoParts {
   readonly signal: AbortSignal;
 }
 
-const lookupMs = 30_000;
+const LOOKUP_MS = 30_000;
 /** The download timeout is this base plus a time per byte. Both allow for a slow disk and a busy computer. */
-const downloadBaseMs = 120_000;
-const slowestBytesPerMs = 1_000;
-const pollMs = 150;
+const DOWNLOAD_BASE_MS = 120_000;
+const SLOWEST_BYTES_PER_MS = 1_000;
+const POLL_MS = 150;
 /** Short enough for smooth progress bars. */
-const reportIntervalMs = 400;
-const seedSlot = 'peer-1';
+const REPORT_INTERVAL_MS = 400;
+const SEED_SLOT = 'peer-1';
 
 export class Demo {
   readonly result: DemoResult = { nodes: 0, bytes: 0, downloads: [], healing: {}, ok: false };
@@ -186,7 +186,7 @@ export class Demo {
             peers,
             ephemeral: session.isEphemeral,
             orphanMs,
-            reportIntervalMs,
+            reportIntervalMs: REPORT_INTERVAL_MS,
           },
         });
       } catch (error) {
@@ -233,7 +233,7 @@ export class Demo {
           params: { cluster },
           body: {
             metainfo: Buffer.from(encodeMetainfo(metainfo)).toString('base64'),
-            seeds: [{ slot: seedSlot, ...this.#offered }],
+            seeds: [{ slot: SEED_SLOT, ...this.#offered }],
             leeches: 'all',
           },
         });
@@ -243,9 +243,9 @@ export class Demo {
       return true;
     });
     const leeches = this.#nodes
-      .filter((node) => node.role === 'peer' && node.slot !== seedSlot)
+      .filter((node) => node.role === 'peer' && node.slot !== SEED_SLOT)
       .map((node) => node.slot);
-    this.#print(`Seeding from ${seedSlot}; the leeches start with only the magnet link`);
+    this.#print(`Seeding from ${SEED_SLOT}; the leeches start with only the magnet link`);
     await this.#awaitDownloads(leeches);
   }
 
@@ -253,7 +253,8 @@ export class Demo {
     const { length } = this.#content.metainfo.info;
     const { sha256 } = this.#content;
     // Include startup time, because a new leech may not be running yet.
-    const timeoutMs = this.#stage.servingMs + downloadBaseMs + (length * slots.length) / slowestBytesPerMs;
+    const timeoutMs =
+      this.#stage.servingMs + DOWNLOAD_BASE_MS + (length * slots.length) / SLOWEST_BYTES_PER_MS;
     const missing = () => `the downloads of ${progressSummary(this.#nodes, slots, this.#infoHash)}`;
     const downloads = await this.#poll(timeoutMs, missing, async () => {
       const nodes = await this.#refreshNodes();
@@ -340,7 +341,7 @@ export class Demo {
       {
         clock: host.clock,
         signal,
-        timeoutMs: lookupMs,
+        timeoutMs: LOOKUP_MS,
         awaited: () => `a DHT lookup through ${replaced.slot}`,
       },
       (limited) => lookUpThrough(host, { through: replaced.address, infoHash, expected, signal: limited }),
@@ -409,7 +410,7 @@ export class Demo {
 
   #poll<T>(timeoutMs: number, awaited: () => string, check: () => Promise<T | undefined>): Promise<T> {
     const { host, signal } = this.#parts;
-    return until({ clock: host.clock, signal, timeoutMs, everyMs: pollMs, awaited }, async () => {
+    return until({ clock: host.clock, signal, timeoutMs, everyMs: POLL_MS, awaited }, async () => {
       try {
         return await check();
       } catch (error) {

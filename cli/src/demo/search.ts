@@ -21,7 +21,7 @@ export interface SearchStepParts {
   printStep(what: string, afterMs: number, how: string): void;
 }
 
-const slot = 'index-1';
+const SLOT = 'index-1';
 
 /** Skips the step and resolves with undefined if the torrent's name has no word to search for. */
 export async function searchThroughReplacement(
@@ -34,32 +34,32 @@ export async function searchThroughReplacement(
     return undefined;
   }
   const params = { cluster };
-  const current = async () => (await api.listNodes({ params })).find((node) => node.slot === slot);
+  const current = async () => (await api.listNodes({ params })).find((node) => node.slot === SLOT);
   const find = () =>
-    poll(`${slot} to find "${query}"`, async () => {
-      const { results, answeredBy } = await api.search({ params, query: { q: query, node: slot } });
+    poll(`${SLOT} to find "${query}"`, async () => {
+      const { results, answeredBy } = await api.search({ params, query: { q: query, node: SLOT } });
       const result = results.find((each) => each.infoHash === infoHash);
       return result && { answeredBy, magnet: result.magnet };
     });
 
   const { answeredBy: killed } = await find();
-  print(`A search for "${query}" finds the torrent. Killing ${slot} and erasing its disk`);
+  print(`A search for "${query}" finds the torrent. Killing ${SLOT} and erasing its disk`);
   const killedAtMs = now();
-  await poll(`the control API to kill ${slot}`, async () => {
+  await poll(`the control API to kill ${SLOT}`, async () => {
     // Check the generation, so that a retry after a lost response does not kill the replacement.
     if ((await current())?.generation === killed.generation)
-      await api.injectFault({ params, body: { kind: 'restart', nodes: [slot], disk: 'lose' } });
+      await api.injectFault({ params, body: { kind: 'restart', nodes: [SLOT], disk: 'lose' } });
     return true;
   });
-  const { generation } = await poll(`the redeployment of ${slot}`, async () => {
+  const { generation } = await poll(`the redeployment of ${SLOT}`, async () => {
     const node = await current();
     return node?.state === 'serving' && node.generation > killed.generation ? node : undefined;
   });
   const redeployedMs = Math.round(now() - killedAtMs);
-  printStep('redeployed', redeployedMs, `${slot} is serving again as generation ${generation}`);
+  printStep('redeployed', redeployedMs, `${SLOT} is serving again as generation ${generation}`);
   const { answeredBy, magnet } = await find();
   const foundMs = Math.round(now() - killedAtMs);
-  printStep('first search', foundMs, `found the torrent through the new ${slot}`);
+  printStep('first search', foundMs, `found the torrent through the new ${SLOT}`);
   return {
     query,
     killed: formatMachineId(killed),

@@ -42,17 +42,17 @@ export interface StageOptions {
 
 type LocalOptions = StageOptions & Pick<SessionOptions, 'runner' | 'machines'> & Pick<Staged, 'nodeIs'>;
 
-const name = 'demo';
+const NAME = 'demo';
 
 export function localStage({ host, env }: Context, options: LocalOptions): Staged {
   const { runner, machines, nodeIs, flags, note } = options;
   for (const path of runner.content ?? []) requireReadable(path);
   const keep = flags.keep === true;
   const shareIn = stateDirectory(env);
-  const session = new PrivateSession(host, { cluster: name, shareIn, runner, machines, keep, note });
+  const session = new PrivateSession(host, { cluster: NAME, shareIn, runner, machines, keep, note });
   return {
     session,
-    cluster: name,
+    cluster: NAME,
     nodeIs,
     howKilled: 'with SIGKILL',
     servingMs: 60_000,

@@ -19,7 +19,7 @@ export interface Comparison {
   readonly difference?: Difference;
 }
 
-const contextLines = 3;
+const CONTEXT_LINES = 3;
 
 /** Rejects with the system's error if a file cannot be read. */
 export async function compareLines(pathA: string, pathB: string): Promise<Comparison> {
@@ -36,7 +36,7 @@ export async function compareLines(pathA: string, pathB: string): Promise<Compar
       }
       equalLines += 1;
       before.push(nextA.value);
-      if (before.length > contextLines) before.shift();
+      if (before.length > CONTEXT_LINES) before.shift();
     }
   } finally {
     await Promise.all([a.return?.(), b.return?.()]);
@@ -49,7 +49,7 @@ function linesOf(path: string): AsyncIterator<string> {
 
 async function rest(first: IteratorResult<string>, lines: AsyncIterator<string>): Promise<string[]> {
   const found: string[] = [];
-  for (let next = first; !next.done && found.length < contextLines; next = await lines.next())
+  for (let next = first; !next.done && found.length < CONTEXT_LINES; next = await lines.next())
     found.push(next.value);
   return found;
 }

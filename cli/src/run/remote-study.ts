@@ -30,10 +30,10 @@ export interface RunFollower {
   onFinish(run: RunView): Promise<void>;
 }
 
-const pollMs = 1_000;
+const POLL_MS = 1_000;
 /** Long enough for AWS to replace the control API's instance. */
-const maxOutageMs = 900_000;
-const limit = 5_000;
+const MAX_OUTAGE_MS = 900_000;
+const LIMIT = 5_000;
 
 export class RemoteStudy {
   readonly #parts: RemoteStudyComponents;
@@ -68,7 +68,7 @@ export class RemoteStudy {
     let isCancelled = false;
     try {
       while (!(await this.#update(follower))) {
-        await sleep(clock, pollMs, isCancelled ? interrupts.hurry : interrupts.signal).catch(() =>
+        await sleep(clock, POLL_MS, isCancelled ? interrupts.hurry : interrupts.signal).catch(() =>
           interrupts.hurry.throwIfAborted(),
         );
         if (isCancelled || !interrupts.signal.aborted) continue;
@@ -118,7 +118,7 @@ export class RemoteStudy {
 
   async *#items<T>(read: (api: ApiClient, query: { cursor: number; limit: number }) => Promise<Page<T>>) {
     for (let cursor = 0; ; ) {
-      const { items, next } = await this.#call((api) => read(api, { cursor, limit }));
+      const { items, next } = await this.#call((api) => read(api, { cursor, limit: LIMIT }));
       yield* items;
       if (next === undefined) return;
       cursor = next;
@@ -129,11 +129,13 @@ export class RemoteStudy {
   #call<T>(request: (api: ApiClient) => Promise<T>): Promise<T> {
     const { api, clock, interrupts } = this.#parts;
     const awaited = () => 'the control API to respond';
-    return until({ clock, signal: interrupts.hurry, timeoutMs: maxOutageMs, everyMs: pollMs, awaited }, () =>
-      request(api).catch((error) => {
-        if (isTransient(error) || error instanceof HostError) return undefined;
-        throw error;
-      }),
+    return until(
+      { clock, signal: interrupts.hurry, timeoutMs: MAX_OUTAGE_MS, everyMs: POLL_MS, awaited },
+      () =>
+        request(api).catch((error) => {
+          if (isTransient(error) || error instanceof HostError) return undefined;
+          throw error;
+        }),
     );
   }
 }

@@ -5,7 +5,7 @@ import { customClient, type ScenarioIssue, type ScenarioPlan, scriptLimits } fro
 import {
   describeMistake,
   inlineScripts,
-  maxScenarioBytes,
+  MAX_SCENARIO_BYTES,
   planStudy,
   runnerLimits,
   ScenarioError,
@@ -27,7 +27,7 @@ export type FileOptions = Omit<StudyOptions, 'version'>;
 
 /** Plans the study in a file. Rejects with `ScenarioError`, or with `HostError` if the file is unreadable. */
 export async function planFile(host: Host, path: string, options: FileOptions): Promise<StudyPlan> {
-  const text = decode(await readInputFile(host, path, maxScenarioBytes));
+  const text = decode(await readInputFile(host, path, MAX_SCENARIO_BYTES));
   const readScript = async (file: string) =>
     decode(await host.files.read(resolve(dirname(path), file), scriptLimits.sourceBytes));
   return planStudy(await inlineScripts(text, readScript), {

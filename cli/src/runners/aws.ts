@@ -3,8 +3,8 @@ import { estimateOnAws, priceOnAws } from './estimates.ts';
 import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
 
-const pluginPackage = 'session-manager-plugin.deb';
-const pluginFolder = `session-manager-downloads/plugin/latest/ubuntu_${process.arch === 'arm64' ? 'arm64' : '64bit'}`;
+const PLUGIN_PACKAGE = 'session-manager-plugin.deb';
+const PLUGIN_FOLDER = `session-manager-downloads/plugin/latest/ubuntu_${process.arch === 'arm64' ? 'arm64' : '64bit'}`;
 
 const requirements: readonly Requirement[] = [
   {
@@ -21,7 +21,7 @@ const requirements: readonly Requirement[] = [
   { name: 'the AWS CLI', fix: aptInstall('awscli'), check: succeeds('command -v aws') },
   {
     name: 'the Session Manager plugin',
-    fix: `curl -fO https://s3.amazonaws.com/${pluginFolder}/${pluginPackage} && sudo dpkg -i ${pluginPackage}`,
+    fix: `curl -fO https://s3.amazonaws.com/${PLUGIN_FOLDER}/${PLUGIN_PACKAGE} && sudo dpkg -i ${PLUGIN_PACKAGE}`,
     check: succeeds('command -v session-manager-plugin'),
   },
   {

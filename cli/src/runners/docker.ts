@@ -8,13 +8,13 @@ import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';
 import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 
-export const defaultImage = `skep:${version}`;
+export const DEFAULT_IMAGE = `skep:${version}`;
 
 export const dockerRunner = localRunner({
   name: 'docker',
   nodeIs: 'a container',
   usesImage: true,
-  requirements: ({ image = defaultImage }) => [
+  requirements: ({ image = DEFAULT_IMAGE }) => [
     { name: 'the docker command', fix: aptInstall('docker.io'), check: succeeds('command -v docker') },
     {
       name: 'access to a running Docker engine',
@@ -33,8 +33,8 @@ export const dockerRunner = localRunner({
       check: succeeds('PATH=$PATH:/usr/sbin; command -v tc && command -v nsenter'),
     },
   ],
-  up: ({ image = defaultImage }, content) => ({ name: 'docker', image, content: [...content] }),
-  clientPlace: ({ image = defaultImage }) => ({
+  up: ({ image = DEFAULT_IMAGE }, content) => ({ name: 'docker', image, content: [...content] }),
+  clientPlace: ({ image = DEFAULT_IMAGE }) => ({
     support: { loopback: false, kernel: probeKernel() },
     shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
     advice: (packages) =>

@@ -13,14 +13,14 @@ export interface RunEstimate {
 }
 
 const MiB = 2 ** 20;
-const connectionsPerPeer = 50;
+const CONNECTIONS_PER_PEER = 50;
 const simMs = { base: 1_500, perNodeSecond: 1.5, perMiB: 4.5, perConnection: 3.3 };
 const localMs = { base: 3_000, perNode: 400 };
 /** Time to boot and to terminate EC2 instances. This is an assumption, not a measurement. */
-const awsOverheadMs = 240_000;
+const AWS_OVERHEAD_MS = 240_000;
 
 export function estimateInSim({ nodes, peers, durationMs, transferBytes }: Workload): RunEstimate {
-  const connections = transferBytes === 0 ? 0 : peers * Math.min(peers, connectionsPerPeer);
+  const connections = transferBytes === 0 ? 0 : peers * Math.min(peers, CONNECTIONS_PER_PEER);
   const timeMs =
     simMs.base +
     simMs.perNodeSecond * nodes * (durationMs / 1_000) +
@@ -38,7 +38,7 @@ export function estimateLocally({ nodes, peers, durationMs, contentBytes }: Work
 }
 
 export function estimateOnAws({ durationMs }: Workload): RunEstimate {
-  return { timeMs: awsOverheadMs + durationMs, memoryBytes: 150 * MiB, scratchBytes: 0 };
+  return { timeMs: AWS_OVERHEAD_MS + durationMs, memoryBytes: 150 * MiB, scratchBytes: 0 };
 }
 
 /** US dollars for the deployment, the run's nodes and their traffic. Rejects with `CliError` without a price. */

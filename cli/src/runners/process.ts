@@ -13,13 +13,13 @@ import type { OwnMachines } from './own-machines.ts';
 import { type Requirement, succeeds } from './requirement.ts';
 
 /** Skep creates missing folders, so the nearest existing one must be writable. */
-const canWrite = `p=$1; while [ ! -e "$p" ]; do p=\${p%/*}; p=\${p:-/}; done; [ -d "$p" ] && [ -w "$p" ]`;
+const CAN_WRITE = `p=$1; while [ ! -e "$p" ]; do p=\${p%/*}; p=\${p:-/}; done; [ -d "$p" ] && [ -w "$p" ]`;
 
 const requirements: readonly Requirement[] = [
   {
     name: 'a writable state folder',
     fix: 'export SKEP_STATE="$PWD/skep-state"',
-    check: (env, signal) => succeeds(canWrite, stateDirectory(env))(env, signal),
+    check: (env, signal) => succeeds(CAN_WRITE, stateDirectory(env))(env, signal),
   },
 ];
 
@@ -36,7 +36,7 @@ export const processRunner = localRunner({
   ownMachines: (clock) => new OwnProcesses(clock),
 });
 
-const goneMs = 2_000;
+const GONE_MS = 2_000;
 
 class OwnProcesses implements OwnMachines {
   readonly environment = {};
@@ -61,7 +61,7 @@ class OwnProcesses implements OwnMachines {
   async endAll(): Promise<void> {
     const processes = [...this.#processes.values()];
     for (const machine of processes) signalProcess(machine, 'SIGKILL');
-    const giveUpAt = this.#clock.now() + goneMs;
+    const giveUpAt = this.#clock.now() + GONE_MS;
     const never = new AbortController().signal;
     while (processes.some(isAlive) && this.#clock.now() < giveUpAt) await sleep(this.#clock, 20, never);
   }

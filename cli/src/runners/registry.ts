@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { awsRunner } from './aws.ts';
-import { defaultImage, dockerRunner } from './docker.ts';
+import { DEFAULT_IMAGE, dockerRunner } from './docker.ts';
 import { processRunner } from './process.ts';
 import type { Runner } from './runner.ts';
 import { simRunner } from './sim.ts';
@@ -30,7 +30,7 @@ export function withRunnerOptions(command: Command, use: Use): Command {
   const help = `each node is ${kinds.slice(0, -1).join(', ')} or ${kinds.at(-1)} (default: "${names[0]}")`;
   return command
     .addOption(new Option('--runner <name>', help).choices(names))
-    .option('--image <name>', `container image for --runner docker (default: "${defaultImage}")`);
+    .option('--image <name>', `container image for --runner docker (default: "${DEFAULT_IMAGE}")`);
 }
 
 /** Returns the runner from --runner, or the default. Throws `CliError` if it would ignore --image. */

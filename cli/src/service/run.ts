@@ -15,7 +15,7 @@ import { stateDirectory } from '../state-directory.ts';
 import { until } from '../timing.ts';
 import { publicPorts, type Service } from './settings.ts';
 
-const timeoutMs = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** Resolves after a signal, or after a command such as `skep ui --stop` has stopped the daemon. */
 export async function runService(context: Context, service: Service, choice: RunnerChoice): Promise<void> {
@@ -54,7 +54,7 @@ export async function runService(context: Context, service: Service, choice: Run
 /** Keeps the stored ring if it has the wanted addresses, and waits until all its nodes serve. */
 async function ensureRing({ host, interrupts }: Context, api: ApiClient, service: Service): Promise<void> {
   const name = 'ring';
-  const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs };
+  const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: TIMEOUT_MS };
   const stored = (await api.listClusters({})).find((cluster) => cluster.name === name);
   const addresses = stored?.nodes.filter(({ role }) => role === 'bootstrap').map(({ address }) => address);
   const isKept =

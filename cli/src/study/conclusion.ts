@@ -9,7 +9,7 @@ import { studySummaryLines } from '../run/study-summary.ts';
 import { printable } from '../terminal/format.ts';
 import type { Output } from '../terminal/output.ts';
 
-const maxListed = 20;
+const MAX_LISTED = 20;
 
 /** Returns the exit status. If `runs` is only a part of the study, the status is that of those runs. */
 export function concludeStudy(output: Output, folder: StudyFolder, runs: readonly PlannedRun[]): number {
@@ -41,8 +41,8 @@ export function concludeStudy(output: Output, folder: StudyFolder, runs: readonl
 
 function listRuns(kind: string, runs: readonly PlannedRun[]): string[] {
   return [...Map.groupBy(runs, ({ variant }) => variant.name)].map(([name, group]) => {
-    const seeds = group.slice(0, maxListed).map(({ seed }) => seed);
-    const more = group.length > maxListed ? ` and ${group.length - maxListed} more` : '';
+    const seeds = group.slice(0, MAX_LISTED).map(({ seed }) => seed);
+    const more = group.length > MAX_LISTED ? ` and ${group.length - MAX_LISTED} more` : '';
     return `  ${kind.padEnd(13)} ${printable(name)} with seed ${seeds.join(', ')}${more}`;
   });
 }

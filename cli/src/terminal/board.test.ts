@@ -16,9 +16,9 @@ function listening(isTTY: boolean) {
 }
 
 /** Moves the cursor up one line and clears the rest of the screen. */
-const erase = '\u001b[1A\u001b[0J';
-const wrapOff = '\u001b[?7l';
-const wrapOn = '\u001b[?7h';
+const ERASE = '\u001b[1A\u001b[0J';
+const WRAP_OFF = '\u001b[?7l';
+const WRAP_ON = '\u001b[?7h';
 const half = [{ label: 'peer-2', fraction: 0.5, detail: '1.0 MiB/s' }];
 const full = [{ label: 'peer-2', fraction: 1, detail: 'verified' }];
 
@@ -31,17 +31,17 @@ describe('the board on a terminal', () => {
     expect(written).toHaveLength(1);
     pass(50);
     board.show(full);
-    expect(written[1]?.slice(0, erase.length)).toBe(erase);
-    expect(written[1]?.slice(erase.length)).toContain(`${wrapOff}  peer-2 █`);
-    expect(written[1]).toContain(`█ 100%  verified\n${wrapOn}`);
+    expect(written[1]?.slice(0, ERASE.length)).toBe(ERASE);
+    expect(written[1]?.slice(ERASE.length)).toContain(`${WRAP_OFF}  peer-2 █`);
+    expect(written[1]).toContain(`█ 100%  verified\n${WRAP_ON}`);
   });
 
   it('prints messages above the bars', () => {
     const { board, written } = listening(true);
     board.show(half);
     board.print('killed');
-    expect(written[1]?.slice(0, erase.length)).toBe(erase);
-    expect(written[1]?.slice(erase.length).startsWith(`killed\n${wrapOff}  peer-2 `)).toBe(true);
+    expect(written[1]?.slice(0, ERASE.length)).toBe(ERASE);
+    expect(written[1]?.slice(ERASE.length).startsWith(`killed\n${WRAP_OFF}  peer-2 `)).toBe(true);
   });
 
   it('keeps the final state on screen after settle()', () => {
@@ -51,7 +51,7 @@ describe('the board on a terminal', () => {
     board.settle();
     board.show(half);
     expect(written[1]).toContain('100%');
-    expect(written[2]?.startsWith(wrapOff)).toBe(true);
+    expect(written[2]?.startsWith(WRAP_OFF)).toBe(true);
   });
 });
 

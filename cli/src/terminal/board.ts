@@ -28,14 +28,14 @@ export interface BoardOptions {
   readonly now: () => number;
 }
 
-const redrawMs = 100;
-const lineEveryMs = 2_000;
+const REDRAW_MS = 100;
+const LINE_EVERY_MS = 2_000;
 /** Without a terminal: interval between lines while there is no progress. */
-const standstillEveryMs = 60_000;
-const minBarWidth = 6;
+const STANDSTILL_EVERY_MS = 60_000;
+const MIN_BAR_WIDTH = 6;
 /** Disables line wrapping. Double-width characters could otherwise wrap a line and break the redraw. */
-const wrapOff = '\u001b[?7l';
-const wrapOn = '\u001b[?7h';
+const WRAP_OFF = '\u001b[?7l';
+const WRAP_ON = '\u001b[?7h';
 
 export function createBoard(options: BoardOptions): Board {
   return options.sink.isTTY === true ? terminalBoard(options) : lineBoard(options);
@@ -52,14 +52,14 @@ function terminalBoard({ sink, colour, now }: BoardOptions): Board {
     const all = renderRows(rows, width, colour);
     const lines = isLast ? all : fitted(all, Math.max(2, (sink.rows ?? 24) - 1));
     const text = lines.map((line) => `${line}\n`).join('');
-    sink.write(erased() + above + (text === '' ? '' : wrapOff + text + wrapOn));
+    sink.write(erased() + above + (text === '' ? '' : WRAP_OFF + text + WRAP_ON));
     drawnLines = lines.length;
     drawnAt = now();
   };
   return {
     show(next) {
       rows = next;
-      if (now() - drawnAt >= redrawMs) draw('');
+      if (now() - drawnAt >= REDRAW_MS) draw('');
     },
     print(line) {
       draw(`${line}\n`);
@@ -94,7 +94,7 @@ function lineBoard({ sink, now }: BoardOptions): Board {
     show(rows) {
       startedAt ??= now();
       pending = rows.map((row) => `${row.label} ${fractionText(row.fraction)}`).join(', ');
-      const everyMs = pending === last ? standstillEveryMs : lineEveryMs;
+      const everyMs = pending === last ? STANDSTILL_EVERY_MS : LINE_EVERY_MS;
       if (now() - Math.max(printedAt, startedAt) < everyMs) return;
       printedAt = now();
       write(pending, ` (${formatDuration(printedAt - startedAt)})`);
@@ -117,10 +117,10 @@ const fractionText = (fraction: number | undefined): string =>
 /** Renders rows as aligned lines of at most `width` columns. */
 export function renderRows(rows: readonly BoardRow[], width: number, colour: boolean): string[] {
   // Shorten long labels, such as torrent names, so that the bar and percentage stay visible.
-  const max = Math.max(4, width - minBarWidth - 10);
+  const max = Math.max(4, width - MIN_BAR_WIDTH - 10);
   const labels = rows.map(({ label }) => (label.length > max ? `${label.slice(0, max - 1)}…` : label));
   const labelWidth = Math.max(...labels.map((label) => label.length), 0);
-  const barWidth = Math.min(28, Math.max(minBarWidth, width - labelWidth - 40));
+  const barWidth = Math.min(28, Math.max(MIN_BAR_WIDTH, width - labelWidth - 40));
   return rows.map(({ fraction, detail }, index) => {
     const bar = renderBar(fraction, barWidth);
     const head = `  ${labels[index]?.padEnd(labelWidth)} `;

@@ -43,10 +43,10 @@ export function formatPercent(fraction: number): string {
  * keeps untrusted text from torrents and logs from controlling the terminal.
  */
 export function printable(text: string): string {
-  return text.toWellFormed().replace(DECEPTIVE, '\ufffd');
+  return text.toWellFormed().replace(deceptive, '\ufffd');
 }
 
-const DECEPTIVE =
+const deceptive =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match control characters
   /[\u0000-\u001f\u007f-\u009f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 

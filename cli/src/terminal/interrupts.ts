@@ -37,7 +37,7 @@ export interface SignalSource {
 }
 
 /** The terminal, npm and bin/skep.js may each forward one Ctrl-C. Signals within this time count as one. */
-const onePressMs = 400;
+const ONE_PRESS_MS = 400;
 
 export function listenForInterrupts(source: SignalSource, now: () => number): Interrupts {
   const first = new AbortController();
@@ -47,7 +47,7 @@ export function listenForInterrupts(source: SignalSource, now: () => number): In
     if (!first.signal.aborted) {
       firstAt = now();
       first.abort(new Interrupted(name));
-    } else if (now() - firstAt >= onePressMs) {
+    } else if (now() - firstAt >= ONE_PRESS_MS) {
       second.abort(new Interrupted(name));
     }
   };

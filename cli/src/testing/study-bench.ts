@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { startCli } from './run-cli.ts';
 
-const tiny = `name: tiny
+const TINY = `name: tiny
 cluster: { bootstrap: 1, peers: 3 }
 content: [{ name: a.bin, bytes: 64 KiB }]
 expect: { downloads: { within: 60s } }
@@ -17,7 +17,7 @@ export function studyBench(more = 'vary: { content.0.seeders: [1, 2] }') {
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const at = (path: string) => join(root, path);
   const file = at('study.yaml');
-  writeFileSync(file, tiny + more);
+  writeFileSync(file, TINY + more);
   const start = (...args: string[]) => {
     const running = startCli(args, at('state'));
     onTestFinished(() => void running.child.kill('SIGKILL'));

@@ -8,7 +8,7 @@ import { ClusterName, InfoHash } from '../cluster/identity.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
 import { TorrentHolding } from '../cluster/torrent-holding.ts';
 import { endpoint } from './endpoint.ts';
-import { maxUploadPartBytes } from './upload-parts.ts';
+import { MAX_UPLOAD_PART_BYTES } from './upload-parts.ts';
 
 const UploadId = z.string().regex(/^[0-9a-f]{16}$/, 'use 16 hex digits');
 
@@ -18,7 +18,7 @@ const UploadPart = z
     offset: z.int().min(0).describe('Position of this part in the file. Send the parts in order.'),
     data: z
       .base64()
-      .max((maxUploadPartBytes / 3) * 4)
+      .max((MAX_UPLOAD_PART_BYTES / 3) * 4)
       .describe('Up to 3 MiB of the file, in base64.'),
   })
   .meta({ id: 'UploadPart' });

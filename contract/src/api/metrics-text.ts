@@ -2,10 +2,10 @@
 
 export type Labels = Readonly<Record<string, string>>;
 
-export const metricsContentType = 'text/plain; version=0.0.4; charset=utf-8';
+export const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 /** Torrent names come from strangers and can be very long. */
-const maxLabelLength = 200;
+const MAX_LABEL_LENGTH = 200;
 
 export class MetricsText {
   /** The format requires the samples of a metric to stand together. */
@@ -37,7 +37,7 @@ export class MetricsText {
 /** The format has no escapes for control characters other than the line feed, so they become spaces. */
 function escapeLabel(text: string): string {
   return text
-    .slice(0, maxLabelLength)
+    .slice(0, MAX_LABEL_LENGTH)
     .toWellFormed()
     .replace(/[\\"]/g, '\\$&')
     .replace(/\p{Cc}/gu, (character) => (character === '\n' ? '\\n' : ' '));

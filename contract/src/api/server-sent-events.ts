@@ -4,7 +4,7 @@ export interface ServerSentEvent {
 }
 
 /** The first `nodes` message of a cluster with 10,000 nodes is one line of several MiB. */
-const maxLineLength = 32 * 2 ** 20;
+const MAX_LINE_LENGTH = 32 * 2 ** 20;
 
 /** Incremental parser for text/event-stream (HTML standard). Ignores comments, `id` and `retry`. */
 export class EventStreamParser {
@@ -16,7 +16,7 @@ export class EventStreamParser {
   push(chunk: string): ServerSentEvent[] {
     const lines = (this.#rest + chunk).split(/\r\n|\n|\r(?!$)/);
     this.#rest = lines.pop() ?? '';
-    if (this.#rest.length > maxLineLength) throw new RangeError('a line of the event stream is too long');
+    if (this.#rest.length > MAX_LINE_LENGTH) throw new RangeError('a line of the event stream is too long');
     const events: ServerSentEvent[] = [];
     for (const line of lines) {
       if (line === '') {

@@ -1,7 +1,7 @@
 /** The REST API for studies and runs. A single run is a study with one run. */
 import * as z from 'zod';
 import { ClusterName } from '../cluster/identity.ts';
-import { maxRepeats, VaryParameters } from '../scenario/vary.ts';
+import { MAX_REPEATS, VaryParameters } from '../scenario/vary.ts';
 import { RunEvent, RunRecord, RunSample, Verdict } from '../study/bundle.ts';
 import { RunnerName } from '../study/runner-name.ts';
 import { ScenarioView, StudyAnswer } from '../study/study-answer.ts';
@@ -27,7 +27,7 @@ export type NewRun = z.infer<typeof NewRun>;
 
 export const NewStudy = NewRun.extend({
   vary: VaryParameters.optional().describe('Parameters to add to those of the scenario.'),
-  repeats: z.int().min(1).max(maxRepeats).optional().describe('Replaces the repeats of the scenario.'),
+  repeats: z.int().min(1).max(MAX_REPEATS).optional().describe('Replaces the repeats of the scenario.'),
   only: z.array(z.int().min(1)).min(1).optional().describe('Numbers of the runs to perform. Default: all.'),
 }).meta({ id: 'NewStudy' });
 export type NewStudy = z.infer<typeof NewStudy>;

@@ -1,2 +1,2 @@
 /** Max bytes in one part of an upload. */
-export const maxUploadPartBytes = 3 * 2 ** 20;
+export const MAX_UPLOAD_PART_BYTES = 3 * 2 ** 20;

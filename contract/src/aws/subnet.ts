@@ -10,15 +10,15 @@ export const NodeSubnet = z.object({
 export type NodeSubnet = z.infer<typeof NodeSubnet>;
 
 /** AWS reserves the first four addresses of a subnet and the last one. */
-const reservedFirst = 4;
-const reservedLast = 1;
+const RESERVED_FIRST = 4;
+const RESERVED_LAST = 1;
 
 /** The range of a subnet's addresses that machines can use. */
 export function hostRange(cidr: string): { readonly first: number; readonly count: number } {
   const { first, last } = ipv4Range(cidr);
   return {
-    first: first + reservedFirst,
-    count: Math.max(0, last - first + 1 - reservedFirst - reservedLast),
+    first: first + RESERVED_FIRST,
+    count: Math.max(0, last - first + 1 - RESERVED_FIRST - RESERVED_LAST),
   };
 }
 

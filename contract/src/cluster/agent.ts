@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { Conditions } from '../faults/conditions.ts';
-import { AppliedFaults, FaultId, maxFaults } from '../faults/fault-id.ts';
+import { AppliedFaults, FaultId, MAX_FAULTS } from '../faults/fault-id.ts';
 import { AttackCommand, AttackConfig } from './attackers.ts';
 import { ClientName, RunningClient } from './clients.ts';
 import { TorrentSettings } from './cluster.ts';
@@ -22,7 +22,7 @@ import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
-import { maxDetailedTorrents, TorrentDetail } from './swarm-detail.ts';
+import { MAX_DETAILED_TORRENTS, TorrentDetail } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 /**
@@ -150,7 +150,7 @@ export const Report = z
     tally: ReputationTally.optional(),
     torrents: z.array(TorrentHolding).max(1_000),
     /** Present only after a response with `wantsDetail`. */
-    details: z.array(TorrentDetail).max(maxDetailedTorrents).optional(),
+    details: z.array(TorrentDetail).max(MAX_DETAILED_TORRENTS).optional(),
     /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
     selfTest: SelfTestReport.optional(),
     /** Results of finished scripts, repeated in the same way. */
@@ -179,7 +179,7 @@ const SetConditions = z.object({
     .array(
       z.object({ id: FaultId, conditions: Conditions, forMs: z.number().min(0), ageMs: z.number().min(0) }),
     )
-    .max(maxFaults),
+    .max(MAX_FAULTS),
 });
 export type SetConditions = z.infer<typeof SetConditions>;
 
@@ -285,7 +285,7 @@ export const ReportAnswer = z
     /** Asks the node to include its reputation table in the next report. */
     wantsReputation: z.literal(true).optional(),
     /** Asks the node to include the pieces and senders of these torrents in the next report. */
-    wantsDetail: z.array(InfoHash).max(maxDetailedTorrents).optional(),
+    wantsDetail: z.array(InfoHash).max(MAX_DETAILED_TORRENTS).optional(),
     /** Events up to this sequence are in the journal and need not be sent again. */
     eventsTaken: z.int().min(0),
     /** The control API's Lamport time, which the node merges into its own. */

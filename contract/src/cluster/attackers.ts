@@ -27,18 +27,18 @@ export function attacksWithoutEnd(behaviour: Behaviour | undefined): boolean {
 const Identities = z.int().min(1).max(2_000);
 const Groups = z.int().min(1).max(128);
 /** The spare addresses of a runner are enough for this many attackers. */
-const maxWithAddresses = 128;
-const maxIdentitiesPerGroup = 250;
+const MAX_WITH_ADDRESSES = 128;
+const MAX_IDENTITIES_PER_GROUP = 250;
 /** Each peer receives the addresses of all honest nodes, so the commands grow with the square of this. */
-const maxPeers = 1_000;
-const peersHint = 'Write a number of peers, or a share such as 30%.';
+const MAX_PEERS = 1_000;
+const PEERS_HINT = 'Write a number of peers, or a share such as 30%.';
 
 export const Attackers = z
   .strictObject({
     behaviour: Behaviour.describe('The attack that these peers perform.'),
     peers: z
-      .union([z.int().min(0).max(maxPeers), z.string().regex(/^\d{1,2}(\.\d{1,6})? ?%$/, peersHint)], {
-        error: peersHint,
+      .union([z.int().min(0).max(MAX_PEERS), z.string().regex(/^\d{1,2}(\.\d{1,6})? ?%$/, PEERS_HINT)], {
+        error: PEERS_HINT,
       })
       .default(1)
       .describe('Number of attacking peers, or their share of the initial peers, such as `30%`.'),
@@ -57,8 +57,8 @@ export const Attackers = z
         problem(field, `a ${entry.behaviour} attacker has only one address: remove this field`);
     }
     const { identities, groups } = addressCounts(entry);
-    if (identities > groups * maxIdentitiesPerGroup)
-      problem('identities', `a group holds at most ${maxIdentitiesPerGroup} identities: increase groups`);
+    if (identities > groups * MAX_IDENTITIES_PER_GROUP)
+      problem('identities', `a group holds at most ${MAX_IDENTITIES_PER_GROUP} identities: increase groups`);
   });
 export type Attackers = z.infer<typeof Attackers>;
 
@@ -145,13 +145,14 @@ function attackRefusal(
   if (!spec.attackers?.length) return undefined;
   const count = countAttackers(spec);
   if (count > spec.peers) return `There are ${count} attackers, but only ${spec.peers} peers. Add peers.`;
-  if (spec.peers > maxPeers) return `A cluster with attackers can have at most ${maxPeers} peers. Use fewer.`;
+  if (spec.peers > MAX_PEERS)
+    return `A cluster with attackers can have at most ${MAX_PEERS} peers. Use fewer.`;
   if (spec.network === undefined)
     return 'Attacks need a separate address for each machine. Add `network: {}`.';
   const entry = spec.attackers.find(({ behaviour }) => manyAddresses.has(behaviour));
   if (entry === undefined) return undefined;
-  if (count > maxWithAddresses)
-    return `A cluster with a ${entry.behaviour} attacker can have at most ${maxWithAddresses} attackers. Use fewer.`;
+  if (count > MAX_WITH_ADDRESSES)
+    return `A cluster with a ${entry.behaviour} attacker can have at most ${MAX_WITH_ADDRESSES} attackers. Use fewer.`;
   if (abilities.hasExtraAddresses) return undefined;
   return `A ${entry.behaviour} attacker needs extra addresses. Use the sim or process runner.`;
 }

@@ -4,8 +4,8 @@ import * as z from 'zod';
 export const ClientName = z.enum(['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']);
 export type ClientName = z.infer<typeof ClientName>;
 
-const maxPeers = 10_000;
-const Count = z.int().min(0).max(maxPeers);
+const MAX_PEERS = 10_000;
+const Count = z.int().min(0).max(MAX_PEERS);
 const ShellCommand = z.string().min(1).max(4_096);
 
 export const ClientMix = z
@@ -31,7 +31,7 @@ export const ClientMix = z
       (sum, count) => sum + count,
       customClient({ custom })?.peers ?? 0,
     );
-    return total >= 1 && total <= maxPeers;
+    return total >= 1 && total <= MAX_PEERS;
   }, 'a mix needs from 1 to 10,000 peers in total');
 export type ClientMix = z.infer<typeof ClientMix>;
 

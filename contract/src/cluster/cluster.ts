@@ -31,7 +31,7 @@ export const MachinePlacement = z
 export type MachinePlacement = z.infer<typeof MachinePlacement>;
 
 /** Max bootstrap slots per cluster, including slots added later. */
-export const maxBootstrap = 100;
+export const MAX_BOOTSTRAP = 100;
 
 export const ClusterSpec = z
   .strictObject({
@@ -39,7 +39,7 @@ export const ClusterSpec = z
     bootstrap: z
       .int()
       .min(1)
-      .max(maxBootstrap)
+      .max(MAX_BOOTSTRAP)
       .default(3)
       .describe('Number of bootstrap nodes. Prefer an odd number, because elections need a majority.'),
     index: z

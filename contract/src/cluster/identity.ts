@@ -16,13 +16,13 @@ export const ClusterUid = z.string().regex(/^[0-9a-f]{32}$/);
 export const Role = z.enum(['bootstrap', 'index', 'peer']).meta({ id: 'Role' });
 export type Role = z.infer<typeof Role>;
 
-const slotPattern = `(${Role.options.join('|')})-[1-9][0-9]{0,5}`;
-const generationPattern = '[1-9][0-9]{0,9}';
+const SLOT_PATTERN = `(${Role.options.join('|')})-[1-9][0-9]{0,5}`;
+const GENERATION_PATTERN = '[1-9][0-9]{0,9}';
 
 /** `role-ordinal`: a place in the cluster that outlives the machine in it. */
 export const SlotName = z
   .string()
-  .regex(new RegExp(`^${slotPattern}$`), 'use a node name such as peer-1 or index-2')
+  .regex(new RegExp(`^${SLOT_PATTERN}$`), 'use a node name such as peer-1 or index-2')
   .meta({
     id: 'SlotName',
     description: 'A place in the cluster: role and ordinal, for instance bootstrap-2.',
@@ -38,7 +38,7 @@ export const MachineId = z
 export type MachineId = z.infer<typeof MachineId>;
 
 /** A MachineId as text, such as `bootstrap-2@1`. */
-export const MachineName = z.string().regex(new RegExp(`^${slotPattern}@${generationPattern}$`));
+export const MachineName = z.string().regex(new RegExp(`^${SLOT_PATTERN}@${GENERATION_PATTERN}$`));
 
 export function formatMachineId(machine: MachineId): string {
   return `${machine.slot}@${machine.generation}`;

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { Address, InfoHash, MachineName } from './identity.ts';
 
 /** Max blocked torrents per cluster. */
-export const maxBlocked = 1_000;
+export const MAX_BLOCKED = 1_000;
 
 export const IndexStatus = z
   .strictObject({
@@ -30,6 +30,6 @@ export const ServeIndex = z.object({
   exempt: z.array(Address.shape.host),
   /** The exemption covers only the cluster's torrents, so that one node cannot fill the index. */
   exemptTorrents: z.array(InfoHash),
-  blocked: z.array(InfoHash).max(maxBlocked),
+  blocked: z.array(InfoHash).max(MAX_BLOCKED),
 });
 export type ServeIndex = z.infer<typeof ServeIndex>;

@@ -1,10 +1,10 @@
 /** The codec of `PieceMap`. */
 import type { PieceMap } from './swarm-detail.ts';
 
-export const maxPieceBits = 2_048;
+export const MAX_PIECE_BITS = 2_048;
 
 export function encodePieceMap(pieceCount: number, has: (index: number) => boolean): PieceMap {
-  const bits = Math.min(pieceCount, maxPieceBits);
+  const bits = Math.min(pieceCount, MAX_PIECE_BITS);
   const bytes = new Uint8Array(Math.ceil(bits / 8));
   for (let bit = 0, index = 0; bit < bits; bit++) {
     let hasAll = true;
@@ -18,7 +18,7 @@ export function encodePieceMap(pieceCount: number, has: (index: number) => boole
 export function decodePieceMap({ pieceCount, bitfield }: PieceMap): boolean[] {
   const bytes = atob(bitfield);
   return Array.from(
-    { length: Math.min(pieceCount, maxPieceBits) },
+    { length: Math.min(pieceCount, MAX_PIECE_BITS) },
     (_, bit) => (bytes.charCodeAt(bit >> 3) & (0x80 >> (bit & 7))) !== 0,
   );
 }

@@ -39,9 +39,9 @@ export function thinSamples(samples: readonly Sample[], stepAt: (atMs: number) =
   return kept.filter((sample) => sample !== undefined);
 }
 
-const minuteMs = 60_000;
-const hourMs = 60 * minuteMs;
-const weekMs = 7 * 24 * hourMs;
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const WEEK_MS = 7 * 24 * HOUR_MS;
 
 /**
  * Keeps all samples of the last hour, one a minute for the last week, and the newest older one. If more than `max`
@@ -49,7 +49,7 @@ const weekMs = 7 * 24 * hourMs;
  */
 export function compactSamples(samples: readonly Sample[], nowMs: number, max: number): Sample[] {
   let kept = thinSamples(samples, (atMs) =>
-    nowMs - atMs > weekMs ? Infinity : nowMs - atMs > hourMs ? minuteMs : 0,
+    nowMs - atMs > WEEK_MS ? Infinity : nowMs - atMs > HOUR_MS ? MINUTE_MS : 0,
   );
   // A step grows with the sample's age. Powers of two keep the steps aligned between calls.
   for (let stepPerAge = 1 / 1_024; kept.length > max && stepPerAge < 1_024; stepPerAge *= 2)

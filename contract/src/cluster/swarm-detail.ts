@@ -1,19 +1,19 @@
 /** The pieces and transfers of one torrent. Nodes report them only while a caller asks. */
 import * as z from 'zod';
 import { Address, InfoHash, SlotName } from './identity.ts';
-import { maxPieceBits } from './piece-map.ts';
+import { MAX_PIECE_BITS } from './piece-map.ts';
 import { Amount } from './torrent-holding.ts';
 
 /** Max torrents of a cluster whose detail is reported at the same time. */
-export const maxDetailedTorrents = 4;
-export const maxSourcesPerNode = 16;
+export const MAX_DETAILED_TORRENTS = 4;
+export const MAX_SOURCES_PER_NODE = 16;
 
 export const PieceMap = z
   .object({
     pieceCount: z.int().min(0).describe('0 while the node has no metadata.'),
     bitfield: z
       .base64()
-      .max(4 * Math.ceil(maxPieceBits / 24))
+      .max(4 * Math.ceil(MAX_PIECE_BITS / 24))
       .describe(
         'One bit per piece, highest bit first, in base64. Above 2,048 pieces, each of 2,048 bits stands ' +
           'for a run of pieces, and is set if the node has them all.',
@@ -26,7 +26,7 @@ export type PieceMap = z.infer<typeof PieceMap>;
 export const TorrentDetail = z.object({
   infoHash: InfoHash,
   pieces: PieceMap,
-  sources: z.array(z.object({ address: Address, bytesPerSecond: Amount })).max(maxSourcesPerNode),
+  sources: z.array(z.object({ address: Address, bytesPerSecond: Amount })).max(MAX_SOURCES_PER_NODE),
 });
 export type TorrentDetail = z.infer<typeof TorrentDetail>;
 

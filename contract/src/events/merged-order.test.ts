@@ -27,49 +27,49 @@ function event({ at, kind, lamport, data = {} }: EventInput): ClusterEvent {
   } as ClusterEvent;
 }
 
-const a = 'bootstrap-1@1';
-const b = 'bootstrap-2@1';
-const c = 'bootstrap-3@1';
+const A = 'bootstrap-1@1';
+const B = 'bootstrap-2@1';
+const C = 'bootstrap-3@1';
 
 /** The events that follow a leader's death. */
 function healing(): ClusterEvent[] {
   const inputs: EventInput[] = [
-    { kind: 'node-joined', at: a, lamport: 1 },
-    { kind: 'node-joined', at: b, lamport: 2 },
-    { kind: 'node-dead', at: c, lamport: 10, data: { evidence: 'exited with status 137' } },
+    { kind: 'node-joined', at: A, lamport: 1 },
+    { kind: 'node-joined', at: B, lamport: 2 },
+    { kind: 'node-dead', at: C, lamport: 10, data: { evidence: 'exited with status 137' } },
     {
       kind: 'member-dead',
-      at: a,
+      at: A,
       lamport: 12,
-      data: { member: c, cause: 'evidence', detail: 'exited with status 137' },
+      data: { member: C, cause: 'evidence', detail: 'exited with status 137' },
     },
-    { kind: 'member-dead', at: b, lamport: 12, data: { member: c, cause: 'evidence' } },
-    { kind: 'election-started', at: a, lamport: 20, data: { term: 5, phase: 'pre-vote' } },
-    { kind: 'election-started', at: a, lamport: 24, data: { term: 5, phase: 'vote' } },
-    { kind: 'vote-granted', at: b, lamport: 27, data: { term: 5, candidate: a } },
-    { kind: 'leader-changed', at: a, lamport: 30, data: { term: 5, leader: a } },
-    { kind: 'elected', at: a, lamport: 31, data: { term: 5 } },
-    { kind: 'lease-granted', at: a, lamport: 35, data: { term: 5 } },
-    { kind: 'leader-changed', at: b, lamport: 34, data: { term: 5, leader: a } },
-    { kind: 'agent-lease-granted', at: a, lamport: 38, data: { term: 5, durationMs: 5_000 } },
-    { kind: 'redeployment-asked', at: a, lamport: 39, data: { slot: 'bootstrap-3', generation: 1, term: 5 } },
+    { kind: 'member-dead', at: B, lamport: 12, data: { member: C, cause: 'evidence' } },
+    { kind: 'election-started', at: A, lamport: 20, data: { term: 5, phase: 'pre-vote' } },
+    { kind: 'election-started', at: A, lamport: 24, data: { term: 5, phase: 'vote' } },
+    { kind: 'vote-granted', at: B, lamport: 27, data: { term: 5, candidate: A } },
+    { kind: 'leader-changed', at: A, lamport: 30, data: { term: 5, leader: A } },
+    { kind: 'elected', at: A, lamport: 31, data: { term: 5 } },
+    { kind: 'lease-granted', at: A, lamport: 35, data: { term: 5 } },
+    { kind: 'leader-changed', at: B, lamport: 34, data: { term: 5, leader: A } },
+    { kind: 'agent-lease-granted', at: A, lamport: 38, data: { term: 5, durationMs: 5_000 } },
+    { kind: 'redeployment-asked', at: A, lamport: 39, data: { slot: 'bootstrap-3', generation: 1, term: 5 } },
     {
       kind: 'redeployment-accepted',
       at: 'bootstrap-3@2',
       lamport: 42,
-      data: { from: 1, term: 5, by: a },
+      data: { from: 1, term: 5, by: A },
     },
     // A retry after a late response. It is not the cause of any event.
-    { kind: 'redeployment-asked', at: a, lamport: 43, data: { slot: 'bootstrap-3', generation: 1, term: 5 } },
+    { kind: 'redeployment-asked', at: A, lamport: 43, data: { slot: 'bootstrap-3', generation: 1, term: 5 } },
     {
       kind: 'configuration-adopted',
-      at: b,
+      at: B,
       lamport: 46,
-      data: { version: 2, added: 'bootstrap-3@2', removed: c },
+      data: { version: 2, added: 'bootstrap-3@2', removed: C },
     },
-    { kind: 'generation-over', at: c, lamport: 50, data: { member: c, newGeneration: 2 } },
+    { kind: 'generation-over', at: C, lamport: 50, data: { member: C, newGeneration: 2 } },
     { kind: 'ring-changed', at: 'bootstrap-4@1', lamport: 60, data: { change: 'promoted', version: 3 } },
-    { kind: 'configuration-adopted', at: b, lamport: 62, data: { version: 3 } },
+    { kind: 'configuration-adopted', at: B, lamport: 62, data: { version: 3 } },
   ];
   return inputs.map(event);
 }
@@ -83,17 +83,17 @@ function described(ordered: readonly ClusterEvent[]): string[] {
 describe('the merged order', () => {
   it('sorts by timestamp, then origin, then sequence', () => {
     const events = [
-      event({ kind: 'elected', at: b, lamport: 7 }),
-      event({ kind: 'node-joined', at: b, lamport: 7 }),
-      event({ kind: 'elected', at: a, lamport: 7 }),
-      event({ kind: 'lease-lost', at: a, lamport: 7 }),
-      event({ kind: 'elected', at: b, lamport: 3 }),
+      event({ kind: 'elected', at: B, lamport: 7 }),
+      event({ kind: 'node-joined', at: B, lamport: 7 }),
+      event({ kind: 'elected', at: A, lamport: 7 }),
+      event({ kind: 'lease-lost', at: A, lamport: 7 }),
+      event({ kind: 'elected', at: B, lamport: 3 }),
     ];
     expect(mergedOrder(events).map((each) => [each.lamport, originOf(each), each.kind])).toEqual([
-      [3, b, 'elected'],
-      [7, a, 'elected'],
-      [7, a, 'lease-lost'],
-      [7, b, 'elected'],
+      [3, B, 'elected'],
+      [7, A, 'elected'],
+      [7, A, 'lease-lost'],
+      [7, B, 'elected'],
       [7, 'control-api', 'node-joined'],
     ]);
   });
@@ -112,28 +112,28 @@ describe('the merged order', () => {
 describe('causes', () => {
   it('are found only when an effect identifies its cause', () => {
     expect(described(mergedOrder(healing()))).toEqual([
-      `member-dead ${a} < node-joined control-api`,
-      `member-dead ${a} < node-dead control-api`,
+      `member-dead ${A} < node-joined control-api`,
+      `member-dead ${A} < node-dead control-api`,
       // This event has no `detail`, so it cannot be linked to node-dead.
-      `member-dead ${b} < node-joined control-api`,
-      `vote-granted ${b} < election-started ${a}`,
-      `elected ${a} < election-started ${a}`,
-      `leader-changed ${b} < elected ${a}`,
+      `member-dead ${B} < node-joined control-api`,
+      `vote-granted ${B} < election-started ${A}`,
+      `elected ${A} < election-started ${A}`,
+      `leader-changed ${B} < elected ${A}`,
       'lease-granted control-api < elected bootstrap-1@1',
-      `agent-lease-granted ${a} < lease-granted control-api`,
-      `redeployment-accepted control-api < redeployment-asked ${a}`,
-      `configuration-adopted ${b} < redeployment-accepted control-api`,
-      `generation-over ${c} < redeployment-accepted control-api`,
-      `configuration-adopted ${b} < ring-changed control-api`,
+      `agent-lease-granted ${A} < lease-granted control-api`,
+      `redeployment-accepted control-api < redeployment-asked ${A}`,
+      `configuration-adopted ${B} < redeployment-accepted control-api`,
+      `generation-over ${C} < redeployment-accepted control-api`,
+      `configuration-adopted ${B} < ring-changed control-api`,
     ]);
   });
 
   it('include a leader transfer if the election had no pre-vote', () => {
-    const transfer = event({ kind: 'leader-transfer', at: a, lamport: 5, data: { term: 6, to: b } });
+    const transfer = event({ kind: 'leader-transfer', at: A, lamport: 5, data: { term: 6, to: B } });
     const candidacy = (lamport: number, phase: string) =>
-      event({ kind: 'election-started', at: b, lamport, data: { term: 6, phase } });
+      event({ kind: 'election-started', at: B, lamport, data: { term: 6, phase } });
     expect(described([transfer, candidacy(8, 'vote')])).toEqual([
-      `election-started ${b} < leader-transfer ${a}`,
+      `election-started ${B} < leader-transfer ${A}`,
     ]);
     expect(described([transfer, candidacy(3, 'pre-vote'), candidacy(8, 'vote')])).toEqual([]);
   });

@@ -6,7 +6,7 @@
  * concurrent, and their origin breaks the tie.
  */
 
-import { controlApiNode } from '../faults/fault.ts';
+import { CONTROL_API_NODE } from '../faults/fault.ts';
 import { type ClusterEvent, type JournalEvent, reporterOf } from './events.ts';
 
 /** The fields that determine an event's order and causes. */
@@ -20,7 +20,7 @@ export interface Causation {
 
 /** The source of an event's timestamp: `control-api` or a machine such as `bootstrap-2@1`. */
 export function originOf(event: JournalEvent): string {
-  return reporterOf(event) === 'control-api' ? controlApiNode : `${event.slot}@${event.generation}`;
+  return reporterOf(event) === 'control-api' ? CONTROL_API_NODE : `${event.slot}@${event.generation}`;
 }
 
 /** Sorts events by Lamport timestamp, then origin, then journal sequence. */
@@ -83,7 +83,7 @@ export class Causes<E extends StampedEvent = StampedEvent> {
       if (phase === 'pre-vote') this.#preVotes.add(`${term} ${origin}`);
     }
     // A machine's first event always follows its join.
-    if (origin !== controlApiNode && !this.#begun.has(origin)) names.push(`joined ${origin}`);
+    if (origin !== CONTROL_API_NODE && !this.#begun.has(origin)) names.push(`joined ${origin}`);
     this.#begun.add(origin);
     return names;
   }
@@ -101,7 +101,7 @@ function nameOf({ kind, slot, generation, data }: StampedEvent, origin: string):
     case 'lease-granted':
       return `lease ${data.term}`;
     case 'node-dead':
-      return `death ${slot}@${generation} ${data.evidence.slice(0, maxTextLength)}`;
+      return `death ${slot}@${generation} ${data.evidence.slice(0, MAX_TEXT_LENGTH)}`;
     case 'redeployment-asked':
       return `asked ${data.term} ${data.slot}@${data.generation} ${origin}`;
     case 'redeployment-accepted':
@@ -157,7 +157,7 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
 }
 
 /** Agents truncate event text to this length. */
-const maxTextLength = 400;
+const MAX_TEXT_LENGTH = 400;
 
 function compare(one: string, other: string): number {
   return one < other ? -1 : Number(one > other);

@@ -2,15 +2,15 @@
 import type * as core from '@skep/p2p-core/host';
 import * as z from 'zod';
 
-export const maxDelayMs = 600_000;
+export const MAX_DELAY_MS = 600_000;
 /** Max addresses in a list. It exceeds the number of machines in the largest possible cluster. */
-export const maxRemotes = 11_000;
+export const MAX_REMOTES = 11_000;
 
 /** A schema for every field of `T`. The compiler reports fields that are missing or do not fit. */
 type Fields<T> = { [K in keyof Required<T>]: z.ZodType<T[K]> };
 
 const Rate = z.number().min(0).max(1);
-const DelayMs = z.number().min(0).max(maxDelayMs);
+const DelayMs = z.number().min(0).max(MAX_DELAY_MS);
 const BytesPerSecond = z.number().min(1).max(1e12);
 
 export const LinkConditions = z.strictObject({
@@ -41,7 +41,7 @@ export const PathConditions = z.strictObject({
     z
       .array(z.union([z.ipv4(), z.ipv6()]))
       .min(1)
-      .max(maxRemotes)
+      .max(MAX_REMOTES)
       .readonly(),
   ]),
   ...PathImpairments.shape,
@@ -70,7 +70,7 @@ export const SkewMs = z.number().min(-31_536_000_000).max(31_536_000_000);
 export const Conditions = z
   .strictObject({
     link: LinkConditions.optional(),
-    paths: z.array(PathConditions).max(maxRemotes).readonly().optional(),
+    paths: z.array(PathConditions).max(MAX_REMOTES).readonly().optional(),
     clock: z.strictObject({ skewMs: SkewMs.optional() } satisfies Fields<core.ClockConditions>).optional(),
     disk: DiskConditions.optional(),
   } satisfies Fields<core.Conditions>)

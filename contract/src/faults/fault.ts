@@ -4,17 +4,17 @@
  */
 import * as z from 'zod';
 import { SlotName } from '../cluster/identity.ts';
-import { DiskConditions, LinkConditions, maxRemotes, PathImpairments, SkewMs } from './conditions.ts';
+import { DiskConditions, LinkConditions, MAX_REMOTES, PathImpairments, SkewMs } from './conditions.ts';
 import { FaultId } from './fault-id.ts';
 
 /** The name of the control API in a fault's node lists. */
-export const controlApiNode = 'control-api';
+export const CONTROL_API_NODE = 'control-api';
 
 /**
  * A slot, or `control-api`. Crash, pause and restart affect only the slot's current machine. Other faults
  * also affect a replacement that starts while they are active.
  */
-export const FaultNode = z.union([SlotName, z.literal(controlApiNode)]).meta({
+export const FaultNode = z.union([SlotName, z.literal(CONTROL_API_NODE)]).meta({
   id: 'FaultNode',
   description: 'A slot, for instance bootstrap-2, or control-api.',
 });
@@ -23,12 +23,12 @@ export type FaultNode = z.infer<typeof FaultNode>;
 const Slots = z
   .array(SlotName)
   .min(1)
-  .max(maxRemotes)
+  .max(MAX_REMOTES)
   .describe('The affected nodes. This fault does not support the control API.');
-const Nodes = z.array(FaultNode).min(1).max(maxRemotes).describe('The affected nodes.');
+const Nodes = z.array(FaultNode).min(1).max(MAX_REMOTES).describe('The affected nodes.');
 /** One day. Permanent conditions belong in the cluster's network spec. */
-const maxDurationMs = 86_400_000;
-const ForMs = z.int().min(1).max(maxDurationMs).describe('Duration of the fault.');
+const MAX_DURATION_MS = 86_400_000;
+const ForMs = z.int().min(1).max(MAX_DURATION_MS).describe('Duration of the fault.');
 
 const CrashFault = z.strictObject({
   kind: z.literal('crash').describe("Kills the machine's process immediately."),
@@ -96,7 +96,7 @@ const ClockFault = z.strictObject({
   kind: z.literal('clock').describe('Shifts the wall clock. Monotonic time is not affected.'),
   nodes: Slots,
   skewMs: SkewMs.describe('Offset added to the wall clock. It may be negative.'),
-  forMs: ForMs.default(maxDurationMs).describe('Duration of the fault.'),
+  forMs: ForMs.default(MAX_DURATION_MS).describe('Duration of the fault.'),
 });
 
 const DiskFault = z
@@ -145,7 +145,7 @@ export type FaultView = z.infer<typeof FaultView>;
  * that stays wrong.
  */
 export function faultDurationMs({ kind, forMs = 0 }: { kind: Fault['kind']; forMs?: number }): number {
-  return kind === 'clock' && forMs === maxDurationMs ? 0 : forMs;
+  return kind === 'clock' && forMs === MAX_DURATION_MS ? 0 : forMs;
 }
 
 function hasAny(fields: object): boolean {

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { Role, SlotName } from '../cluster/identity.ts';
 import { LinkConditions, PathImpairments } from './conditions.ts';
-import { controlApiNode, type FaultNode } from './fault.ts';
+import { CONTROL_API_NODE, type FaultNode } from './fault.ts';
 import { type AwsRegion, awsRegions, regionLatencyMs } from './region-latencies.ts';
 
 const LatencyMs = z.number().min(0).max(60_000);
@@ -78,7 +78,7 @@ export function latencyBetweenMs({ latencyMs }: NetworkSpec, one: FaultNode, oth
 
 /** Assigns the slots of each role to the regions in turn. The control API is in the first region. */
 export function regionOf(regions: readonly AwsRegion[], node: FaultNode): AwsRegion {
-  const ordinal = node === controlApiNode ? 1 : Number(node.slice(node.indexOf('-') + 1));
+  const ordinal = node === CONTROL_API_NODE ? 1 : Number(node.slice(node.indexOf('-') + 1));
   return regions[(ordinal - 1) % regions.length]!;
 }
 

@@ -14,7 +14,7 @@ type Examples = {
   [N in EndpointName]: BodyExample<Endpoints[N]> & ResponseExample<Endpoints[N]['response']>;
 };
 
-const { atMs, infoHash, machine, secret } = the;
+const { AT_MS: atMs, INFO_HASH: infoHash, machine, secret } = the;
 
 /** Parameters with the same name share an example. */
 export const parameterExamples = {
@@ -27,7 +27,7 @@ export const parameterExamples = {
   redeployment: the.redeployment.id,
   test: the.testRun.id,
   upload: '3d8b06f1a47c92e5',
-  ticket: the.ticket,
+  ticket: the.TICKET,
   study: the.study.id,
   run: the.run.id,
   generation: 1,
@@ -44,7 +44,7 @@ export const parameterExamples = {
   page: 'index-1@1:20',
 } satisfies Record<ParameterName, string | number>;
 
-const report = '<!doctype html><title>one-leech</title>…';
+const REPORT = '<!doctype html><title>one-leech</title>…';
 
 export const examples: Examples = {
   health: { response: { ok: true, version: '1.2.3', wallTimeMs: atMs } },
@@ -66,7 +66,7 @@ export const examples: Examples = {
     },
     response: {
       revision: '6b1d',
-      commands: [{ kind: 'hold-torrent', infoHash, magnet: the.magnet }],
+      commands: [{ kind: 'hold-torrent', infoHash, magnet: the.MAGNET }],
       eventsTaken: 0,
       lamport: 13,
     },
@@ -103,7 +103,7 @@ export const examples: Examples = {
   cancelRedeployment: { response: { ...the.redeployment, state: 'cancelled' } },
   redeployNode: { response: { ...the.redeployment, askedBy: 'operator', cause: 'operator' } },
   addTorrent: {
-    body: { metainfo: the.metainfo, seeds: [{ slot: 'peer-1', contentRoot: '/srv/content' }] },
+    body: { metainfo: the.METAINFO, seeds: [{ slot: 'peer-1', contentRoot: '/srv/content' }] },
     response: the.torrent,
   },
   listTorrents: { response: [the.torrent] },
@@ -124,13 +124,13 @@ export const examples: Examples = {
     response: `event: event\nid: ${the.event.sequence}\ndata: ${JSON.stringify(the.event)}\n\n`,
   },
   uploadPart: {
-    body: { name: the.file.name, offset: 0, data: btoa(the.content) },
+    body: { name: the.file.name, offset: 0, data: btoa(the.CONTENT) },
     response: { lengthBytes: the.file.lengthBytes },
   },
   importTorrent: { body: the.source, response: { ...the.torrent, seeds: [] } },
   setTorrentSettings: { body: the.settings, response: { ...the.torrent, settings: the.settings } },
   copyTorrent: { response: the.fileList },
-  getFile: { response: the.content },
+  getFile: { response: the.CONTENT },
   listDownloads: { response: [the.download] },
   addDownload: { body: the.source, response: the.download },
   setDownloadSettings: { body: the.settings, response: the.download },
@@ -141,7 +141,7 @@ export const examples: Examples = {
   setSeedboxSettings: { body: the.seedbox, response: the.seedbox },
   search: {
     response: {
-      results: [{ ...the.file, fileCount: 1, seeds: 1, magnet: the.magnet }],
+      results: [{ ...the.file, fileCount: 1, seeds: 1, magnet: the.MAGNET }],
       answeredBy: { slot: 'index-1', generation: 1 },
       isPartial: false,
     },
@@ -149,17 +149,17 @@ export const examples: Examples = {
   listBlocked: { response: [infoHash] },
   blockTorrent: {},
   unblockTorrent: {},
-  createStudy: { body: { scenario: the.scenario, runner: 'sim', repeats: 1 }, response: the.study },
+  createStudy: { body: { scenario: the.SCENARIO, runner: 'sim', repeats: 1 }, response: the.study },
   listStudies: { response: { items: [the.study] } },
   getStudy: { response: the.study },
   cancelStudy: {
     response: { ...the.study, state: 'cancelled', runs: { ...the.study.runs, queued: 0, cancelled: 1 } },
   },
   getStudyAnswer: { response: the.answer },
-  getStudyReport: { response: report },
+  getStudyReport: { response: REPORT },
   getStudyTable: { response: 'run,variant,seed,verdict,…\n1,one-leech,1,passed,…\n' },
-  listScenarios: { response: [{ ...the.about, text: the.scenario, runs: 1, runners: ['sim', 'process'] }] },
-  createRun: { body: { scenario: the.scenario, runner: 'sim' }, response: the.run },
+  listScenarios: { response: [{ ...the.about, text: the.SCENARIO, runs: 1, runners: ['sim', 'process'] }] },
+  createRun: { body: { scenario: the.SCENARIO, runner: 'sim' }, response: the.run },
   listRuns: { response: { items: [the.run] } },
   getRun: { response: the.run },
   cancelRun: { response: { ...the.run, state: 'cancelled' } },
@@ -172,5 +172,5 @@ export const examples: Examples = {
   listRunSamples: {
     response: { items: [{ atMs: 1_000, ...machine, state: 'serving', torrents: [] }], next: 1 },
   },
-  getRunReport: { response: report },
+  getRunReport: { response: REPORT },
 };

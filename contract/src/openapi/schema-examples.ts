@@ -17,20 +17,20 @@ import type { ClusterEvent } from '../events/events.ts';
 import type { FaultView } from '../faults/fault.ts';
 import type { StudyAnswer } from '../study/study-answer.ts';
 
-export const atMs = 1_767_225_600_000;
+export const AT_MS = 1_767_225_600_000;
 export const secret = '5ec2e7a1'.repeat(8);
 export const machine = { slot: 'bootstrap-1', generation: 1 };
 
-export const content = 'Hello, world!\n';
+export const CONTENT = 'Hello, world!\n';
 /** The torrent of a file hello.txt with that content. */
-export const metainfo =
+export const METAINFO =
   'ZDQ6aW5mb2Q2Omxlbmd0aGkxNGU0Om5hbWU5OmhlbGxvLnR4dDEyOnBpZWNlIGxlbmd0aGkxNjM4NGU2OnBpZWNlczIwOgn6yNv9J72bTSOgDrZIqnUXiVNtZWU=';
-export const infoHash = '20bdbba26d5565a121ddd8f75a3d5008e9cbe576';
-export const magnet = `magnet:?xt=urn:btih:${infoHash}&dn=hello.txt`;
-export const ticket = `${infoHash}.0.${atMs}.${secret}`;
-export const file = { infoHash, name: 'hello.txt', lengthBytes: content.length };
-export const source: TorrentSource = { kind: 'magnet', magnet };
-export const torrent: TorrentView = { ...file, magnet, seeds: ['peer-1'], leeches: 'all' };
+export const INFO_HASH = '20bdbba26d5565a121ddd8f75a3d5008e9cbe576';
+export const MAGNET = `magnet:?xt=urn:btih:${INFO_HASH}&dn=hello.txt`;
+export const TICKET = `${INFO_HASH}.0.${AT_MS}.${secret}`;
+export const file = { infoHash: INFO_HASH, name: 'hello.txt', lengthBytes: CONTENT.length };
+export const source: TorrentSource = { kind: 'magnet', magnet: MAGNET };
+export const torrent: TorrentView = { ...file, magnet: MAGNET, seeds: ['peer-1'], leeches: 'all' };
 export const pieces = { pieceCount: 1, bitfield: 'gA==' };
 export const counters = { haveBytes: 14, downloadedBytes: 14, uploadedBytes: 0 };
 const holding: TorrentHolding = {
@@ -46,13 +46,18 @@ const holding: TorrentHolding = {
 const limits = { uploadBytesPerSecond: 1_000_000, downloadBytesPerSecond: 0 };
 export const settings = { stopped: false, ...limits };
 export const seedbox: SeedboxSettings = { ...limits, folder: '/srv/downloads', ratio: 2 };
-export const download: DownloadView = { ...holding, magnet, path: '/srv/downloads/hello.txt', settings };
+export const download: DownloadView = {
+  ...holding,
+  magnet: MAGNET,
+  path: '/srv/downloads/hello.txt',
+  settings,
+};
 export const fileList: FileList = {
   progress: 1,
-  files: [{ path: file.name, lengthBytes: file.lengthBytes, url: `/v1/files/${ticket}` }],
+  files: [{ path: file.name, lengthBytes: file.lengthBytes, url: `/v1/files/${TICKET}` }],
 };
 
-export const lease: LeaseView = { term: 1, holder: 'bootstrap-1@1', held: true, untilMs: atMs + 5_000 };
+export const lease: LeaseView = { term: 1, holder: 'bootstrap-1@1', held: true, untilMs: AT_MS + 5_000 };
 export const node: NodeView = {
   slot: 'peer-1',
   role: 'peer',
@@ -69,7 +74,7 @@ export const cluster: ClusterView = {
   uid: '9f2c41d07be84a35a6d1c08e5b7f3a92',
   state: 'active',
   spec: ClusterSpec.parse(spec),
-  createdAtMs: atMs,
+  createdAtMs: AT_MS,
   lease,
   nodes: [
     { ...node, ...machine, role: 'bootstrap', address: { host: '127.0.0.1', port: 6878 }, torrents: [] },
@@ -79,7 +84,7 @@ export const cluster: ClusterView = {
 export const event: ClusterEvent = {
   sequence: 7,
   cluster: spec.name,
-  atMs,
+  atMs: AT_MS,
   kind: 'node-serving',
   ...machine,
   lamport: 12,
@@ -96,20 +101,20 @@ export const redeployment: RedeploymentView = {
   reason: 'exit code 1',
   state: 'launching',
   attempts: 1,
-  times: { askedMs: atMs, acceptedMs: atMs + 2 },
+  times: { askedMs: AT_MS, acceptedMs: AT_MS + 2 },
 };
 export const fault: FaultView = {
   id: '1',
   fault: { kind: 'degrade', nodes: ['peer-1'], delayMs: 50, forMs: 60_000 },
   state: 'active',
-  injectedAtMs: atMs,
-  untilMs: atMs + 60_000,
+  injectedAtMs: AT_MS,
+  untilMs: AT_MS + 60_000,
 };
 export const testRun: SelfTestRun = {
   id: '7c1e5a90d3b2f648',
   state: 'running',
-  startedAtMs: atMs,
-  untilMs: atMs + 30_000,
+  startedAtMs: AT_MS,
+  untilMs: AT_MS + 30_000,
   nodes: 2,
   results: [],
 };
@@ -133,7 +138,7 @@ export const reputation: ReputationView = {
 };
 
 export const about = { name: 'one-leech', question: 'How long does one download take?' };
-export const scenario = `name: ${about.name}
+export const SCENARIO = `name: ${about.name}
 question: ${about.question}
 cluster: { bootstrap: 1, peers: 2 }
 content: [{ name: image.bin, bytes: 1 MiB, seeders: 1 }]
@@ -143,7 +148,7 @@ export const study: StudyView = {
   ...about,
   id: 'first',
   runner: 'sim',
-  createdAtMs: atMs,
+  createdAtMs: AT_MS,
   state: 'queued',
   runs: { queued: 1, running: 0, cancelling: 0, finished: 0, cancelled: 0 },
 };
@@ -164,7 +169,7 @@ export const answer: StudyAnswer = {
   sentence: 'The median download took 1.2 s.',
   warnings: [],
   expectations: [{ expectation: 'downloads', outcome: 'passed', detail: '1 of 1 downloads finished.' }],
-  scenario,
+  scenario: SCENARIO,
   command: 'skep run one-leech.yaml',
   metrics: [{ name: 'downloadMedian', label: 'Median download time' }],
   variants: [

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { clientFaultRefusal } from '../cluster/client-support.ts';
 import type { Role } from '../cluster/identity.ts';
-import { controlApiNode, Fault, faultDurationMs } from '../faults/fault.ts';
+import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isRunMetric, metrics } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
@@ -147,7 +147,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
 }
 
 /** Max executions of one entry, and max peers that it adds. */
-const maxPerEntry = 10_000;
+const MAX_PER_ENTRY = 10_000;
 
 function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
   const { atMs, everyMs, untilMs, afterMs, when, fault, addContent, churn } = entry;
@@ -167,8 +167,8 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
       [!repeats && untilMs !== undefined, 'until', 'this entry does not repeat: add every'],
       [!when && afterMs !== undefined, 'after', 'this delay follows a condition: add when, or use at'],
       [count === 0, 'until', 'this is before the first action: increase until'],
-      [count > maxPerEntry, 'every', `an entry can act at most ${maxPerEntry} times: increase every`],
-      [peersAdded([entry]) > maxPerEntry, '', `an entry can add at most ${maxPerEntry} peers`],
+      [count > MAX_PER_ENTRY, 'every', `an entry can act at most ${MAX_PER_ENTRY} times: increase every`],
+      [peersAdded([entry]) > MAX_PER_ENTRY, '', `an entry can add at most ${MAX_PER_ENTRY} peers`],
       [
         endMs >= plan.limitMs,
         repeats ? 'until' : 'at',
@@ -189,7 +189,7 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
     return data;
   });
   for (const choice of choicesOf(condition.of ?? [])) {
-    const isMeasurable = typeof choice === 'string' && choice !== controlApiNode;
+    const isMeasurable = typeof choice === 'string' && choice !== CONTROL_API_NODE;
     const message = isMeasurable ? choiceProblem(choice, countNodes(plan)) : 'name a slot, a role or leader';
     if (message !== undefined) found.push({ path: ['of'], message });
   }
@@ -237,7 +237,9 @@ function countNodes({ cluster, timeline }: ScenarioPlan): Record<Role, number> {
 function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
   const counts = countNodes(plan);
   const found = broken([
-    choicesOf(fault.nodes).includes(controlApiNode) && fault.kind !== 'partition' && fault.kind !== 'degrade',
+    choicesOf(fault.nodes).includes(CONTROL_API_NODE) &&
+      fault.kind !== 'partition' &&
+      fault.kind !== 'degrade',
     'nodes',
     `a ${fault.kind} fault cannot affect the control API: use a partition to take it away`,
   ]);
@@ -281,7 +283,7 @@ function choiceProblem(choice: NodeChoice, counts: Readonly<Record<Role, number>
   }
   const [role, ordinal] = choice.split('-');
   if (counts[choice as Role] === 0) return `there are no ${choice} nodes in this scenario`;
-  if (ordinal === undefined || choice === controlApiNode) return undefined;
+  if (ordinal === undefined || choice === CONTROL_API_NODE) return undefined;
   return Number(ordinal) <= counts[role as Role] ? undefined : `there is no ${choice} in this scenario`;
 }
 

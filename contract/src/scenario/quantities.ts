@@ -26,13 +26,13 @@ export const SignedDuration = z
   .union([z.literal(0), amount(signedTimes)], { error: times.hint })
   .describe('A positive or negative time, with its unit: 30s, -2m.');
 
-const shareHint = 'Write a share such as 90% or 0.9.';
+const SHARE_HINT = 'Write a share such as 90% or 0.9.';
 const Percentage = z
   .string()
-  .regex(/^\d{1,3}(\.\d{1,6})? ?%$/, shareHint)
+  .regex(/^\d{1,3}(\.\d{1,6})? ?%$/, SHARE_HINT)
   .transform((text) => Number.parseFloat(text) / 100);
 
 /** A share from 0 to 1: `90%` or `0.9`. */
 export const Share = z
-  .union([z.number(), Percentage], { error: shareHint })
-  .refine((share) => share >= 0 && share <= 1, shareHint);
+  .union([z.number(), Percentage], { error: SHARE_HINT })
+  .refine((share) => share >= 0 && share <= 1, SHARE_HINT);

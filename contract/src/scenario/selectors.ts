@@ -3,12 +3,12 @@ import * as z from 'zod';
 import { Role } from '../cluster/identity.ts';
 import { Fault } from '../faults/fault.ts';
 
-const nodeHint = 'Name a slot such as peer-3, or use bootstrap, index, peer, leader or control-api.';
+const NODE_HINT = 'Name a slot such as peer-3, or use bootstrap, index, peer, leader or control-api.';
 
 /** A slot, a role (all its slots), the current leader, or the control API. */
 const NodeWord = z
   .string()
-  .regex(new RegExp(`^((${Role.options.join('|')})(-[1-9][0-9]{0,5})?|leader|control-api)$`), nodeHint);
+  .regex(new RegExp(`^((${Role.options.join('|')})(-[1-9][0-9]{0,5})?|leader|control-api)$`), NODE_HINT);
 
 const SomeNodes = z.strictObject({
   some: z
@@ -30,7 +30,7 @@ export const NodeSelector = z
         .min(1)
         .max(1_000),
     ],
-    { error: `${nodeHint} For random nodes, write {some: 3, of: peer}.` },
+    { error: `${NODE_HINT} For random nodes, write {some: 3, of: peer}.` },
   )
   .describe(
     'Use a slot, a role, `leader`, `control-api`, a random choice such as `{some: 3, of: peer}`, or a list of these.',

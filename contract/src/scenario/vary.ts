@@ -22,7 +22,7 @@ const ListedVariant = z.strictObject({
 export const Vary = z.union([VaryParameters, z.array(ListedVariant).min(1)]);
 export type Vary = z.infer<typeof Vary>;
 
-export const maxRepeats = 10_000;
+export const MAX_REPEATS = 10_000;
 
 export const studyFields = {
   vary: Vary.optional().describe(
@@ -33,7 +33,7 @@ export const studyFields = {
   repeats: z
     .int()
     .min(1)
-    .max(maxRepeats)
+    .max(MAX_REPEATS)
     .optional()
     .describe('Number of runs of each variant, each with another random seed. By default, 1.'),
 };

@@ -26,7 +26,7 @@ export const bundleFiles = {
   samples: 'samples.ndjson',
 } as const;
 
-export const bundleFormat = 1;
+export const BUNDLE_FORMAT = 1;
 
 /** Milliseconds since the cluster became ready, by the runner's clock. Negative during startup. */
 const RunTimeMs = z.number();
@@ -139,7 +139,7 @@ export type Verdict = z.infer<typeof Verdict>;
 
 export const RunRecord = z
   .strictObject({
-    format: z.literal(bundleFormat),
+    format: z.literal(BUNDLE_FORMAT),
     scenario: z.string(),
     seed: z.string(),
     runner: RunnerName,

@@ -57,7 +57,7 @@ const none: readonly Silent[] = [];
  */
 const commandAllowance = { perSecond: 4_000_000, burst: 60_000_000 };
 /** Interval between checks of a machine that has used up its command allowance. */
-const pollMs = 1_000;
+const POLL_MS = 1_000;
 
 export class AgentReports {
   readonly reputation: ReputationQuestions;
@@ -146,7 +146,7 @@ export class AgentReports {
         const isReleased = signal.aborted || wakeups.closed || this.#newest.get(key) !== self;
         if (isReleased || this.reputation.takeUnsent(key) || leftMs <= 0)
           return { revision: report.revision, eventsTaken };
-        const waitMs = isChanged ? Math.min(leftMs, pollMs) : leftMs;
+        const waitMs = isChanged ? Math.min(leftMs, POLL_MS) : leftMs;
         await wakeups.wait([rowsTopic(record.uid), silenceTopic(record.uid), key], waitMs, signal);
       }
     } finally {

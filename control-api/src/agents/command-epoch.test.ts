@@ -11,7 +11,7 @@ import { decideAddNode, decideRemoveNode, decideRingStep } from '../decisions/he
 import { decideExit, decideLaunched, decideStopped } from '../decisions/machine-life.ts';
 import { decideReport } from '../decisions/report.ts';
 import { decideAddTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
-import { apply, networkContext, reportOf, serving, t0 } from '../testing/serving-cluster.ts';
+import { apply, networkContext, reportOf, serving, T0 } from '../testing/serving-cluster.ts';
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 const infoHash = 'ab'.repeat(20);
@@ -37,7 +37,7 @@ it('advances on changes that affect commands, but not on routine commits', () =>
         `${machine.slot}@${machine.generation}`,
         {
           machine,
-          name: revisionOf(commandsFor(state, machine, networkContext, t0), hash),
+          name: revisionOf(commandsFor(state, machine, networkContext, T0), hash),
         },
       ]),
     );
@@ -47,7 +47,7 @@ it('advances on changes that affect commands, but not on routine commits', () =>
       'a lease is renewed',
       false,
       () =>
-        decideLease(state, { action: 'renew', holder: machineOf('bootstrap-1') as never, term: 5 }, t0 + 9),
+        decideLease(state, { action: 'renew', holder: machineOf('bootstrap-1') as never, term: 5 }, T0 + 9),
     ],
     [
       'a fault is injected',
@@ -61,30 +61,30 @@ it('advances on changes that affect commands, but not on routine commits', () =>
             knowsControlApi: false,
             reportedTerm: 0,
           },
-          t0,
+          T0,
         ),
     ],
-    ['a fault expires', true, () => decideFaultsDue(state, 0, t0 + 9)],
-    ['a bootstrap node stops', true, () => decideReport(state, { ...report, state: 'stopping' }, t0)],
+    ['a fault expires', true, () => decideFaultsDue(state, 0, T0 + 9)],
+    ['a bootstrap node stops', true, () => decideReport(state, { ...report, state: 'stopping' }, T0)],
     ['a torrent is added', true, () => decideAddTorrent(state, torrent)],
     ['a torrent is removed', true, () => decideRemoveTorrent(state, infoHash)],
-    ['a machine dies', true, () => decideExit(state, machineOf('bootstrap-2'), 'exit code 1', 0, t0)],
-    ['the dead machine is replaced', true, () => decideRedeployNode(state, inputFor('bootstrap-2'), t0)],
+    ['a machine dies', true, () => decideExit(state, machineOf('bootstrap-2'), 'exit code 1', 0, T0)],
+    ['the dead machine is replaced', true, () => decideRedeployNode(state, inputFor('bootstrap-2'), T0)],
     [
       'the old machine is gone',
       true,
-      () => decideStopped(state, [...state.effects.values()].find(({ kind }) => kind === 'stop')!, t0),
+      () => decideStopped(state, [...state.effects.values()].find(({ kind }) => kind === 'stop')!, T0),
     ],
     [
       'the new machine is launched',
       false,
       () =>
-        decideLaunched(state, [...state.effects.values()].find(({ kind }) => kind === 'launch')!, 'm', t0),
+        decideLaunched(state, [...state.effects.values()].find(({ kind }) => kind === 'launch')!, 'm', T0),
     ],
-    ['a slot is added', true, () => decideAddNode(state, { role: 'bootstrap' }, addresses, t0)],
-    ['the new slot is removed', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, t0)],
-    ['a voter is demoted', true, () => decideRemoveNode(state, 'bootstrap-3', reports, 0, t0)],
-    ['the demoted member leaves the ring', true, () => decideRingStep(state, reports, 0, t0)],
+    ['a slot is added', true, () => decideAddNode(state, { role: 'bootstrap' }, addresses, T0)],
+    ['the new slot is removed', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, T0)],
+    ['a voter is demoted', true, () => decideRemoveNode(state, 'bootstrap-3', reports, 0, T0)],
+    ['the demoted member leaves the ring', true, () => decideRingStep(state, reports, 0, T0)],
     [
       'events are reported',
       false,
@@ -96,10 +96,10 @@ it('advances on changes that affect commands, but not on routine commits', () =>
             machine: { slot: 'peer-1', generation: 1 },
             events: [{ sequence: 1, lamport: 1, kind: 'elected', data: {} }],
           },
-          t0,
+          T0,
         ),
     ],
-    ['the cluster is deleted', true, () => decideDelete(state, t0)],
+    ['the cluster is deleted', true, () => decideDelete(state, T0)],
   ];
   for (const [what, moves, decide] of steps) {
     const [before, epoch] = [names(), state.commandEpoch];

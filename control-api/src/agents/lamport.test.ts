@@ -1,6 +1,6 @@
-import { lamportHeader, lamportOf } from '@skep/contract';
+import { LAMPORT_HEADER, lamportOf } from '@skep/contract';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { adminToken, createWorld, type FakeAgent, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type FakeAgent, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 describe('Lamport time over HTTP', () => {
   let world: World;
@@ -8,13 +8,13 @@ describe('Lamport time over HTTP', () => {
 
   beforeEach(async () => {
     world = await createWorld();
-    await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
+    await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
     leader = await (await world.agent('bootstrap-1')).serve();
     await (await world.agent('peer-1')).serve();
   });
 
   const events = () =>
-    world.client(viewerToken).listEvents({ params: { cluster: 'bees' }, query: { limit: 1_000 } });
+    world.client(VIEWER_TOKEN).listEvents({ params: { cluster: 'bees' }, query: { limit: 1_000 } });
 
   const send = async (method: string, path: string, body: object, lamport?: number | string) => {
     const response = await world.api.handler(
@@ -22,7 +22,7 @@ describe('Lamport time over HTTP', () => {
         method,
         headers: {
           authorization: `Bearer ${leader.token}`,
-          ...(lamport === undefined ? {} : { [lamportHeader]: String(lamport) }),
+          ...(lamport === undefined ? {} : { [LAMPORT_HEADER]: String(lamport) }),
         },
         body: JSON.stringify(body),
       }),
@@ -97,7 +97,7 @@ describe('Lamport time over HTTP', () => {
   it('never dates an event before the creation of its cluster', async () => {
     const event = { sequence: 1, lamport: 5, kind: 'elected', data: { term: 1 }, ageMs: 1e15 };
     await leader.report('serving', { events: [event] });
-    const { createdAtMs } = await world.client(viewerToken).getCluster({ params: { cluster: 'bees' } });
+    const { createdAtMs } = await world.client(VIEWER_TOKEN).getCluster({ params: { cluster: 'bees' } });
     const recorded = (await events()).find(({ kind }) => kind === 'elected');
     expect(recorded!.happenedAtMs).toBe(createdAtMs);
   });

@@ -5,7 +5,7 @@ import { serving } from '../testing/serving-cluster.ts';
 import { Liveness } from './liveness.ts';
 import { Reachability } from './reachability.ts';
 
-const tickMs = 250;
+const TICK_MS = 250;
 
 /** Ticks from 0 to `untilMs` with reports at `reportsMs`. `stallMs` holds the start and end of a stall. */
 function simulate(
@@ -22,11 +22,11 @@ function simulate(
       atMs,
     );
   for (const slot of record.slots.keys()) report(slot, 0);
-  const reachability = new Reachability(liveness, tickMs);
+  const reachability = new Reachability(liveness, TICK_MS);
   reachability.start(0);
   let last = reachability.of(record, 0);
   const due = [...reportsMs];
-  for (let now = tickMs; now <= untilMs; now += tickMs) {
+  for (let now = TICK_MS; now <= untilMs; now += TICK_MS) {
     if (stallMs.length > 0 && now > stallMs[0]! && now < stallMs[1]!) continue;
     while (due[0] !== undefined && due[0] <= now) report('peer-1', due.shift()!);
     reachability.tick(now);
@@ -66,9 +66,9 @@ describe('silence counts from', () => {
   );
 
   it('the end of a stall, even before the next tick', () => {
-    const reachability = new Reachability(new Liveness(), tickMs);
+    const reachability = new Reachability(new Liveness(), TICK_MS);
     reachability.start(0);
-    reachability.tick(tickMs);
+    reachability.tick(TICK_MS);
     expect(reachability.of(serving(), 20_000).sinceMs).toBe(20_000);
   });
 

@@ -10,11 +10,11 @@ import { currentMachine } from '../decisions/decision.ts';
 import type { Liveness } from './liveness.ts';
 
 /** A tick that is delayed by more than this means that the process was stalled. */
-const stallMs = 1_000;
+const STALL_MS = 1_000;
 /** Max delay before an agent retries a failed report. */
-const maxRetryMs = 1_000;
+const MAX_RETRY_MS = 1_000;
 /** A report is late after this many report intervals: one for the long poll, and one as a margin. */
-const lateIntervals = 2;
+const LATE_INTERVALS = 2;
 
 interface Contact {
   /** Time of the latest report from any machine of the cluster. */
@@ -32,7 +32,7 @@ export interface ReachablePeriod {
 
 /** The longest expected gap between two reports of a healthy machine. */
 export function maxReportGapMs({ about }: Pick<ClusterRecord, 'about'>): number {
-  return lateIntervals * Math.max(about.spec.reportIntervalMs, maxRetryMs);
+  return LATE_INTERVALS * Math.max(about.spec.reportIntervalMs, MAX_RETRY_MS);
 }
 
 export class Reachability {
@@ -82,7 +82,7 @@ export class Reachability {
   }
 
   #detectStall(now: number): void {
-    if (now - this.#tickedMs > this.#tickMs + stallMs) this.#startedMs = now;
+    if (now - this.#tickedMs > this.#tickMs + STALL_MS) this.#startedMs = now;
   }
 
   #updateContact(record: ClusterRecord): Contact {

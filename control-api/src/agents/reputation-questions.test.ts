@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { adminToken, createWorld } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
 
 async function setUp() {
   const world = await createWorld();
-  const admin = world.client(adminToken);
+  const admin = world.client(ADMIN_TOKEN);
   const { nodes } = await admin.createCluster({
     body: { name: 'bees', bootstrap: 1, peers: 2, network: {} },
   });

@@ -5,7 +5,7 @@ import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineTopic, type Wakeups } from '../clusters/wakeups.ts';
 import { ProblemError } from '../http/problems.ts';
 
-const timeoutMs = 5_000;
+const TIMEOUT_MS = 5_000;
 
 interface Question {
   readonly ended: Promise<void>;
@@ -28,7 +28,7 @@ export class ReputationQuestions {
     const question = this.#open.get(topic) ?? this.#start(topic);
     await question.ended;
     if (question.answer !== undefined) return withSlots(question.answer, record);
-    const detail = `${formatMachineId(machine)} did not answer in ${timeoutMs / 1_000} s. Check that it is serving, and try again.`;
+    const detail = `${formatMachineId(machine)} did not answer in ${TIMEOUT_MS / 1_000} s. Check that it is serving, and try again.`;
     throw new ProblemError({ code: 'node-silent', detail });
   }
 
@@ -56,7 +56,7 @@ export class ReputationQuestions {
 
   #start(topic: string): Question {
     const ended = this.#wakeups
-      .wait([answerTopic(topic)], timeoutMs)
+      .wait([answerTopic(topic)], TIMEOUT_MS)
       .then(() => void this.#open.delete(topic));
     const question = { ended, isSent: false };
     this.#open.set(topic, question);

@@ -2,15 +2,15 @@
 import { compactSamples, type Report, type Sample, type TorrentHolding, thinSamples } from '@skep/contract';
 
 /** About 10 MB. */
-const keptSamples = 50_000;
-const minCompactionGap = 10_000;
+const KEPT_SAMPLES = 50_000;
+const MIN_COMPACTION_GAP = 10_000;
 /** A node that reports more often than this gets no extra samples, so it cannot push out the others' history. */
-const minStepMs = 200;
+const MIN_STEP_MS = 200;
 const counterNames = ['haveBytes', 'downloadedBytes', 'uploadedBytes'] as const;
 
 export class SampleHistory {
   #samples: Sample[] = [];
-  #compactAt = minCompactionGap;
+  #compactAt = MIN_COMPACTION_GAP;
   /** By slot: the last report that was compared with the one before it. */
   readonly #compared = new Map<string, { readonly atMs: number; readonly torrents: Report['torrents'] }>();
 
@@ -18,7 +18,7 @@ export class SampleHistory {
   record({ machine: { slot }, state, torrents }: Report, nowMs: number): void {
     const previous = this.#compared.get(slot);
     // A new machine gets its torrents only after its first report.
-    if (state === 'joined' || (previous !== undefined && nowMs - previous.atMs < minStepMs)) return;
+    if (state === 'joined' || (previous !== undefined && nowMs - previous.atMs < MIN_STEP_MS)) return;
     this.#compared.set(slot, { atMs: nowMs, torrents });
     const add = ({ infoHash, haveBytes, downloadedBytes, uploadedBytes }: TorrentHolding, more = {}) => {
       // Distinct times let a caller continue after any sample.
@@ -43,8 +43,8 @@ export class SampleHistory {
     }
     for (const torrent of known.values()) add(torrent, { dropped: true });
     if (this.#samples.length < this.#compactAt) return;
-    this.#samples = compactSamples(this.#samples, nowMs, keptSamples);
-    this.#compactAt = Math.max(1.5 * this.#samples.length, this.#samples.length + minCompactionGap);
+    this.#samples = compactSamples(this.#samples, nowMs, KEPT_SAMPLES);
+    this.#compactAt = Math.max(1.5 * this.#samples.length, this.#samples.length + MIN_COMPACTION_GAP);
   }
 
   /** Returns up to `limit` samples after the time `afterMs`, oldest first. */

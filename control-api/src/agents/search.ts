@@ -17,8 +17,8 @@ import { nodeViews } from '../http/views.ts';
 import type { Liveness } from './liveness.ts';
 
 /** Time for the seeds to announce to a new index node. They are its only source if no replica has survived. */
-const announceMs = 5_000;
-const seedsPerMagnet = 3;
+const ANNOUNCE_MS = 5_000;
+const SEEDS_PER_MAGNET = 3;
 
 /**
  * Rejects with ProblemError `no-index`, `node-not-found`, `bad-request` or `index-unavailable`. An index node
@@ -31,7 +31,7 @@ export async function searchCluster(
   now: number,
 ): Promise<SearchAnswer> {
   const [pageMachine, before] = page?.split(':') ?? [];
-  const isNew = ({ machine }: IndexNode) => state.torrents.size > 0 && now - machine.sinceMs < announceMs;
+  const isNew = ({ machine }: IndexNode) => state.torrents.size > 0 && now - machine.sinceMs < ANNOUNCE_MS;
   const nodes = shuffle(host.random, nodesToAsk(state, node, pageMachine));
   // The random order spreads the load. New nodes come last, the newest at the very end.
   const rank = (each: IndexNode) => (isNew(each) ? each.machine.sinceMs : 0);
@@ -85,7 +85,7 @@ function resultOf({ random }: Host, row: IndexRow, live: readonly NodeView[]): S
   const seeds = live
     .filter(({ torrents }) => torrents.some((each) => each.infoHash === infoHash && each.state === 'seeding'))
     .map(({ address }) => address);
-  const peers = shuffle(random, seeds).slice(0, seedsPerMagnet);
+  const peers = shuffle(random, seeds).slice(0, SEEDS_PER_MAGNET);
   return {
     infoHash,
     name: row.name,

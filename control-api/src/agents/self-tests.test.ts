@@ -1,6 +1,6 @@
 import type { SelfTestCheck } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { adminToken, createWorld, type FakeAgent, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type FakeAgent, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 const params = { cluster: 'bees' };
 const checks: SelfTestCheck[] = [
@@ -13,7 +13,7 @@ describe('self-tests through the API', () => {
 
   beforeEach(async () => {
     world = await createWorld();
-    await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
+    await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
     agents = [];
     for (const slot of ['bootstrap-1', 'peer-1']) agents.push(await (await world.agent(slot)).serve());
   });
@@ -21,8 +21,8 @@ describe('self-tests through the API', () => {
     await Promise.all([world.api.stop(), world.advance(2_000)]);
   });
 
-  const run = () => world.client(adminToken).runTests({ params });
-  const getRun = (test: string) => world.client(viewerToken).getTests({ params: { ...params, test } });
+  const run = () => world.client(ADMIN_TOKEN).runTests({ params });
+  const getRun = (test: string) => world.client(VIEWER_TOKEN).getTests({ params: { ...params, test } });
   /** Acts like an agent: fetches the self-test command and reports the checks under its id. */
   const runCommand = async (agent: FakeAgent, reported = checks) => {
     agent.revision = '';
@@ -57,7 +57,7 @@ describe('self-tests through the API', () => {
   describe('with a script', () => {
     const script = { file: 'a.sh', source: 'echo private', limitMs: 1_000 };
     const idOf = (number: number) => String(number).padStart(16, '0');
-    const submit = (number: number, body = script, token = adminToken) =>
+    const submit = (number: number, body = script, token = ADMIN_TOKEN) =>
       world.client(token).runScript({ params: { ...params, test: idOf(number) }, body });
     const commandsOf = async (agent: FakeAgent) => {
       agent.revision = '';
@@ -80,7 +80,7 @@ describe('self-tests through the API', () => {
     });
 
     it('refuse viewers, invalid scripts and a used id', async () => {
-      await expect(submit(1, script, viewerToken)).rejects.toMatchObject({ status: 403 });
+      await expect(submit(1, script, VIEWER_TOKEN)).rejects.toMatchObject({ status: 403 });
       for (const change of [
         { file: 'a.rb' },
         { source: ' ' },
@@ -138,8 +138,10 @@ describe('self-tests through the API', () => {
 
   it('require the admin token to start, and reject unknown clusters and runs', async () => {
     const code = (call: Promise<unknown>) => call.catch(({ problem }) => problem.code);
-    expect(await code(world.client(viewerToken).runTests({ params }))).toBe('forbidden');
-    expect(await code(world.client(adminToken).runTests({ params: { cluster: 'wasps' } }))).toBe('not-found');
+    expect(await code(world.client(VIEWER_TOKEN).runTests({ params }))).toBe('forbidden');
+    expect(await code(world.client(ADMIN_TOKEN).runTests({ params: { cluster: 'wasps' } }))).toBe(
+      'not-found',
+    );
     expect(await code(getRun('0'.repeat(16)))).toBe('not-found');
   });
 });

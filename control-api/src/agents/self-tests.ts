@@ -15,8 +15,8 @@ import {
 } from '../decisions/self-tests.ts';
 import { ProblemError } from '../http/problems.ts';
 
-const tickMs = 250;
-const idBytes = 8;
+const TICK_MS = 250;
+const ID_BYTES = 8;
 
 export interface SelfTestsComponents {
   readonly host: Pick<Host, 'clock' | 'random'>;
@@ -39,7 +39,7 @@ export class SelfTests {
   }
 
   start(): void {
-    this.#timer = this.#components.host.clock.setTimer(tickMs, () => this.#tick());
+    this.#timer = this.#components.host.clock.setTimer(TICK_MS, () => this.#tick());
   }
 
   stop(): void {
@@ -49,7 +49,7 @@ export class SelfTests {
 
   /** Starts a run or returns the one in progress. Rejects with ProblemError if `decideRunTests` refuses. */
   run(record: ClusterRecord): Promise<TestRow> {
-    const id = toHex(this.#components.host.random.bytes(idBytes));
+    const id = toHex(this.#components.host.random.bytes(ID_BYTES));
     return this.#components.clusters.transact(record, (state, now) => decideRunTests(state, id, now));
   }
 
@@ -77,7 +77,7 @@ export class SelfTests {
 
   #tick(): void {
     const { host, clusters } = this.#components;
-    this.#timer = host.clock.setTimer(tickMs, () => this.#tick());
+    this.#timer = host.clock.setTimer(TICK_MS, () => this.#tick());
     for (const record of clusters.all()) {
       if (this.#busy.has(record) || !isTesting(record)) continue;
       this.#busy.add(record);

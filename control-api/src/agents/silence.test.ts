@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { reportOf, serving, t0 } from '../testing/serving-cluster.ts';
+import { reportOf, serving, T0 } from '../testing/serving-cluster.ts';
 import { Liveness } from './liveness.ts';
 import { Silence } from './silence.ts';
 
@@ -17,7 +17,7 @@ function silentOf(
   const record = serving();
   const liveness = new Liveness();
   for (const name of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'] as const) {
-    liveness.record('u', reportOf(name, 1, 'serving'), name === hung ? t0 : reportedAtMs);
+    liveness.record('u', reportOf(name, 1, 'serving'), name === hung ? T0 : reportedAtMs);
   }
   const slot = record.slots.get('peer-1')!;
   const machine = record.machines.get('peer-1@1')!;
@@ -30,7 +30,7 @@ function silentOf(
       value: { ...machine, slot: name, ...(ordinal === peers ? change : {}) },
     });
     const report = reportOf(name, 1, 'serving');
-    liveness.record('u', report, t0);
+    liveness.record('u', report, T0);
     if (ordinal <= reportingPeers) liveness.record('u', report, reportedAtMs);
   }
   const silence = new Silence(liveness);
@@ -41,16 +41,16 @@ function silentOf(
 }
 
 describe('silence detection', () => {
-  const late = t0 + 8_001;
-  const orphaned = t0 + 60_001;
+  const late = T0 + 8_001;
+  const orphaned = T0 + 60_001;
 
   it.each([
-    ['waits for the grace period plus two report intervals', 3, 2, t0 + 8_000, []],
+    ['waits for the grace period plus two report intervals', 3, 2, T0 + 8_000, []],
     ['lists one silent peer of three', 3, 2, late, ['peer-3']],
     ['lists all peers if there are only three', 3, 0, late, ['peer-1', 'peer-2', 'peer-3']],
     ['lists two silent peers of four', 4, 2, late, ['peer-3', 'peer-4']],
     ['lists no peer if three of four are silent', 4, 1, late, []],
-    ['does not list a silent majority before 60 s (orphanMs)', 4, 1, t0 + 60_000, []],
+    ['does not list a silent majority before 60 s (orphanMs)', 4, 1, T0 + 60_000, []],
     ['lists a silent majority after 60 s (orphanMs)', 4, 1, orphaned, ['peer-2', 'peer-3', 'peer-4']],
   ] as const)('%s', (_, peers, reportingPeers, now, silent) => {
     expect(silentOf(peers, reportingPeers, now, now)).toEqual(silent);

@@ -19,13 +19,13 @@ const none: readonly Silent[] = [];
 /** The states in which a machine must report. Includes `stopping`, because a shutdown can hang. */
 const reporting: ReadonlySet<MachineRow['state']> = new Set(['joined', 'serving', 'stopping']);
 /** With fewer machines than this, a silent majority may be a coincidence. */
-const minMachinesForOutage = 4;
+const MIN_MACHINES_FOR_OUTAGE = 4;
 /**
  * Lower bound for the grace period, so that one lost response does not make a machine count as silent. The
  * agent waits for the response until 5 s after the long poll should end, and up to 1 s more before it
  * retries.
  */
-const minGraceMs = 6_000;
+const MIN_GRACE_MS = 6_000;
 
 export class Silence {
   readonly #liveness: Liveness;
@@ -43,7 +43,7 @@ export class Silence {
   /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
   check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
     const { graceMs, heal, orphanMs } = record.about.spec;
-    const timeoutMs = Math.max(graceMs, minGraceMs) + maxReportGapMs(record);
+    const timeoutMs = Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record);
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
@@ -62,7 +62,7 @@ export class Silence {
       silent.push({ slot: slot.slot, generation: slot.generation, sinceMs });
       if (!isProbed) silentUnprobed += 1;
     }
-    if (unprobed >= minMachinesForOutage && silentUnprobed * 2 > unprobed) {
+    if (unprobed >= MIN_MACHINES_FOR_OUTAGE && silentUnprobed * 2 > unprobed) {
       silent = silent.filter(({ sinceMs }) => now - sinceMs > Math.max(orphanMs, timeoutMs));
     }
     const before = this.of(record);

@@ -1,5 +1,5 @@
 /** Collects the pieces and transfers of the torrents that callers watch. They are too large for every report. */
-import { type Link, maxDetailedTorrents, type NodePieces, type TorrentDetail } from '@skep/contract';
+import { type Link, MAX_DETAILED_TORRENTS, type NodePieces, type TorrentDetail } from '@skep/contract';
 import { type Clock, formatAddress } from '@skep/p2p-core/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Wakeups } from '../clusters/wakeups.ts';
@@ -7,9 +7,9 @@ import { ProblemError } from '../http/problems.ts';
 import type { Liveness } from './liveness.ts';
 
 /** Nodes report a torrent's detail for this long after the last call. */
-const watchMs = 15_000;
-const maxFirstWaitMs = 3_000;
-const maxLinks = 500;
+const WATCH_MS = 15_000;
+const MAX_FIRST_WAIT_MS = 3_000;
+const MAX_LINKS = 500;
 
 interface Watch {
   readonly readyMs: number;
@@ -44,7 +44,7 @@ export class SwarmWatch {
     return details
       .flatMap(({ slot: to, sources }) => sources.map((source) => ({ to, ...source })))
       .sort((a, b) => b.bytesPerSecond - a.bytesPerSecond)
-      .slice(0, maxLinks)
+      .slice(0, MAX_LINKS)
       .map(({ address, ...link }) => ({ from: slots.get(formatAddress(address)), ...link }));
   }
 
@@ -60,11 +60,11 @@ export class SwarmWatch {
     this.#watches.set(record, watches);
     const known = watches.get(infoHash);
     // Each node learns of a new watch when its long poll ends, and then reports again at once.
-    const firstWaitMs = Math.min(maxFirstWaitMs, record.about.spec.reportIntervalMs + 500);
+    const firstWaitMs = Math.min(MAX_FIRST_WAIT_MS, record.about.spec.reportIntervalMs + 500);
     const readyMs = known !== undefined && known.untilMs > nowMs ? known.readyMs : nowMs + firstWaitMs;
     watches.delete(infoHash);
-    watches.set(infoHash, { readyMs, untilMs: nowMs + watchMs });
-    if (watches.size > maxDetailedTorrents) watches.delete(watches.keys().next().value!);
+    watches.set(infoHash, { readyMs, untilMs: nowMs + WATCH_MS });
+    if (watches.size > MAX_DETAILED_TORRENTS) watches.delete(watches.keys().next().value!);
     await wakeups.wait([], readyMs - nowMs);
     return [...record.slots.values()].flatMap((row) => {
       const detail = liveness.of(record.uid, row)?.report.details?.find((each) => each.infoHash === infoHash);

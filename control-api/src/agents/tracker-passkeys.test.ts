@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { adminToken, createWorld } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
 
 it('gives each peer only its own passkey, and revokes it when the peer is replaced', async () => {
   const world = await createWorld();
   Object.assign(world.launcher, { clientSupport: () => ({ clients: ['aria2'] }) });
-  const admin = world.client(adminToken);
+  const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({ body: { name: 'bees', bootstrap: 1, peers: 2, clients: { aria2: 1 } } });
   const passkeysOf = async (slot: string) => {
     const agent = await world.agent(slot);

@@ -17,7 +17,7 @@ interface Leftovers {
 }
 
 /** If creation takes longer than this, the creating process is assumed to have died. */
-const creationTimeoutMs = 600_000;
+const CREATION_TIMEOUT_MS = 600_000;
 
 function leftoversKey(uid: string): string {
   return `gone/${uid}`;
@@ -54,7 +54,7 @@ async function sweepCluster(
   const { name, makingSinceMs } = value as unknown as Leftovers;
   let expectedVersion = version;
   if (makingSinceMs !== undefined) {
-    if (now - makingSinceMs < creationTimeoutMs) return;
+    if (now - makingSinceMs < CREATION_TIMEOUT_MS) return;
     // Changing the marker's version prevents a slow creation from completing.
     if (!(await store.commit([{ key, expectedVersion, put: { name } }]))) return;
     expectedVersion += 1;

@@ -10,8 +10,8 @@ import {
   type MetainfoPartRow,
   machineKey,
   type RedeploymentRow,
+  SINGLE,
   type SlotRow,
-  single,
   type TableName,
   type Tables,
   type TestResultRow,
@@ -67,13 +67,13 @@ export class ClusterRecord implements ClusterState {
   }
 
   get about(): AboutRow {
-    return this.#maps.about.get(single)!;
+    return this.#maps.about.get(SINGLE)!;
   }
   get lease(): LeaseRow {
-    return this.#maps.lease.get(single)!;
+    return this.#maps.lease.get(SINGLE)!;
   }
   get ring(): RingConfiguration {
-    return this.#maps.ring.get(single)!;
+    return this.#maps.ring.get(SINGLE)!;
   }
   get slots(): ReadonlyMap<string, SlotRow> {
     return this.#maps.slots;

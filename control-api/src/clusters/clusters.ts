@@ -12,18 +12,18 @@ import {
   type Decided,
   type DecidedEvent,
   type Decision,
-  maxChanges,
+  MAX_CHANGES,
 } from '../decisions/decision.ts';
-import { machineKey, single } from '../decisions/rows.ts';
+import { machineKey, SINGLE } from '../decisions/rows.ts';
 import { ProblemError } from '../http/problems.ts';
 import type { Journal } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
 
-const maxAttempts = 20;
+const MAX_ATTEMPTS = 20;
 /** With a shared store, rows older than this are reloaded before a request is rejected. */
-const freshMs = 1_000;
+const FRESH_MS = 1_000;
 
 export interface ClustersOptions {
   /** Whether other processes may write to the store. @default false */
@@ -120,12 +120,12 @@ export class Clusters {
     const { uid } = record;
     const changes = decision.changes ?? [];
     const named = { key: `name/${name}`, expectedVersion: 0, put: { uid } };
-    if (changes.length <= maxChanges) return this.#commit(record, name, decision, [named]);
+    if (changes.length <= MAX_CHANGES) return this.#commit(record, name, decision, [named]);
     const last = changes.filter(({ table }) => table === 'about');
     const before = changes.filter(({ table }) => table !== 'about');
     if (!(await this.#store.commit([markCreating(uid, name, this.now())]))) return false;
-    for (let first = 0; first < before.length; first += maxChanges) {
-      const batch = { answer: undefined, changes: before.slice(first, first + maxChanges) };
+    for (let first = 0; first < before.length; first += MAX_CHANGES) {
+      const batch = { answer: undefined, changes: before.slice(first, first + MAX_CHANGES) };
       if (!(await this.#commit(record, name, batch, []))) return false;
     }
     return this.#commit(record, name, { ...decision, changes: last }, [named, markCreated(uid)]);
@@ -150,7 +150,7 @@ export class Clusters {
    */
   transact<A>(record: ClusterRecord, decide: (state: ClusterState, now: number) => Decision<A>): Promise<A> {
     return this.#queue.run(record.uid, async () => {
-      for (let attempt = 0; attempt < maxAttempts; attempt++) {
+      for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
         if (this.#stale.has(record)) await this.#reload(record);
         if (record.ended) throw gone(record);
         const decision = decide(record, this.now());
@@ -177,7 +177,8 @@ export class Clusters {
 
   #mayBeOutdated(record: ClusterRecord): boolean {
     return (
-      this.#isShared && this.#clock.now() - (this.#readAtMs.get(record) ?? Number.NEGATIVE_INFINITY) > freshMs
+      this.#isShared &&
+      this.#clock.now() - (this.#readAtMs.get(record) ?? Number.NEGATIVE_INFINITY) > FRESH_MS
     );
   }
 
@@ -193,7 +194,7 @@ export class Clusters {
       const { name } = record.about;
       const nameKey = `name/${name}`;
       const nameRow = await this.#store.get(nameKey);
-      const aboutKey = record.key('about', single);
+      const aboutKey = record.key('about', SINGLE);
       const decision: Decision<undefined> = {
         answer: undefined,
         events: [{ kind: 'cluster-deleted' as const, data: {} }],
@@ -257,7 +258,7 @@ export class Clusters {
     // Always guard `about`, so that the commit fails if another process has deleted the cluster.
     const guards = new Set(['about' as const, ...('guards' in decision ? (decision.guards ?? []) : [])]);
     for (const table of guards) {
-      const key = record.key(table, single);
+      const key = record.key(table, SINGLE);
       if (!written.has(key)) writes.push({ key, expectedVersion: record.version(key) });
     }
     const events = decided.map((event) => this.#stamp(record, name, event));
@@ -292,7 +293,7 @@ export class Clusters {
     const { lamport } = await this.#journal.head(record.uid);
     this.#stale.delete(record);
     this.#readAtMs.set(record, this.#clock.now());
-    const aboutKey = record.key('about', single);
+    const aboutKey = record.key('about', SINGLE);
     if (!rows.some(({ key }) => key === aboutKey)) {
       record.ended = true;
       for (const [name, known] of this.#records) if (known === record) this.#records.delete(name);
@@ -309,7 +310,7 @@ export class Clusters {
    * pages, and another process may replace a machine between two pages.
    */
   async #readConsistent({ uid }: ClusterRecord): Promise<readonly Row[]> {
-    for (let attempt = 0; attempt < maxAttempts; attempt++) {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const rows = await this.#store.list(ClusterRecord.prefix(uid));
       if (!this.#isShared || isConsistent(uid, rows)) return rows;
     }

@@ -2,7 +2,7 @@ import type { Fault } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type * as z from 'zod';
 import { StoreError } from '../ports/store.ts';
-import { adminToken, createWorld, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 const params = { cluster: 'bees' };
 const slots = ['bootstrap-1', 'peer-1', 'peer-2'];
@@ -17,15 +17,15 @@ afterEach(async () => {
 
 async function createServing(overrides: object = { network: {} }) {
   const body = { name: 'bees', bootstrap: 1, peers: 2, heal: [], ...overrides };
-  await world.client(adminToken).createCluster({ body });
+  await world.client(ADMIN_TOKEN).createCluster({ body });
   const agents = await Promise.all(slots.map(async (slot) => (await world.agent(slot)).serve()));
   return { bootstrap: agents[0]!, peer: agents[1]!, other: agents[2]! };
 }
 
 type Injection = z.input<typeof Fault>;
-const inject = (body: Injection) => world.client(adminToken).injectFault({ params, body });
+const inject = (body: Injection) => world.client(ADMIN_TOKEN).injectFault({ params, body });
 const states = async () =>
-  (await world.client(viewerToken).listFaults({ params })).map(({ id, state }) => `${id} ${state}`);
+  (await world.client(VIEWER_TOKEN).listFaults({ params })).map(({ id, state }) => `${id} ${state}`);
 const partition: Injection = {
   kind: 'partition',
   nodes: ['peer-1'],
@@ -39,8 +39,8 @@ describe('faults', () => {
     await createServing();
     const body = JSON.stringify(partition);
     const path = '/v1/clusters/bees/faults';
-    expect((await world.request('POST', path, { token: viewerToken, body })).status).toBe(403);
-    const response = await world.request('POST', path, { token: adminToken, body });
+    expect((await world.request('POST', path, { token: VIEWER_TOKEN, body })).status).toBe(403);
+    const response = await world.request('POST', path, { token: ADMIN_TOKEN, body });
     expect(response.status).toBe(201);
     const first = (await response.json()) as { injectedAtMs: number };
     expect(first).toEqual({
@@ -54,14 +54,14 @@ describe('faults', () => {
     expect(await states()).toEqual(['2 active', '1 active']);
     await world.advance(1_000);
     const fault = { cluster: 'bees', fault: '2' };
-    const cancelled = await world.client(adminToken).cancelFault({ params: fault });
+    const cancelled = await world.client(ADMIN_TOKEN).cancelFault({ params: fault });
     expect(cancelled).toMatchObject({ state: 'cancelled' });
     expect(cancelled).not.toHaveProperty('machines');
-    expect(await world.client(adminToken).cancelFault({ params: fault })).toEqual(cancelled);
-    expect((await world.request('DELETE', `${path}/9`, { token: adminToken })).status).toBe(404);
+    expect(await world.client(ADMIN_TOKEN).cancelFault({ params: fault })).toEqual(cancelled);
+    expect((await world.request('DELETE', `${path}/9`, { token: ADMIN_TOKEN })).status).toBe(404);
     await world.advance(2_001);
     expect(await states()).toEqual(['2 cancelled', '1 over']);
-    const events = await world.client(viewerToken).listEvents({ params });
+    const events = await world.client(VIEWER_TOKEN).listEvents({ params });
     expect(
       events.filter(({ kind }) => kind.startsWith('fault-')).map(({ kind, data }) => [kind, data]),
     ).toEqual([
@@ -84,7 +84,7 @@ describe('faults', () => {
   ])('are rejected with %s', async (_, fault) => {
     await createServing();
     const body = JSON.stringify(fault);
-    const response = await world.request('POST', '/v1/clusters/bees/faults', { token: adminToken, body });
+    const response = await world.request('POST', '/v1/clusters/bees/faults', { token: ADMIN_TOKEN, body });
     expect(response.status).toBe(400);
     expect(await response.json()).toMatchObject({ code: 'bad-request' });
   });
@@ -160,9 +160,9 @@ describe('network conditions', () => {
 
 it('accepts faults that name the control API once its host name resolves', async () => {
   const named = await createWorld(1, { baseUrl: () => 'https://control-api.internal:7700' });
-  await named.client(adminToken).createCluster({ body: { name: 'bees', network: {} } });
+  await named.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', network: {} } });
   const body: Injection = { kind: 'partition', nodes: ['control-api'], way: 'both', forMs: 100 };
-  const cut = () => named.client(adminToken).injectFault({ params, body });
+  const cut = () => named.client(ADMIN_TOKEN).injectFault({ params, body });
   await expect(cut()).rejects.toMatchObject({ problem: { code: 'fault-not-possible' } });
   Object.assign(named.host, { net: { resolve: async () => ['10.64.16.9'] } });
   await named.advance(5_000);
@@ -231,7 +231,7 @@ describe('machines', () => {
     }
     const next = await (await world.agent('peer-1')).serve();
     expect(next.id).toEqual({ slot: 'peer-1', generation: 2 });
-    const [redeployment] = await world.client(viewerToken).listRedeployments({ params });
+    const [redeployment] = await world.client(VIEWER_TOKEN).listRedeployments({ params });
     expect(redeployment).toMatchObject({ reason: 'restarted' });
   });
 });

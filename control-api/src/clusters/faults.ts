@@ -19,9 +19,9 @@ import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 
 /** Retry interval after a failed commit. */
-const retryMs = 500;
+const RETRY_MS = 500;
 /** Retry interval for resolving the control API's host name, whose DNS record may be new. */
-const lookUpAgainMs = 5_000;
+const LOOK_UP_AGAIN_MS = 5_000;
 
 export interface FaultsComponents {
   readonly host: Host;
@@ -121,7 +121,7 @@ export class Faults {
           this.#options.onError(
             `could not apply or expire a fault in ${record.about.name}, retrying: ${String(error)}`,
           );
-          this.#setTimer(record, dueMs, retryMs);
+          this.#setTimer(record, dueMs, RETRY_MS);
         },
       );
     });
@@ -145,7 +145,7 @@ export class Faults {
         this.#options.onError(message);
       }
       if (this.#stopped) return;
-      this.#lookUpTimer = host.clock.setTimer(lookUpAgainMs, () => void this.#lookUpOwnHosts(false));
+      this.#lookUpTimer = host.clock.setTimer(LOOK_UP_AGAIN_MS, () => void this.#lookUpOwnHosts(false));
     }
   }
 }

@@ -6,15 +6,15 @@ import type { Row, Write } from '../ports/store.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { crashAtCommit } from '../testing/dying-store.ts';
 import { createVirtualHost } from '../testing/virtual-host.ts';
-import { adminToken, createWorld, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type World } from '../testing/world.ts';
 import { Clusters } from './clusters.ts';
 
-const peers = 100;
-const nodes = peers + 3;
+const PEERS = 100;
+const NODES = PEERS + 3;
 const params = { cluster: 'bees' };
-const body = { name: 'bees', peers, heal: [] };
+const body = { name: 'bees', peers: PEERS, heal: [] };
 /** Longer than the timeout for cluster creation. */
-const pastTimeoutMs = 700_000;
+const PAST_TIMEOUT_MS = 700_000;
 
 let world: World;
 beforeEach(async () => {
@@ -25,11 +25,11 @@ afterEach(async () => {
   await Promise.all([world.api.stop(), world.advance(2_000)]);
 });
 
-const admin = () => world.client(adminToken);
+const admin = () => world.client(ADMIN_TOKEN);
 /** Matches batch commits and marker-row commits, but not commits for a single machine. */
 const isStep = (writes: readonly Write[]) =>
   writes.length > 12 || writes.some(({ key }) => key.startsWith('gone/'));
-const allLaunched = () => world.until(async () => (await world.launcher.list()).length === nodes);
+const allLaunched = () => world.until(async () => (await world.launcher.list()).length === NODES);
 const uidsIn = (rows: readonly Row[]) =>
   new Set(rows.filter(({ key }) => key.startsWith('cluster/')).map(({ key }) => key.split('/')[1]));
 
@@ -57,11 +57,11 @@ describe.each(places(7))('a control API that crashes %s step %i of creating a cl
     expect((await admin().listClusters({})).map(({ name }) => name)).toEqual(isThere ? ['bees'] : []);
     if (!isThere) await admin().createCluster({ body });
     await allLaunched();
-    await world.advance(pastTimeoutMs);
+    await world.advance(PAST_TIMEOUT_MS);
     const rows = await world.store.list('');
     expect(uidsIn(rows).size).toBe(1);
     expect(rows.filter(({ key }) => key.startsWith('gone/'))).toEqual([]);
-    expect((await admin().getCluster({ params })).nodes).toHaveLength(nodes);
+    expect((await admin().getCluster({ params })).nodes).toHaveLength(NODES);
   });
 });
 
@@ -115,8 +115,8 @@ it('fails a slow cluster creation after another control API has swept its rows',
   const made = slow!.create('bees', 'f'.repeat(32), decideCreateCluster(spec, 'f'.repeat(32), addresses, 1));
   await advance(1_000);
   await other!.sweep();
-  expect((await store.list('cluster/')).length).toBeGreaterThan(nodes * 3);
-  await advance(pastTimeoutMs);
+  expect((await store.list('cluster/')).length).toBeGreaterThan(NODES * 3);
+  await advance(PAST_TIMEOUT_MS);
   await other!.sweep();
   expect(await store.list('')).toEqual([]);
   held.resolve();

@@ -2,16 +2,16 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { commitLimits, type Write } from '../ports/store.ts';
 import { crashAtCommit } from '../testing/dying-store.ts';
-import { adminToken, createWorld, type FakeAgent, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type FakeAgent, type World } from '../testing/world.ts';
 
 const params = { cluster: 'bees' };
 /** With a 20-byte hash per piece, the .torrent file is about 3 MB in base64: 13 rows in two commits. */
-const pieces = 120_000;
+const PIECES = 120_000;
 
 let world: World;
 beforeEach(async () => {
   world = await createWorld(1, { joinTimeoutMs: 1e9 });
-  await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 2 } });
+  await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 2 } });
 });
 afterEach(async () => {
   await Promise.all([world.api.stop(), world.advance(2_000)]);
@@ -19,13 +19,13 @@ afterEach(async () => {
 
 const metainfo = Buffer.concat([
   Buffer.from(
-    `d4:infod6:lengthi${pieces * 16_384}e4:name5:large12:piece lengthi16384e6:pieces${pieces * 20}:`,
+    `d4:infod6:lengthi${PIECES * 16_384}e4:name5:large12:piece lengthi16384e6:pieces${PIECES * 20}:`,
   ),
   Buffer.from(hashes()),
   Buffer.from('ee'),
 ]).toString('base64');
 const body = { metainfo, seeds: [{ slot: 'peer-1', contentRoot: '/content' }] };
-const add = () => world.client(adminToken).addTorrent({ params, body });
+const add = () => world.client(ADMIN_TOKEN).addTorrent({ params, body });
 const partRows = async () =>
   (await world.store.list('cluster/')).filter(({ key }) => key.includes('/metainfoParts/'));
 const held = async (agent: FakeAgent) => {
@@ -66,7 +66,7 @@ it('rate-limits sending the .torrent file while still accepting reports', async 
 
 it('also rate-limits the .torrent file of a leech in a mix of clients', async () => {
   Object.assign(world.launcher, { clientSupport: async () => ({ loopback: true, kernel: 'none' }) });
-  const admin = world.client(adminToken);
+  const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({ body: { name: 'mix', bootstrap: 1, peers: 3, clients: { aria2: 3 } } });
   const leech = await (await world.agent('peer-3')).serve();
   await admin.addTorrent({ params: { cluster: 'mix' }, body });
@@ -93,13 +93,13 @@ it.each([
   await world.until(() => death.dead());
   death.revive();
   await world.restart();
-  const torrents = await world.client(adminToken).listTorrents({ params });
+  const torrents = await world.client(ADMIN_TOKEN).listTorrents({ params });
   expect(torrents).toHaveLength(at === 3 && made ? 1 : 0);
   if (torrents.length === 0) await add();
-  const [{ infoHash } = { infoHash: '' }] = await world.client(adminToken).listTorrents({ params });
+  const [{ infoHash } = { infoHash: '' }] = await world.client(ADMIN_TOKEN).listTorrents({ params });
   const seed = await (await world.agent('peer-1')).serve();
   expect((await held(seed))?.metainfo).toBe(metainfo);
-  await world.client(adminToken).removeTorrent({ params: { ...params, infoHash } });
+  await world.client(ADMIN_TOKEN).removeTorrent({ params: { ...params, infoHash } });
   expect(await partRows()).toEqual([]);
 });
 
@@ -107,12 +107,12 @@ it('rejects a torrent whose list of seeds does not fit in a row', async () => {
   const contentRoot = `/${'x'.repeat(4_000)}`;
   const seeds = Array.from({ length: 100 }, () => ({ slot: 'peer-1', contentRoot }));
   await expect(
-    world.client(adminToken).addTorrent({ params, body: { ...body, seeds } }),
+    world.client(ADMIN_TOKEN).addTorrent({ params, body: { ...body, seeds } }),
   ).rejects.toMatchObject({ problem: { code: 'too-large' } });
-  expect(await world.client(adminToken).listTorrents({ params })).toEqual([]);
+  expect(await world.client(ADMIN_TOKEN).listTorrents({ params })).toEqual([]);
 });
 
 /** Arbitrary piece hashes. These tests never verify content. */
 function hashes(): Uint8Array {
-  return new Uint8Array(pieces * 20).map((_, index) => (index * 7) % 251);
+  return new Uint8Array(PIECES * 20).map((_, index) => (index * 7) % 251);
 }

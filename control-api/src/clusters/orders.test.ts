@@ -2,7 +2,7 @@ import { ClusterSpec, Order, type SelfTestCheck, tableKeys } from '@skep/contrac
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { commitLimits, type Json } from '../ports/store.ts';
 import { crashAtCommit } from '../testing/dying-store.ts';
-import { adminToken, createWorld, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type World } from '../testing/world.ts';
 import { Orders } from './orders.ts';
 
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
@@ -24,7 +24,7 @@ afterEach(async () => {
 
 function startOrders(): Orders {
   const started = new Orders(
-    { clock: world.host.clock, store: world.store, client: world.client(adminToken) },
+    { clock: world.host.clock, store: world.store, client: world.client(ADMIN_TOKEN) },
     { onError: (message) => errors.push(message) },
   );
   started.start();
@@ -46,7 +46,7 @@ async function outcome(id: string): Promise<Order> {
   return (await readOrder(id))!;
 }
 
-const uids = async () => (await world.client(adminToken).listClusters({})).map(({ uid }) => uid);
+const uids = async () => (await world.client(ADMIN_TOKEN).listClusters({})).map(({ uid }) => uid);
 
 describe('an order to create a cluster', () => {
   it('creates the cluster and returns its uid', async () => {
@@ -72,7 +72,7 @@ describe('an order to create a cluster', () => {
     await submit('a', create);
     const { clusterUid } = await outcome('a');
     const slots = async () => {
-      const nodes = await world.client(adminToken).listNodes({ params: { cluster: 'bees' } });
+      const nodes = await world.client(ADMIN_TOKEN).listNodes({ params: { cluster: 'bees' } });
       return nodes.filter(({ moving }) => moving !== 'leaving').map(({ slot }) => slot);
     };
     for (const [id, peers, expected] of [
@@ -192,7 +192,7 @@ describe('an order to run the tests', () => {
       return { slot: `peer-${index + 1}`, generation: 1, outcome, checks };
     });
     const run = { id: 'f'.repeat(16), state: 'done', startedAtMs: 1, untilMs: 2, nodes: 1_000, results };
-    const client = { ...world.client(adminToken), runTests: async () => run, getTests: async () => run };
+    const client = { ...world.client(ADMIN_TOKEN), runTests: async () => run, getTests: async () => run };
     orders = new Orders(
       { clock: world.host.clock, store: world.store, client: client as never },
       { onError: () => undefined },

@@ -28,12 +28,12 @@ export interface OrdersOptions {
   readonly onError: (message: string) => void;
 }
 
-const pollMs = 2_000;
-const testsPollMs = 500;
+const POLL_MS = 2_000;
+const TESTS_POLL_MS = 500;
 /** Orders expire after this time, which is longer than any requester waits. */
-const timeoutMs = 1_800_000;
+const TIMEOUT_MS = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
-const maxResultCharacters = commitLimits.valueBytes / 4;
+const MAX_RESULT_CHARACTERS = commitLimits.valueBytes / 4;
 
 type Outcome = Pick<Order, 'state' | 'clusterUid' | 'results' | 'message'>;
 
@@ -67,7 +67,7 @@ export class Orders {
     } catch (error) {
       this.#options.onError(`could not read orders: ${String(error)}`);
     }
-    if (!this.#stopping.signal.aborted) this.#timer = clock.setTimer(pollMs, () => void this.#poll());
+    if (!this.#stopping.signal.aborted) this.#timer = clock.setTimer(POLL_MS, () => void this.#poll());
   }
 
   #take(row: Row): void {
@@ -86,7 +86,7 @@ export class Orders {
   async #execute({ key, version, value }: Row): Promise<void> {
     const { clock, store } = this.#components;
     const order = Order.safeParse(value).data;
-    const isStale = order === undefined || clock.wallTime() - order.askedAtMs > timeoutMs;
+    const isStale = order === undefined || clock.wallTime() - order.askedAtMs > TIMEOUT_MS;
     if (order?.state === 'done' || order?.state === 'failed' || isStale) {
       if (!isStale) return;
       this.#options.onError(`dropping ${key}: the order is invalid or has expired`);
@@ -140,7 +140,7 @@ export class Orders {
       } catch (error) {
         // The ring changes one bootstrap node at a time, so wait for the current change and retry.
         if (!(error instanceof ApiError) || error.problem?.code !== 'ring-changing') throw error;
-        await sleep(clock, pollMs, this.#stopping.signal);
+        await sleep(clock, POLL_MS, this.#stopping.signal);
       }
     }
   }
@@ -154,7 +154,7 @@ export class Orders {
     for (;;) {
       const run = await client.getTests({ params: { cluster, test: begun.id } });
       if (run.state === 'done') return { state: 'done', ...truncateResults(run.results) };
-      await sleep(clock, testsPollMs, this.#stopping.signal);
+      await sleep(clock, TESTS_POLL_MS, this.#stopping.signal);
     }
   }
 }
@@ -190,7 +190,7 @@ function truncateResults(results: readonly SelfTestResult[]): Pick<Order, 'resul
   let characters = 0;
   const kept = failuresFirst.filter((result) => {
     characters += JSON.stringify(result).length;
-    return characters <= maxResultCharacters;
+    return characters <= MAX_RESULT_CHARACTERS;
   });
   const left = results.length - kept.length;
   return {

@@ -7,7 +7,7 @@ import { decideJoin } from '../decisions/join.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { MemoryLauncher } from '../testing/memory-launcher.ts';
 import { createVirtualHost, type VirtualHost } from '../testing/virtual-host.ts';
-import { adminToken, createWorld } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import { Clusters } from './clusters.ts';
 
@@ -109,7 +109,7 @@ it('sees the changes of another control API after a refresh', async () => {
 
 it.each(['serving', 'replaced', 'removed'])('does not let a %s peer force reloads', async (fate) => {
   const world = await createWorld(1, { sharesStore: true });
-  const admin = world.client(adminToken);
+  const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({ body: spec });
   const peer = await (await world.agent('peer-1')).serve();
   const params = { cluster: spec.name, slot: 'peer-1' };

@@ -1,6 +1,6 @@
 /** Adds a torrent to a cluster. A large .torrent file takes several commits. */
 
-import { maxPartsPerCommit, splitMetainfo } from '../decisions/metainfo-parts.ts';
+import { MAX_PARTS_PER_COMMIT, splitMetainfo } from '../decisions/metainfo-parts.ts';
 import type { TorrentRow } from '../decisions/rows.ts';
 import { decideAddTorrent, decidePutMetainfo } from '../decisions/torrents.ts';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -14,8 +14,8 @@ export async function storeTorrent(
 ): Promise<TorrentRow> {
   const { held, parts = [] } = metainfo === undefined ? {} : splitMetainfo(rest.infoHash, metainfo);
   const row = { ...rest, ...held };
-  for (let first = 0; first < parts.length; first += maxPartsPerCommit) {
-    const some = parts.slice(first, first + maxPartsPerCommit);
+  for (let first = 0; first < parts.length; first += MAX_PARTS_PER_COMMIT) {
+    const some = parts.slice(first, first + MAX_PARTS_PER_COMMIT);
     await clusters.transact(record, (state) => decidePutMetainfo(state, row, some));
   }
   return clusters.transact(record, (state) => decideAddTorrent(state, row));

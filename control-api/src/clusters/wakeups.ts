@@ -2,8 +2,8 @@
 import type { MachineId } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
-const batchMs = 2;
-const viewPrefix = 'view/';
+const BATCH_MS = 2;
+const VIEW_PREFIX = 'view/';
 
 interface Batch {
   readonly topics: Set<string>;
@@ -45,9 +45,9 @@ export class Wakeups {
   /** Wakes the topic's waiters after a short batching delay. */
   wake(topic: string): void {
     if (!this.#waiting.has(topic)) return;
-    const batch = topic.startsWith(viewPrefix) ? this.#viewBatch : this.#otherBatch;
+    const batch = topic.startsWith(VIEW_PREFIX) ? this.#viewBatch : this.#otherBatch;
     batch.topics.add(topic);
-    batch.timer ??= this.#clock.setTimer(batchMs, () => {
+    batch.timer ??= this.#clock.setTimer(BATCH_MS, () => {
       batch.timer = undefined;
       const topics = [...batch.topics];
       batch.topics.clear();
@@ -78,7 +78,7 @@ export const rowsTopic = (clusterUid: string): string => `rows/${clusterUid}`;
 /** The list of silent machines changed. */
 export const silenceTopic = (clusterUid: string): string => `silence/${clusterUid}`;
 /** A cluster's rows changed, or one of its nodes reported. */
-export const viewTopic = (clusterUid: string): string => viewPrefix + clusterUid;
+export const viewTopic = (clusterUid: string): string => VIEW_PREFIX + clusterUid;
 /** A machine's pending long poll may have to end. */
 export const machineTopic = (clusterUid: string, { slot, generation }: MachineId): string =>
   `${clusterUid}/${slot}@${generation}`;

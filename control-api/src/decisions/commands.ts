@@ -82,7 +82,7 @@ const unhashedFields: ReadonlySet<string> = new Set([
 ]);
 
 /** Max deaths, and max silent machines, in one command. The rest follow once these have been replaced. */
-const maxListed = 1_000;
+const MAX_LISTED = 1_000;
 
 /** A short hash that changes when the commands change. `hash` returns SHA-256 in hex. */
 export function revisionOf(commands: readonly PublicCommand[], hash: (text: string) => string): string {
@@ -138,7 +138,7 @@ function selfTestCommands(state: ClusterState, machine: MachineRow): PublicComma
 function knownDeaths(state: ClusterState) {
   const deaths: { machine: MachineId; evidence: string }[] = [];
   for (const { slot, generation, state: at, reason } of state.machines.values()) {
-    if (at !== 'dead' || deaths.length >= maxListed) continue;
+    if (at !== 'dead' || deaths.length >= MAX_LISTED) continue;
     const row = state.slots.get(slot);
     if (row?.generation !== generation) continue;
     if (row.role !== 'bootstrap' && !state.about.spec.heal.includes(row.role)) continue;
@@ -149,7 +149,7 @@ function knownDeaths(state: ClusterState) {
 
 function silences(silent: readonly Silent[], now: number) {
   if (silent.length === 0) return {};
-  const listed = silent.slice(0, maxListed).map(({ slot, generation, sinceMs }) => ({
+  const listed = silent.slice(0, MAX_LISTED).map(({ slot, generation, sinceMs }) => ({
     machine: { slot, generation },
     silentMs: Math.max(0, now - sinceMs),
   }));

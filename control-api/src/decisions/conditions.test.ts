@@ -10,12 +10,12 @@ import { describe, expect, it } from 'vitest';
 import { serving } from '../testing/serving-cluster.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 
-const api = '10.9.9.9';
-const networkContext: NetworkContext = { controlApiHosts: [api], modelsNetwork: false };
-const stranger = '203.0.113.7';
+const API = '10.9.9.9';
+const networkContext: NetworkContext = { controlApiHosts: [API], modelsNetwork: false };
+const STRANGER = '203.0.113.7';
 const { slots } = serving();
 const hosts = Object.fromEntries([...slots.values()].map((row) => [row.slot, row.addresses.listen.host]));
-const everywhere = { ...hosts, api, stranger };
+const everywhere = { ...hosts, api: API, stranger: STRANGER };
 
 /** The effective path conditions towards each remote, by name. Omits unaffected remotes. */
 function pathsByRemote(conditions: Conditions | undefined): Record<string, Omit<PathConditions, 'with'>> {

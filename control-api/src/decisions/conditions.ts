@@ -5,13 +5,13 @@
  * the delay and loss of both directions to their requests. This keeps the round-trip time correct.
  */
 import {
+  CONTROL_API_NODE,
   type Conditions,
-  controlApiNode,
   type Fault,
   type FaultNode,
   latencyBetweenMs,
   linkOf,
-  maxDelayMs,
+  MAX_DELAY_MS,
   type NetworkSpec,
   type PathConditions,
 } from '@skep/contract';
@@ -48,7 +48,7 @@ export function baseConditions(
   const { jitterMs, lossRate } = network;
   const pathTo = (delayMs?: number): Path =>
     withoutUndefined({ delayMs: delayMs || undefined, jitterMs, lossRate });
-  const toControlApi = bothWays(pathTo(latencyBetweenMs(network, slot.slot, controlApiNode)));
+  const toControlApi = bothWays(pathTo(latencyBetweenMs(network, slot.slot, CONTROL_API_NODE)));
   const uniform = typeof network.latencyMs === 'number';
   const paths: PathConditions[] = [
     ...pathTowards([slot.addresses.listen.host], {}),
@@ -168,13 +168,13 @@ function pathsOf(
   const toControlApi = bothWays(path);
   const towards = (remotes: readonly FaultNode[]): PathConditions[] => [
     ...pathTowards(hostsOf(remotes, slots), path),
-    ...(remotes.includes(controlApiNode) ? pathTowards(controlApiHosts, toControlApi) : []),
+    ...(remotes.includes(CONTROL_API_NODE) ? pathTowards(controlApiHosts, toControlApi) : []),
   ];
   if (side === 'other') return towards(nodes);
   if (others !== undefined) return towards(others.filter((other) => !named.has(other)));
   return [
     ...pathTowards(hostsOf(nodes, slots), {}),
-    ...pathTowards(controlApiHosts, named.has(controlApiNode) ? {} : toControlApi),
+    ...pathTowards(controlApiHosts, named.has(CONTROL_API_NODE) ? {} : toControlApi),
     { with: 'any', ...path },
   ];
 }
@@ -197,7 +197,7 @@ function nonEmpty({ link = {}, paths = [] }: Pick<Conditions, 'link' | 'paths'>)
 
 function bothWays(path: Path): Path {
   const twice = (amount: number | undefined) =>
-    amount === undefined ? undefined : Math.min(amount * 2, maxDelayMs);
+    amount === undefined ? undefined : Math.min(amount * 2, MAX_DELAY_MS);
   const either = (rate: number | undefined) => (rate === undefined ? undefined : 1 - (1 - rate) ** 2);
   return withoutUndefined({
     ...path,

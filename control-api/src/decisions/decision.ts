@@ -15,8 +15,8 @@ import {
   machineKey,
   metainfoPartKey,
   type RedeploymentRow,
+  SINGLE,
   type SlotRow,
-  single,
   type TableName,
   type Tables,
   type TestResultRow,
@@ -81,7 +81,7 @@ export interface Refused extends WithEvents {
 }
 
 /** Max changes per decision. The rest of a commit is reserved for guards and rows outside the cluster. */
-export const maxChanges = commitLimits.writes - 10;
+export const MAX_CHANGES = commitLimits.writes - 10;
 
 export type Decision<A> = Decided<A> | Refused;
 
@@ -91,9 +91,9 @@ export function refuse(code: ProblemCode, detail: string, current?: number): Ref
 
 /** Builds the change that writes a row, for each table. */
 export const put = {
-  about: (value: AboutRow): Change => ({ table: 'about', id: single, value }),
-  lease: (value: LeaseRow): Change => ({ table: 'lease', id: single, value }),
-  ring: (value: RingConfiguration): Change => ({ table: 'ring', id: single, value }),
+  about: (value: AboutRow): Change => ({ table: 'about', id: SINGLE, value }),
+  lease: (value: LeaseRow): Change => ({ table: 'lease', id: SINGLE, value }),
+  ring: (value: RingConfiguration): Change => ({ table: 'ring', id: SINGLE, value }),
   slot: (value: SlotRow): Change => ({ table: 'slots', id: value.slot, value }),
   machine: (value: MachineRow): Change => ({
     table: 'machines',

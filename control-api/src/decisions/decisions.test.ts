@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { apply, silentFollower as ask, networkContext, serving, t0 } from '../testing/serving-cluster.ts';
+import { apply, silentFollower as ask, networkContext, serving, T0 } from '../testing/serving-cluster.ts';
 import { machineActor } from './actor.ts';
 import { commandsFor, revisionOf } from './commands.ts';
 import { currentMachine, put } from './decision.ts';
@@ -29,7 +29,7 @@ describe('decideLease', () => {
         const decision = decideLease(
           serving(),
           { action, holder: { slot, generation: 1 }, term },
-          t0 + laterMs,
+          T0 + laterMs,
         );
         expect(decision).toMatchObject({ answer: { granted } });
         if (!granted) expect(decision).not.toHaveProperty('changes');
@@ -40,7 +40,7 @@ describe('decideLease', () => {
   it('rejects peers and machines of another generation', () => {
     const state = serving();
     const request = (slot: 'peer-1' | 'bootstrap-1', generation: number) =>
-      decideLease(state, { action: 'acquire', holder: { slot, generation }, term: 9 }, t0);
+      decideLease(state, { action: 'acquire', holder: { slot, generation }, term: 9 }, T0);
     expect(request('peer-1', 1)).toMatchObject({ refusal: { code: 'forbidden' } });
     expect(request('bootstrap-1', 2)).toMatchObject({ refusal: { code: 'generation-over', current: 1 } });
   });
@@ -59,7 +59,7 @@ describe('decideRedeployment', () => {
     ['an unknown slot', { slot: 'peer-9' }, 'node-not-found', undefined],
     ['a future generation', { generation: 2 }, 'wrong-generation', 1],
   ] as const)('rejects %s', (_, change, code, current) => {
-    const decision = decideRedeployment(serving(), { ...ask, ...change }, t0);
+    const decision = decideRedeployment(serving(), { ...ask, ...change }, T0);
     expect(decision).toMatchObject({ refusal: { code } });
     expect((decision as { refusal: { current?: number } }).refusal.current).toBe(current);
     expect(decision).not.toHaveProperty('changes');
@@ -67,20 +67,20 @@ describe('decideRedeployment', () => {
 
   it('rejects requests from the millisecond at which the lease expires', () => {
     const state = serving();
-    expect(decideRedeployment(state, ask, t0 + 4_999)).toHaveProperty('answer');
-    expect(decideRedeployment(state, ask, t0 + 5_000)).toMatchObject({ refusal: { code: 'old-term' } });
+    expect(decideRedeployment(state, ask, T0 + 4_999)).toHaveProperty('answer');
+    expect(decideRedeployment(state, ask, T0 + 5_000)).toMatchObject({ refusal: { code: 'old-term' } });
   });
 
   it('rejects roles that the spec does not heal', () => {
     const state = serving({ heal: ['bootstrap'] });
-    expect(decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0)).toMatchObject({
+    expect(decideRedeployment(state, { ...ask, slot: 'peer-1' }, T0)).toMatchObject({
       refusal: { code: 'not-healed' },
     });
   });
 
   it('advances the generation, swaps the ring member, and queues the stop before the launch', () => {
     const state = serving();
-    apply(state, decideRedeployment(state, ask, t0));
+    apply(state, decideRedeployment(state, ask, T0));
     expect(state.slots.get('bootstrap-3')?.generation).toBe(2);
     expect(state.ring.version).toBe(2);
     expect(
@@ -104,31 +104,31 @@ describe('decideRedeployment', () => {
     ['only above the leader’s term if no term was reported', 0, 5],
   ])('lets the new generation vote %s', (_, reportedTerm, admittedAtTerm) => {
     const state = serving();
-    apply(state, decideRedeployment(state, { ...ask, reportedTerm }, t0));
+    apply(state, decideRedeployment(state, { ...ask, reportedTerm }, T0));
     expect(state.ring.members[2]).toMatchObject({ generation: 2, admittedAtTerm });
   });
 
   it('replaces a reporting peer without a ring change and lets it shut down', () => {
     const state = serving();
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1', heard: true }, t0));
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1', heard: true }, T0));
     expect(state.ring.version).toBe(1);
     const stop = [...state.effects.values()].find(({ kind }) => kind === 'stop');
-    expect(stop?.notBeforeMs).toBe(t0 + 5_000);
+    expect(stop?.notBeforeMs).toBe(T0 + 5_000);
   });
 
   it('returns the existing redeployment for a repeated request, even from a later leader', () => {
     const state = serving();
-    const first = apply(state, decideRedeployment(state, ask, t0));
+    const first = apply(state, decideRedeployment(state, ask, T0));
     apply(
       state,
-      decideLease(state, { action: 'acquire', holder: { slot: 'bootstrap-2', generation: 1 }, term: 7 }, t0),
+      decideLease(state, { action: 'acquire', holder: { slot: 'bootstrap-2', generation: 1 }, term: 7 }, T0),
     );
     const again = apply(
       state,
       decideRedeployment(
         state,
         { ...ask, term: 7, by: machineActor({ slot: 'bootstrap-2', generation: 1 }) },
-        t0,
+        T0,
       ),
     );
     expect(again).toBe(first);
@@ -136,7 +136,7 @@ describe('decideRedeployment', () => {
     const next = decideRedeployment(
       state,
       { ...ask, generation: 2, term: 7, by: machineActor({ slot: 'bootstrap-2', generation: 1 }) },
-      t0,
+      T0,
     );
     expect(next).toEqual({ answer: first });
   });
@@ -145,20 +145,20 @@ describe('decideRedeployment', () => {
     const state = serving({ redeploymentsPerCluster: 1, leaseMs: 600_000 });
     apply(
       state,
-      decideLease(state, { action: 'renew', holder: { slot: 'bootstrap-1', generation: 1 }, term: 5 }, t0),
+      decideLease(state, { action: 'renew', holder: { slot: 'bootstrap-1', generation: 1 }, term: 5 }, T0),
     );
-    apply(state, decideRedeployment(state, ask, t0));
+    apply(state, decideRedeployment(state, ask, T0));
     const other = { ...ask, slot: 'bootstrap-2' };
-    expect(decideRedeployment(state, other, t0 + 59_999)).toMatchObject({
+    expect(decideRedeployment(state, other, T0 + 59_999)).toMatchObject({
       refusal: { code: 'budget-exhausted' },
     });
-    expect(decideRedeployment(state, other, t0 + 60_000)).toHaveProperty('answer');
+    expect(decideRedeployment(state, other, T0 + 60_000)).toHaveProperty('answer');
   });
 
   it("replaces a node for the first time after another one's repeated crashes have used up the budget", () => {
     const state = serving({ redeploymentsPerCluster: 2, peers: 3 });
     const askFor = (slot: string, generation = 1) =>
-      decideRedeployment(state, { ...ask, slot, generation }, t0);
+      decideRedeployment(state, { ...ask, slot, generation }, T0);
     apply(state, askFor('peer-1'));
     const machine = currentMachine(state, state.slots.get('peer-1')!);
     apply(state, { answer: undefined, changes: [put.machine({ ...machine, tokenSha256: 'joined' })] });
@@ -170,8 +170,8 @@ describe('decideRedeployment', () => {
 
   it('replaces a bootstrap node after crashing peers have used up their budget', () => {
     const state = serving({ redeploymentsPerCluster: 1 });
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));
-    expect(decideRedeployment(state, ask, t0)).toHaveProperty('answer');
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, T0));
+    expect(decideRedeployment(state, ask, T0)).toHaveProperty('answer');
   });
 });
 
@@ -180,9 +180,9 @@ describe('machine lifecycle', () => {
 
   it('records a death only once', () => {
     const state = serving();
-    expect(decideExit(state, exited, 'exit code 1', 0, t0).events).toMatchObject([{ kind: 'node-dead' }]);
-    apply(state, decideExit(state, exited, 'exit code 1', 0, t0));
-    expect(decideExit(state, exited, 'exit code 1', 0, t0)).toEqual({ answer: undefined });
+    expect(decideExit(state, exited, 'exit code 1', 0, T0).events).toMatchObject([{ kind: 'node-dead' }]);
+    apply(state, decideExit(state, exited, 'exit code 1', 0, T0));
+    expect(decideExit(state, exited, 'exit code 1', 0, T0)).toEqual({ answer: undefined });
   });
 
   it.each([
@@ -190,59 +190,59 @@ describe('machine lifecycle', () => {
     ['another generation', { generation: 2 }],
     ['another slot', { slot: 'peer-9' }],
   ])('ignores the exit of %s', (_, change) => {
-    expect(decideExit(serving(), { ...exited, ...change }, 'x', 0, t0)).toEqual({ answer: undefined });
+    expect(decideExit(serving(), { ...exited, ...change }, 'x', 0, T0)).toEqual({ answer: undefined });
   });
 
   it('ignores the exit of a replaced machine and records its stop once', () => {
     const state = serving();
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));
-    expect(decideExit(state, exited, 'x', 0, t0)).toEqual({ answer: undefined });
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, T0));
+    expect(decideExit(state, exited, 'x', 0, T0)).toEqual({ answer: undefined });
     const stop = [...state.effects.values()].find(({ kind }) => kind === 'stop')!;
-    apply(state, decideStopped(state, stop, t0 + 9));
+    apply(state, decideStopped(state, stop, T0 + 9));
     expect(state.machines.get('peer-1@1')).toMatchObject({ gone: true });
     expect(state.redeployments.get('peer-1@2')).toMatchObject({
       state: 'launching',
-      times: { acceptedMs: t0, goneMs: t0 + 9, launchingMs: t0 + 9 },
+      times: { acceptedMs: T0, goneMs: T0 + 9, launchingMs: T0 + 9 },
     });
-    expect(decideStopped(state, stop, t0)).toEqual({ answer: undefined });
+    expect(decideStopped(state, stop, T0)).toEqual({ answer: undefined });
   });
 
   it('stops a failed attempt before launching the next', () => {
     const state = serving();
     const { tokenSha256: _, ...unjoined } = currentMachine(state, state.slots.get('peer-1')!);
-    apply(state, decideNextAttempt(state, unjoined, 'late', 500, t0));
+    apply(state, decideNextAttempt(state, unjoined, 'late', 500, T0));
     const keys = [...state.effects.keys()].sort();
     expect(keys.map((key) => state.effects.get(key)!)).toEqual([
-      { kind: 'stop', ...exited, notBeforeMs: t0 },
-      { kind: 'launch', ...exited, attempt: 2, notBeforeMs: t0 + 500 },
+      { kind: 'stop', ...exited, notBeforeMs: T0 },
+      { kind: 'launch', ...exited, attempt: 2, notBeforeMs: T0 + 500 },
     ] satisfies EffectRow[]);
   });
 
   it('finishes a cluster deletion only after all machines are gone', () => {
     const state = serving();
-    apply(state, decideDelete(state, t0));
+    apply(state, decideDelete(state, T0));
     expect(isEnded(state)).toBe(false);
-    expect(decideDelete(state, t0)).toEqual({ answer: undefined });
+    expect(decideDelete(state, T0)).toEqual({ answer: undefined });
     for (const effect of [...state.effects.values()]) {
       expect(isEnded(state)).toBe(false);
       expect(effect.kind).toBe('stop');
-      apply(state, decideStopped(state, effect, t0));
+      apply(state, decideStopped(state, effect, T0));
     }
     expect(isEnded(state)).toBe(true);
   });
 
   it('cancels and stops a launch that another process added during deletion', () => {
     const state = serving();
-    apply(state, decideDelete(state, t0));
-    for (const effect of [...state.effects.values()]) apply(state, decideStopped(state, effect, t0));
+    apply(state, decideDelete(state, T0));
+    for (const effect of [...state.effects.values()]) apply(state, decideStopped(state, effect, T0));
     const late: Attempt = { slot: 'peer-1', generation: 2, attempt: 1 };
-    const machine = { ...late, state: 'launching', sinceMs: t0, eventsTaken: 0, gone: false } as const;
-    const launch = { kind: 'launch', ...late, notBeforeMs: t0 } as const;
+    const machine = { ...late, state: 'launching', sinceMs: T0, eventsTaken: 0, gone: false } as const;
+    const launch = { kind: 'launch', ...late, notBeforeMs: T0 } as const;
     apply(state, { answer: undefined, changes: [put.machine(machine), put.effect(launch)] });
     expect(isEnded(state)).toBe(false);
-    apply(state, decideDelete(state, t0 + 1));
+    apply(state, decideDelete(state, T0 + 1));
     expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', ...late }]);
-    for (const effect of [...state.effects.values()]) apply(state, decideStopped(state, effect, t0 + 2));
+    for (const effect of [...state.effects.values()]) apply(state, decideStopped(state, effect, T0 + 2));
     expect(isEnded(state)).toBe(true);
   });
 });
@@ -250,18 +250,18 @@ describe('machine lifecycle', () => {
 describe('decideWatchdog', () => {
   const kill = (state: ClusterRecord, ...slots: string[]) => {
     for (const slot of slots)
-      apply(state, decideExit(state, { slot, generation: 1, attempt: 1 }, 'exit code 1', 0, t0));
+      apply(state, decideExit(state, { slot, generation: 1, attempt: 1 }, 'exit code 1', 0, T0));
     return state;
   };
   const afterMs = 5_000 + 15_000;
-  const order = (state: ClusterRecord, now: number, silent: string[] = [], since = t0) =>
+  const order = (state: ClusterRecord, now: number, silent: string[] = [], since = T0) =>
     decideWatchdog(state, new Set(silent), since, now).answer;
 
   it('counts its timeout from lease expiry or from becoming reachable, whichever is later', () => {
     const state = kill(serving(), 'bootstrap-2');
-    expect(order(state, t0 + afterMs - 1)).toBeUndefined();
-    expect(order(state, t0 + afterMs)?.term).toBe(6);
-    expect(order(state, t0 + afterMs, [], t0 + 10_000)).toBeUndefined();
+    expect(order(state, T0 + afterMs - 1)).toBeUndefined();
+    expect(order(state, T0 + afterMs)?.term).toBe(6);
+    expect(order(state, T0 + afterMs, [], T0 + 10_000)).toBeUndefined();
   });
 
   it.each([
@@ -286,7 +286,7 @@ describe('decideWatchdog', () => {
     ],
   ] as const)('before its timeout, %s', (_, dead, silent, laterMs, acts) => {
     const state = kill(serving(), ...dead);
-    const decided = order(state, t0 + laterMs, [...silent], t0 + laterMs);
+    const decided = order(state, T0 + laterMs, [...silent], T0 + laterMs);
     expect(decided?.victims.map(({ slot }) => slot)).toEqual(acts ? dead : undefined);
     if (acts) expect(decided?.term).toBe(6);
   });
@@ -295,17 +295,17 @@ describe('decideWatchdog', () => {
     const state = kill(serving(), 'bootstrap-2', 'bootstrap-3');
     apply(
       state,
-      decideRedeployNode(state, { slot: 'bootstrap-1', heard: false, drainMs: 0, reportedTerm: 0 }, t0),
+      decideRedeployNode(state, { slot: 'bootstrap-1', heard: false, drainMs: 0, reportedTerm: 0 }, T0),
     );
-    expect(order(state, t0)).toBeUndefined();
+    expect(order(state, T0)).toBeUndefined();
     const stop = [...state.effects.values()].find(({ kind }) => kind === 'stop')!;
-    apply(state, decideStopped(state, stop, t0));
-    expect(order(state, t0)?.victims.map(({ slot }) => slot)).toEqual(['bootstrap-2', 'bootstrap-3']);
+    apply(state, decideStopped(state, stop, T0));
+    expect(order(state, T0)?.victims.map(({ slot }) => slot)).toEqual(['bootstrap-2', 'bootstrap-3']);
   });
 
   it('acts when exactly half of the voters are dead', () => {
     const state = kill(serving({ bootstrap: 2 }), 'bootstrap-1');
-    expect(order(state, t0)?.victims).toMatchObject([{ slot: 'bootstrap-1' }]);
+    expect(order(state, T0)?.victims).toMatchObject([{ slot: 'bootstrap-1' }]);
   });
 
   it.each([
@@ -316,22 +316,22 @@ describe('decideWatchdog', () => {
     ['a peer is dead', ['peer-1'], ['bootstrap-3'], ['peer-1']],
   ])('chooses the machines to replace when %s', (_, dead, silent, victims) => {
     const state = kill(serving(), ...dead);
-    expect(order(state, t0 + afterMs, silent)?.victims.map(({ slot }) => slot)).toEqual(victims);
+    expect(order(state, T0 + afterMs, silent)?.victims.map(({ slot }) => slot)).toEqual(victims);
   });
 
   it.each([
-    ['two timeouts have not yet passed', 2 * 15_000 - 1, t0, undefined],
-    ['two timeouts have passed without a leader', 2 * 15_000, t0, ['bootstrap-2']],
-    ['a node has led in the meantime', 2 * 15_000, t0 + 5_001, undefined],
+    ['two timeouts have not yet passed', 2 * 15_000 - 1, T0, undefined],
+    ['two timeouts have passed without a leader', 2 * 15_000, T0, ['bootstrap-2']],
+    ['a node has led in the meantime', 2 * 15_000, T0 + 5_001, undefined],
   ])('handles a silent minority when %s (%i ms after lease expiry)', (_, ms, since, victims) => {
-    const decided = order(serving(), t0 + 5_000 + ms, ['bootstrap-2'], since);
+    const decided = order(serving(), T0 + 5_000 + ms, ['bootstrap-2'], since);
     expect(decided?.victims.map(({ slot }) => slot)).toEqual(victims);
   });
 
   it('keeps replacing silent members while it holds the lease', () => {
     const state = serving();
-    const now = t0 + 5_000 + 30_000;
-    apply(state, decideWatchdog(state, new Set(['bootstrap-2']), t0, now));
+    const now = T0 + 5_000 + 30_000;
+    apply(state, decideWatchdog(state, new Set(['bootstrap-2']), T0, now));
     expect(order(state, now + 250, ['bootstrap-3'])?.victims).toMatchObject([
       { slot: 'bootstrap-3', reason: 'silent, and the ring has not elected a leader' },
     ]);
@@ -340,14 +340,14 @@ describe('decideWatchdog', () => {
 
   it('renews its lease in the same term while healing', () => {
     const state = kill(serving(), 'bootstrap-1', 'bootstrap-2');
-    const now = t0 + afterMs;
-    apply(state, decideWatchdog(state, new Set(), t0, now));
+    const now = T0 + afterMs;
+    apply(state, decideWatchdog(state, new Set(), T0, now));
     expect(state.lease).toMatchObject({ term: 6, holder: { kind: 'watchdog' } });
     apply(
       state,
       decideRedeployment(state, { ...ask, slot: 'bootstrap-1', term: 6, by: { kind: 'watchdog' } }, now),
     );
-    expect(decideWatchdog(state, new Set(), t0, now + 1_000)).toMatchObject({
+    expect(decideWatchdog(state, new Set(), T0, now + 1_000)).toMatchObject({
       answer: { term: 6 },
       events: [],
     });
@@ -363,7 +363,7 @@ describe('commandsFor', () => {
         .padStart(16, '0');
     const state = serving();
     const of = (slot: string) =>
-      commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, t0);
+      commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, T0);
     expect(revisionOf(of('peer-1'), hash)).toBe(revisionOf(of('peer-2'), hash));
     expect(revisionOf(of('bootstrap-1'), hash)).not.toBe(revisionOf(of('bootstrap-2'), hash));
     expect(of('bootstrap-1').map(({ kind }) => kind)).toEqual([
@@ -373,7 +373,7 @@ describe('commandsFor', () => {
     ]);
     expect(of('bootstrap-1')[1]).toMatchObject({ leaseMs: state.about.spec.leaseMs });
     const over = state.machines.get('peer-1@1')!;
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));
-    expect(commandsFor(state, over, networkContext, t0)).toEqual([{ kind: 'stop', reason: 'over' }]);
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, T0));
+    expect(commandsFor(state, over, networkContext, T0)).toEqual([{ kind: 'stop', reason: 'over' }]);
   });
 });

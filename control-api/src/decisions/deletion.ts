@@ -1,5 +1,5 @@
 /** Cluster deletion: cancels launches and stops all machines before the rows are removed. */
-import { type ClusterState, type Decided, maxChanges, put, remove } from './decision.ts';
+import { type ClusterState, type Decided, MAX_CHANGES, put, remove } from './decision.ts';
 import { cancelled, isFinished } from './healing/redeployment-progress.ts';
 import { effectKey } from './rows.ts';
 
@@ -31,7 +31,7 @@ export function decideDelete(state: ClusterState, now: number): Decided<undefine
   if (changes.length === 0) return { answer: undefined };
   return {
     answer: undefined,
-    changes: changes.slice(0, maxChanges),
+    changes: changes.slice(0, MAX_CHANGES),
     events: isBegun ? [] : [{ kind: 'cluster-deleting', data: {} }],
   };
 }

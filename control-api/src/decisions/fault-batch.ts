@@ -7,7 +7,7 @@ import {
   type ClusterState,
   currentMachine,
   type DecidedEvent,
-  maxChanges,
+  MAX_CHANGES,
   put,
   remove,
 } from './decision.ts';
@@ -49,7 +49,7 @@ export class FaultBatch {
   }
 
   get isFull(): boolean {
-    return this.#changes.size >= maxChanges;
+    return this.#changes.size >= MAX_CHANGES;
   }
 
   add(changes: readonly Change[]): void {
@@ -63,7 +63,7 @@ export class FaultBatch {
     for (const machine of row.left ?? []) {
       const { changes, events } = this.#changesFor(row, machine);
       const fresh = changes.filter((change) => !this.#changes.has(nameOf(change))).length;
-      if (this.#changes.size + fresh > maxChanges) break;
+      if (this.#changes.size + fresh > MAX_CHANGES) break;
       this.add(changes);
       this.events.push(...events);
       applied += 1;

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { Fault } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { apply, serving, t0 } from '../testing/serving-cluster.ts';
+import { apply, serving, T0 } from '../testing/serving-cluster.ts';
 import { commandsFor, revisionOf } from './commands.ts';
-import { currentMachine, maxChanges } from './decision.ts';
+import { currentMachine, MAX_CHANGES } from './decision.ts';
 import { decideDelete, isEnded } from './deletion.ts';
 import {
   decideCancelFault,
@@ -21,13 +21,13 @@ const shaped = { network: { latencyMs: 0 } };
 const partition = { kind: 'partition', nodes: ['peer-1'], way: 'both', forMs: 1_000 };
 const pause = { kind: 'pause', nodes: ['peer-1', 'peer-2'], forMs: 1_000 };
 
-const decide = (state: ClusterRecord, fault: unknown, more: object = {}, now = t0) =>
+const decide = (state: ClusterRecord, fault: unknown, more: object = {}, now = T0) =>
   decideInjectFault(
     state,
     { fault: Fault.parse(fault), canPause: true, knowsControlApi: true, reportedTerm: 0, ...more },
     now,
   );
-const inject = (state: ClusterRecord, fault: unknown, now = t0) =>
+const inject = (state: ClusterRecord, fault: unknown, now = T0) =>
   apply(state, decide(state, fault, {}, now));
 const effects = (state: ClusterRecord) => [...state.effects.keys()].sort();
 const conditionsCommand = (state: ClusterRecord, slot: string, now: number) =>
@@ -77,9 +77,9 @@ describe('a fault is rejected', () => {
     const state = serving(shaped);
     for (let count = 0; count < 1_000; count++) inject(state, partition);
     expect(decide(state, partition)).toMatchObject({ refusal: { code: 'fault-not-possible' } });
-    apply(state, decideFaultsDue(state, 0, t0 + 1_000));
-    inject(state, partition, t0 + 1_000);
-    apply(state, decideDelete(state, t0));
+    apply(state, decideFaultsDue(state, 0, T0 + 1_000));
+    inject(state, partition, T0 + 1_000);
+    apply(state, decideDelete(state, T0));
     expect(decide(state, partition)).toMatchObject({ refusal: { code: 'cluster-deleting' } });
   });
 });
@@ -87,13 +87,13 @@ describe('a fault is rejected', () => {
 describe('a crash', () => {
   it('finishes immediately and kills each running machine once', () => {
     const state = serving();
-    apply(state, decideExit(state, { slot: 'peer-2', generation: 1, attempt: 1 }, 'exit code 1', 0, t0));
+    apply(state, decideExit(state, { slot: 'peer-2', generation: 1, attempt: 1 }, 'exit code 1', 0, T0));
     const nodes = ['peer-1', 'peer-1', 'peer-2', 'bootstrap-2'];
     const row = inject(state, { kind: 'crash', nodes, power: true });
-    expect(row).toMatchObject({ id: '1', state: 'over', injectedAtMs: t0, untilMs: t0 });
+    expect(row).toMatchObject({ id: '1', state: 'over', injectedAtMs: T0, untilMs: T0 });
     expect([...state.effects.values()]).toEqual([
-      { kind: 'kill', slot: 'peer-1', generation: 1, attempt: 1, notBeforeMs: t0, power: true },
-      { kind: 'kill', slot: 'bootstrap-2', generation: 1, attempt: 1, notBeforeMs: t0, power: true },
+      { kind: 'kill', slot: 'peer-1', generation: 1, attempt: 1, notBeforeMs: T0, power: true },
+      { kind: 'kill', slot: 'bootstrap-2', generation: 1, attempt: 1, notBeforeMs: T0, power: true },
     ] satisfies EffectRow[]);
     for (const effect of [...state.effects.values()]) {
       apply(state, decideDone(state, effect));
@@ -105,7 +105,7 @@ describe('a crash', () => {
   it('skips a machine that has not been launched yet', () => {
     const state = serving();
     const { tokenSha256: _, ...unjoined } = currentMachine(state, state.slots.get('peer-1')!);
-    apply(state, decideNextAttempt(state, unjoined, 'late', 500, t0));
+    apply(state, decideNextAttempt(state, unjoined, 'late', 500, T0));
     const before = effects(state);
     inject(state, { kind: 'crash', nodes: ['peer-1'] });
     expect(effects(state)).toEqual(before);
@@ -121,17 +121,17 @@ describe('a pause', () => {
   it('expires exactly on time', () => {
     const state = serving();
     const { answer } = decide(state, pause) as { answer: object };
-    expect(answer).toMatchObject({ state: 'active', untilMs: t0 + 1_000 });
+    expect(answer).toMatchObject({ state: 'active', untilMs: T0 + 1_000 });
     inject(state, pause);
     expect(effects(state)).toEqual([key('peer-1', 'pause'), key('peer-2', 'pause')]);
     execute(state);
-    expect(nextFaultDueMs(state)).toBe(t0 + 1_000);
-    expect(decideFaultsDue(state, 0, t0 + 999)).toEqual({ answer: undefined });
-    apply(state, decideFaultsDue(state, 0, t0 + 1_000));
+    expect(nextFaultDueMs(state)).toBe(T0 + 1_000);
+    expect(decideFaultsDue(state, 0, T0 + 999)).toEqual({ answer: undefined });
+    apply(state, decideFaultsDue(state, 0, T0 + 1_000));
     expect(effects(state)).toEqual([key('peer-1', 'resume'), key('peer-2', 'resume')]);
     expect(state.faults.get('1')?.state).toBe('over');
     expect(nextFaultDueMs(state)).toBeUndefined();
-    expect(decideFaultsDue(state, 0, t0 + 1_001)).toEqual({ answer: undefined });
+    expect(decideFaultsDue(state, 0, T0 + 1_001)).toEqual({ answer: undefined });
   });
 
   it('resumes a machine only when all overlapping pauses have finished', () => {
@@ -139,18 +139,18 @@ describe('a pause', () => {
     inject(state, pause);
     inject(state, { ...pause, nodes: ['peer-1'], forMs: 5_000 });
     execute(state);
-    apply(state, decideFaultsDue(state, 0, t0 + 1_000));
+    apply(state, decideFaultsDue(state, 0, T0 + 1_000));
     expect(effects(state)).toEqual([key('peer-2', 'resume')]);
-    apply(state, decideCancelFault(state, '2', t0 + 2_000));
+    apply(state, decideCancelFault(state, '2', T0 + 2_000));
     expect(effects(state)).toEqual([key('peer-1', 'resume'), key('peer-2', 'resume')]);
   });
 
   it('replaces a pending pause effect with a resume, and vice versa', () => {
     const state = serving();
     inject(state, pause);
-    apply(state, decideCancelFault(state, '1', t0 + 1));
+    apply(state, decideCancelFault(state, '1', T0 + 1));
     expect(effects(state)).toEqual([key('peer-1', 'resume'), key('peer-2', 'resume')]);
-    inject(state, pause, t0 + 2);
+    inject(state, pause, T0 + 2);
     expect(effects(state)).toEqual([key('peer-1', 'pause'), key('peer-2', 'pause')]);
   });
 
@@ -174,12 +174,12 @@ describe('a pause', () => {
           drainMs: 0,
           reportedTerm: 0,
         },
-        t0 + 1,
+        T0 + 1,
       ),
     );
     const stop = [...state.effects.values()].find(({ kind }) => kind === 'stop')!;
-    apply(state, decideStopped(state, stop, t0 + 2));
-    apply(state, decideFaultsDue(state, 0, t0 + 1_000));
+    apply(state, decideStopped(state, stop, T0 + 2));
+    apply(state, decideFaultsDue(state, 0, T0 + 1_000));
     expect(effects(state)).toEqual(['peer-1/0000002.0000001.launch', key('peer-2', 'resume')]);
   });
 });
@@ -211,7 +211,7 @@ describe('a restart', () => {
   it('keeps emptyDisk across failed attempts and does not use the redeployment budget', () => {
     const state = serving({ redeploymentsPerCluster: 1 });
     inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
-    apply(state, decideNextAttempt(state, currentMachine(state, state.slots.get('peer-1')!), 'late', 0, t0));
+    apply(state, decideNextAttempt(state, currentMachine(state, state.slots.get('peer-1')!), 'late', 0, T0));
     expect(currentMachine(state, state.slots.get('peer-1')!)).toMatchObject({ attempt: 2, emptyDisk: true });
     const { term, holder: by } = state.lease;
     const ask = {
@@ -225,7 +225,7 @@ describe('a restart', () => {
       drainMs: 0,
       reportedTerm: 0,
     };
-    expect(decideRedeployment(state, ask, t0)).toHaveProperty('answer');
+    expect(decideRedeployment(state, ask, T0)).toHaveProperty('answer');
   });
 });
 
@@ -233,23 +233,23 @@ describe('the set-conditions command', () => {
   it('lists the active faults with their current age, which does not change the revision', () => {
     const state = serving(shaped);
     const hash = (text: string) => createHash('sha256').update(text).digest('hex');
-    expect(conditionsCommand(state, 'peer-1', t0)).toBeUndefined();
-    inject(state, partition, t0);
-    const first = conditionsCommand(state, 'peer-1', t0 + 10)!;
-    const later = conditionsCommand(state, 'peer-1', t0 + 400)!;
+    expect(conditionsCommand(state, 'peer-1', T0)).toBeUndefined();
+    inject(state, partition, T0);
+    const first = conditionsCommand(state, 'peer-1', T0 + 10)!;
+    const later = conditionsCommand(state, 'peer-1', T0 + 400)!;
     expect(first).toMatchObject({ base: {}, faults: [{ id: '1', forMs: 1_000, ageMs: 10 }] });
     expect(later).toMatchObject({ faults: [{ ageMs: 400 }] });
     expect(revisionOf([first], hash)).toBe(revisionOf([later], hash));
-    expect(conditionsCommand(state, 'peer-2', t0)).toBeDefined();
-    apply(state, decideFaultsDue(state, 0, t0 + 1_000));
-    expect(conditionsCommand(state, 'peer-1', t0 + 1_000)).toBeUndefined();
+    expect(conditionsCommand(state, 'peer-2', T0)).toBeDefined();
+    apply(state, decideFaultsDue(state, 0, T0 + 1_000));
+    expect(conditionsCommand(state, 'peer-1', T0 + 1_000)).toBeUndefined();
   });
 
   it('also reaches a replacement machine, with the current age of the fault', () => {
     const state = serving(shaped);
     inject(state, partition);
-    inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'keep' }, t0 + 300);
-    expect(conditionsCommand(state, 'peer-1', t0 + 600)).toMatchObject({ faults: [{ ageMs: 600 }] });
+    inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'keep' }, T0 + 300);
+    expect(conditionsCommand(state, 'peer-1', T0 + 600)).toMatchObject({ faults: [{ ageMs: 600 }] });
   });
 });
 
@@ -263,7 +263,7 @@ describe('a fault that needs several commits', () => {
     for (let count = 0; ; count++) {
       if ((nextFaultDueMs(state) ?? Number.POSITIVE_INFINITY) > now) return count;
       const decision = decideFaultsDue(state, 9, now);
-      expect(decision.changes!.length).toBeLessThanOrEqual(maxChanges);
+      expect(decision.changes!.length).toBeLessThanOrEqual(MAX_CHANGES);
       apply(state, decision);
     }
   };
@@ -275,10 +275,10 @@ describe('a fault that needs several commits', () => {
   ] as const)('affects each machine once: %j', (fault, kind) => {
     const state = serving({ peers });
     const first = decide(state, { ...fault, nodes });
-    expect(first.changes!.length).toBeLessThanOrEqual(maxChanges);
+    expect(first.changes!.length).toBeLessThanOrEqual(MAX_CHANGES);
     apply(state, first);
     expect(ofKind(state, kind).length).toBeLessThan(peers);
-    expect(applyDue(state, t0)).toBeGreaterThan(1);
+    expect(applyDue(state, T0)).toBeGreaterThan(1);
     expect(new Set(ofKind(state, kind).map(({ slot }) => slot))).toEqual(new Set(nodes));
     expect(ofKind(state, kind)).toHaveLength(peers);
     expect(state.faults.get('1')).not.toHaveProperty('left');
@@ -288,7 +288,7 @@ describe('a fault that needs several commits', () => {
     const state = serving({ peers });
     inject(state, { kind: 'pause', nodes, forMs: 1_000 });
     inject(state, { kind: 'pause', nodes: nodes.slice(0, 80), forMs: 1_000 });
-    applyDue(state, t0 + 1_000);
+    applyDue(state, T0 + 1_000);
     expect(ofKind(state, 'pause')).toEqual([]);
     expect(new Set(ofKind(state, 'resume').map(({ slot }) => slot))).toEqual(new Set(nodes));
     expect([...state.faults.values()].map(({ state: at }) => at)).toEqual(['over', 'over']);
@@ -298,11 +298,11 @@ describe('a fault that needs several commits', () => {
     const state = serving({ peers });
     inject(state, { kind: 'crash', nodes });
     inject(state, { kind: 'restart', nodes: ['peer-140'], disk: 'keep' });
-    apply(state, decideExit(state, { slot: 'peer-150', generation: 1, attempt: 1 }, 'exit code 1', 0, t0));
-    const last = decideFaultsDue(state, 9, t0);
+    apply(state, decideExit(state, { slot: 'peer-150', generation: 1, attempt: 1 }, 'exit code 1', 0, T0));
+    const last = decideFaultsDue(state, 9, T0);
     apply(state, last);
-    apply(state, decideDelete(state, t0));
-    applyDue(state, t0);
+    apply(state, decideDelete(state, T0));
+    applyDue(state, T0);
     const killed = ofKind(state, 'kill').map(({ slot }) => slot);
     expect(killed).not.toContain('peer-150');
     expect(killed.filter((slot) => slot === 'peer-140')).toHaveLength(1);
@@ -322,24 +322,24 @@ it('deletes a large cluster in batches that fit in a commit', () => {
   const state = serving({ peers: 150 });
   const sizes: number[] = [];
   for (;;) {
-    const { changes = [] } = decideDelete(state, t0);
+    const { changes = [] } = decideDelete(state, T0);
     if (changes.length === 0) break;
     sizes.push(changes.length);
     apply(state, { answer: undefined, changes });
     expect(isEnded(state)).toBe(false);
   }
-  expect(Math.max(...sizes)).toBeLessThanOrEqual(maxChanges);
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_CHANGES);
   expect(state.effects.size).toBe(153);
 });
 
 it('cancels a fault idempotently and prunes old faults', () => {
   const state = serving(shaped);
   inject(state, partition);
-  expect(decideCancelFault(state, '7', t0)).toMatchObject({ refusal: { code: 'not-found' } });
-  const cancelled = decideCancelFault(state, '1', t0 + 100);
-  expect(cancelled).toMatchObject({ answer: { state: 'cancelled', untilMs: t0 + 100 } });
+  expect(decideCancelFault(state, '7', T0)).toMatchObject({ refusal: { code: 'not-found' } });
+  const cancelled = decideCancelFault(state, '1', T0 + 100);
+  expect(cancelled).toMatchObject({ answer: { state: 'cancelled', untilMs: T0 + 100 } });
   apply(state, cancelled);
-  expect(decideCancelFault(state, '1', t0 + 200)).toEqual({ answer: state.faults.get('1') });
+  expect(decideCancelFault(state, '1', T0 + 200)).toEqual({ answer: state.faults.get('1') });
   for (let count = 0; count < 300; count++) inject(state, { kind: 'crash', nodes: ['peer-1'] });
   expect(state.faults.size).toBeLessThanOrEqual(201);
   expect(state.faults.has('1')).toBe(false);
@@ -350,9 +350,9 @@ it('deletes a cluster that has active faults', () => {
   const state = serving(shaped);
   inject(state, pause);
   inject(state, partition);
-  apply(state, decideDelete(state, t0));
+  apply(state, decideDelete(state, T0));
   for (const effect of [...state.effects.values()]) {
-    apply(state, effect.kind === 'stop' ? decideStopped(state, effect, t0) : decideDone(state, effect));
+    apply(state, effect.kind === 'stop' ? decideStopped(state, effect, T0) : decideDone(state, effect));
   }
   expect(isEnded(state)).toBe(true);
 });

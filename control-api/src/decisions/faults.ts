@@ -3,7 +3,7 @@
  * add a row, from which commands are derived. The row stores the expiry time, so faults still expire after
  * the control API restarts.
  */
-import { clientFaultRefusal, controlApiNode, type Fault, type FaultNode, maxFaults } from '@skep/contract';
+import { CONTROL_API_NODE, clientFaultRefusal, type Fault, type FaultNode, MAX_FAULTS } from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -29,12 +29,12 @@ export interface FaultInput {
 }
 
 /** Number of finished faults to keep, and the max removed per commit. */
-const rememberedFaults = 200;
-const maxPruned = 8;
+const REMEMBERED_FAULTS = 200;
+const MAX_PRUNED = 8;
 /** Max nodes in a crash, pause or restart fault. The list of their machines must fit in the fault's row. */
-const maxTargets = 2_000;
+const MAX_TARGETS = 2_000;
 /** Max node names in a journal event. */
-const namedNodes = 20;
+const NAMED_NODES = 20;
 
 export function decideInjectFault(state: ClusterState, input: FaultInput, now: number): Decision<FaultRow> {
   const { about } = state;
@@ -138,15 +138,15 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
   }
   const others = 'from' in fault ? fault.from : 'with' in fault ? fault.with : undefined;
   const named: readonly FaultNode[] = [...fault.nodes, ...(others ?? [])];
-  const unknown = named.find((node) => node !== controlApiNode && !slots.has(node));
+  const unknown = named.find((node) => node !== CONTROL_API_NODE && !slots.has(node));
   if (unknown !== undefined) return refuse('node-not-found', `${about.name} has no slot ${unknown}`);
   const active = [...state.faults.values()].filter((row) => row.state === 'active').length;
-  if (active >= maxFaults) {
+  if (active >= MAX_FAULTS) {
     return impossible(
       `${about.name} already has ${active} active faults. Cancel one or wait for one to expire.`,
     );
   }
-  const namesControlApi = named.includes(controlApiNode);
+  const namesControlApi = named.includes(CONTROL_API_NODE);
   switch (fault.kind) {
     case 'crash':
     case 'pause':
@@ -154,9 +154,9 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       if (namesControlApi) {
         return impossible('The control API cannot crash, pause or restart itself. Name only nodes.');
       }
-      if (fault.nodes.length > maxTargets) {
+      if (fault.nodes.length > MAX_TARGETS) {
         return impossible(
-          `A ${fault.kind} can name at most ${maxTargets} nodes. Split it into several faults.`,
+          `A ${fault.kind} can name at most ${MAX_TARGETS} nodes. Split it into several faults.`,
         );
       }
       if (fault.kind === 'pause' && !input.canPause) {
@@ -204,8 +204,8 @@ function pruneFaults(state: ClusterState): Change[] {
   return [...state.faults.values()]
     .filter((row) => row.state !== 'active' && row.left === undefined)
     .sort((one, other) => Number(other.id) - Number(one.id))
-    .slice(rememberedFaults - 1)
-    .slice(0, maxPruned)
+    .slice(REMEMBERED_FAULTS - 1)
+    .slice(0, MAX_PRUNED)
     .map(({ id }) => remove('faults', id));
 }
 
@@ -214,6 +214,6 @@ function keyOf({ slot, generation, attempt }: Attempt): string {
 }
 
 function listed(nodes: readonly FaultNode[]): string {
-  const more = nodes.length > namedNodes ? ` and ${nodes.length - namedNodes} more` : '';
-  return nodes.slice(0, namedNodes).join(', ') + more;
+  const more = nodes.length > NAMED_NODES ? ` and ${nodes.length - NAMED_NODES} more` : '';
+  return nodes.slice(0, NAMED_NODES).join(', ') + more;
 }

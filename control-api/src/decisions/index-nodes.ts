@@ -1,5 +1,5 @@
 /** Derives the commands of the search index, and decides which torrents it hides. */
-import { type Address, formatMachineId, maxBlocked, type ServeIndex, type UseIndex } from '@skep/contract';
+import { type Address, formatMachineId, MAX_BLOCKED, type ServeIndex, type UseIndex } from '@skep/contract';
 import { ringAddress } from './cluster-creation.ts';
 import { type ClusterState, currentMachine, type Decision, put, refuse } from './decision.ts';
 import { takeOrdinal } from './healing/ring-change.ts';
@@ -56,8 +56,8 @@ export function decideBlock(
   const before = about.blocked ?? [];
   if (before.includes(infoHash) === isBlocked) return { answer: undefined, guards: ['about'] };
   const blocked = isBlocked ? [...before, infoHash] : before.filter((each) => each !== infoHash);
-  if (blocked.length > maxBlocked)
-    return refuse('too-large', `${about.name} already blocks ${maxBlocked} torrents. Unblock one first.`);
+  if (blocked.length > MAX_BLOCKED)
+    return refuse('too-large', `${about.name} already blocks ${MAX_BLOCKED} torrents. Unblock one first.`);
   return {
     answer: undefined,
     changes: [put.about({ ...about, blocked })],

@@ -1,10 +1,10 @@
 /** Index slots are placed, numbered, healed and removed like peers, but receive no torrents. */
-import { maxBlocked, ServeIndex } from '@skep/contract';
+import { MAX_BLOCKED, ServeIndex } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { Liveness } from '../agents/liveness.ts';
 import { Silence } from '../agents/silence.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { apply, networkContext, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
+import { apply, networkContext, serving, silentFollower, T0 } from '../testing/serving-cluster.ts';
 import { commandsFor } from './commands.ts';
 import { currentMachine } from './decision.ts';
 import { decideRedeployment } from './healing/redeployment.ts';
@@ -20,9 +20,9 @@ const addressesOf = (ordinal: number) => ({
   healthPort: 102,
 });
 const add = (state: ClusterRecord, ordinal: number) =>
-  apply(state, decideAddNode(state, { role: 'index' }, addressesOf(ordinal), t0)).slot;
+  apply(state, decideAddNode(state, { role: 'index' }, addressesOf(ordinal), T0)).slot;
 const commandsOf = (state: ClusterRecord, slot: string) =>
-  commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, t0);
+  commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, T0);
 const film = {
   infoHash: 'f'.repeat(40),
   name: 'film',
@@ -57,7 +57,7 @@ describe('an index slot', () => {
     expect(first).toBe(`index-${index + 1}`);
     apply(
       state,
-      decideRemoveNode(state, first, () => undefined, 5_000, t0),
+      decideRemoveNode(state, first, () => undefined, 5_000, T0),
     );
     expect(add(state, 21)).toBe(`index-${index + 2}`);
   });
@@ -83,12 +83,12 @@ describe('an index slot', () => {
   it('is reported to the leader when it dies, and redeployed on request', () => {
     const state = serving({ index: 1 });
     const { slot, generation, attempt } = currentMachine(state, state.slots.get('index-1')!);
-    apply(state, decideExit(state, { slot, generation, attempt }, 'exited', 0, t0));
+    apply(state, decideExit(state, { slot, generation, attempt }, 'exited', 0, T0));
     expect(commandsOf(state, 'bootstrap-1').at(-1)).toMatchObject({
       kind: 'apply-deaths',
       deaths: [{ machine: { slot: 'index-1', generation: 1 } }],
     });
-    apply(state, decideRedeployment(state, { ...silentFollower, slot: 'index-1' }, t0));
+    apply(state, decideRedeployment(state, { ...silentFollower, slot: 'index-1' }, T0));
     expect(state.slots.get('index-1')?.generation).toBe(2);
     expect(state.ring.version).toBe(1);
   });
@@ -97,8 +97,8 @@ describe('an index slot', () => {
     const victims = (heal: object) => {
       const state = serving({ index: 1, ...heal });
       for (const slot of ['index-1', 'bootstrap-1', 'bootstrap-2'])
-        apply(state, decideExit(state, { slot, generation: 1, attempt: 1 }, 'exited', 0, t0));
-      return decideWatchdog(state, new Set(), t0, t0).answer?.victims.map(({ slot }) => slot);
+        apply(state, decideExit(state, { slot, generation: 1, attempt: 1 }, 'exited', 0, T0));
+      return decideWatchdog(state, new Set(), T0, T0).answer?.victims.map(({ slot }) => slot);
     };
     expect(victims({})).toEqual(['bootstrap-1', 'bootstrap-2', 'index-1']);
     expect(victims({ heal: ['bootstrap', 'peer'] })).toEqual(['bootstrap-1', 'bootstrap-2']);
@@ -107,10 +107,10 @@ describe('an index slot', () => {
   it('is checked for silence by the control API', () => {
     const state = serving({ index: 1 });
     const silence = new Silence(new Liveness());
-    silence.check(state, t0, t0 + 6_000);
+    silence.check(state, T0, T0 + 6_000);
     expect(silence.of(state)).toEqual([]);
     // The node has never reported, and its silence is now much longer than the grace period.
-    silence.check(state, t0, t0 + 100_000);
+    silence.check(state, T0, T0 + 100_000);
     expect(silence.of(state).map(({ slot }) => slot)).toContain('index-1');
   });
 });
@@ -131,7 +131,7 @@ describe('a cluster stored before the index role existed', () => {
 describe('the list of blocked torrents', () => {
   it('reaches the index nodes, and never outgrows their command', () => {
     const state = serving({ index: 1 });
-    const hashes = Array.from({ length: maxBlocked }, (_, at) => String(at).padStart(40, '0'));
+    const hashes = Array.from({ length: MAX_BLOCKED }, (_, at) => String(at).padStart(40, '0'));
     for (const infoHash of hashes) apply(state, decideBlock(state, infoHash, true));
     expect(decideBlock(state, film.infoHash, true)).toMatchObject({ refusal: { code: 'too-large' } });
     expect(ServeIndex.parse(commandsOf(state, 'index-1').at(-1)).blocked).toEqual(hashes);

@@ -8,9 +8,9 @@ import { type Change, type ClusterState, put, remove } from './decision.ts';
 import { type MetainfoPartRow, metainfoPartKey, type TorrentRow } from './rows.ts';
 
 /** Base64 characters per row. */
-const partCharacters = 256 * 1024;
+const PART_CHARACTERS = 256 * 1024;
 /** Max parts per commit. */
-export const maxPartsPerCommit = Math.floor(commitLimits.bytes / partCharacters) - 2;
+export const MAX_PARTS_PER_COMMIT = Math.floor(commitLimits.bytes / PART_CHARACTERS) - 2;
 
 /** Caches the joined parts, because the commands of every seed need them. */
 const whole = new WeakMap<TorrentRow, string>();
@@ -23,12 +23,12 @@ export function splitMetainfo(
   readonly held: Pick<TorrentRow, 'metainfo' | 'metainfoParts'>;
   readonly parts: readonly MetainfoPartRow[];
 } {
-  if (base64.length <= partCharacters) return { held: { metainfo: base64 }, parts: [] };
-  const count = Math.ceil(base64.length / partCharacters);
+  if (base64.length <= PART_CHARACTERS) return { held: { metainfo: base64 }, parts: [] };
+  const count = Math.ceil(base64.length / PART_CHARACTERS);
   const parts = Array.from({ length: count }, (_, part) => ({
     infoHash,
     part,
-    base64: base64.slice(part * partCharacters, (part + 1) * partCharacters),
+    base64: base64.slice(part * PART_CHARACTERS, (part + 1) * PART_CHARACTERS),
   }));
   return { held: { metainfoParts: count }, parts };
 }
@@ -40,7 +40,7 @@ export function hasAllParts(state: ClusterState, { infoHash, metainfoParts = 0 }
 
 /** The base64 length of the .torrent file, rounded up to whole parts if it is split. */
 export function lengthOfMetainfo({ metainfo, metainfoParts = 0 }: TorrentRow): number {
-  return metainfo?.length ?? metainfoParts * partCharacters;
+  return metainfo?.length ?? metainfoParts * PART_CHARACTERS;
 }
 
 /** Returns the .torrent file in base64, or an empty string for an imported magnet link. */

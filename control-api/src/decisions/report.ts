@@ -15,7 +15,7 @@ const stateOrder: readonly MachineRow['state'][] = ['launching', 'joined', 'serv
  * Max JSON characters of events per commit. A character takes up to three bytes, so this leaves at least a
  * quarter of the commit for rows.
  */
-const maxEventCharacters = commitLimits.bytes / 4;
+const MAX_EVENT_CHARACTERS = commitLimits.bytes / 4;
 
 /** Whether the attempt is outdated, or the machine has been replaced and is not still shutting down. */
 export function isOver(state: ClusterState, machine: MachineRow, attempt: number): boolean {
@@ -39,11 +39,11 @@ export function changesAnything(machine: MachineRow, report: Report): boolean {
 }
 
 /** Approximate size of the fields that the journal adds to each event: machine, cluster and times. */
-const entryCharacters = 150;
+const ENTRY_CHARACTERS = 150;
 
 /** The approximate size of an event in the journal, in JSON characters. */
 export function journalCharacters(event: Report['events'][number]): number {
-  return JSON.stringify(event).length + entryCharacters;
+  return JSON.stringify(event).length + ENTRY_CHARACTERS;
 }
 
 /** The first events that fit; the machine sends the others again. */
@@ -75,7 +75,7 @@ export function decideReport(
     report.events
       .filter((event) => event.sequence > machine.eventsTaken)
       .sort((one, other) => one.sequence - other.sequence),
-    Math.min(maxEventCharacters, allowedCharacters),
+    Math.min(MAX_EVENT_CHARACTERS, allowedCharacters),
   );
   const eventsTaken = fresh.at(-1)?.sequence ?? machine.eventsTaken;
   const becomes = stateAfter(machine, report);

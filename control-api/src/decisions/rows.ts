@@ -167,7 +167,7 @@ export interface Tables {
 export type TableName = keyof Tables;
 
 /** The row id in single-row tables. */
-export const single = 'one';
+export const SINGLE = 'one';
 
 export function machineKey(slot: string, generation: number): string {
   return `${slot}@${generation}`;

@@ -1,7 +1,7 @@
 import { parseMachineId, type SelfTestCheck } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { apply, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
+import { apply, serving, silentFollower, T0 } from '../testing/serving-cluster.ts';
 import { currentMachine } from './decision.ts';
 import { decideDelete } from './deletion.ts';
 import { decideRedeployment } from './healing/redeployment.ts';
@@ -20,11 +20,11 @@ const passed: SelfTestCheck = { name: 'disk', outcome: 'passed', detail: 'It wor
 const failed: SelfTestCheck = { ...passed, outcome: 'failed', detail: 'The write failed.' };
 const skipped: SelfTestCheck = { ...passed, outcome: 'skipped', detail: 'There is no disk.' };
 
-const begin = (state: ClusterRecord, run = 1, now = t0) =>
+const begin = (state: ClusterRecord, run = 1, now = T0) =>
   apply(state, decideRunTests(state, idOf(run), now));
 const reportChecks = (state: ClusterRecord, slot: string, checks: SelfTestCheck[] = [passed], run = 1) =>
   apply(state, decideTestReported(state, { slot, generation: 1 }, { id: idOf(run), checks }));
-const step = (state: ClusterRecord, now = t0) => apply(state, decideTestsStep(state, now));
+const step = (state: ClusterRecord, now = T0) => apply(state, decideTestsStep(state, now));
 const outcomes = (state: ClusterRecord, run = 1) =>
   Object.fromEntries(
     resultsOf(state, state.tests.get(idOf(run))!).map(({ slot, outcome }) => [slot, outcome]),
@@ -35,7 +35,7 @@ const commandOf = (state: ClusterRecord, slot: string) =>
 describe('a run', () => {
   it('includes the serving nodes and pairs each with the next', () => {
     const state = serving({ index: 1 });
-    apply(state, decideExit(state, { slot: 'bootstrap-2', generation: 1, attempt: 1 }, 'exited', 0, t0));
+    apply(state, decideExit(state, { slot: 'bootstrap-2', generation: 1, attempt: 1 }, 'exited', 0, T0));
     const { machines } = begin(state);
     expect(machines).toEqual(['bootstrap-1@1', 'bootstrap-3@1', 'index-1@1', 'peer-1@1', 'peer-2@1']);
     expect(commandOf(state, 'bootstrap-1')).toEqual({
@@ -62,12 +62,12 @@ describe('a run', () => {
   it('is returned again while it is in progress', () => {
     const state = serving();
     begin(state);
-    expect(begin(state, 2, t0 + 1).id).toBe(idOf(1));
+    expect(begin(state, 2, T0 + 1).id).toBe(idOf(1));
     expect(state.tests.size).toBe(1);
   });
 
   it.each<[string, (state: ClusterRecord) => void, string]>([
-    ['a cluster that is being deleted', (state) => apply(state, decideDelete(state, t0)), 'cluster-deleting'],
+    ['a cluster that is being deleted', (state) => apply(state, decideDelete(state, T0)), 'cluster-deleting'],
     [
       'a cluster without serving nodes',
       (state) => {
@@ -79,7 +79,7 @@ describe('a run', () => {
   ])('is rejected for %s', (_what, make, code) => {
     const state = serving();
     make(state);
-    expect(decideRunTests(state, idOf(1), t0)).toMatchObject({ refusal: { code } });
+    expect(decideRunTests(state, idOf(1), T0)).toMatchObject({ refusal: { code } });
   });
 
   it('finishes and withdraws its command once all nodes have reported', () => {
@@ -91,7 +91,7 @@ describe('a run', () => {
     expect(outcomes(state)).toEqual({ 'bootstrap-1': 'passed', 'peer-1': 'failed' });
     expect(commandOf(state, 'peer-1')).toBeDefined();
     reportChecks(state, 'peer-2');
-    const decision = decideTestsStep(state, t0 + 5_000);
+    const decision = decideTestsStep(state, T0 + 5_000);
     expect(decision.events).toMatchObject([
       { kind: 'tests-done', data: { passed: 2, failed: 1, missing: 0, tookMs: 5_000 } },
     ]);
@@ -105,9 +105,9 @@ describe('a run', () => {
     const state = serving({ bootstrap: 1, peers: 1 });
     begin(state);
     reportChecks(state, 'peer-1');
-    step(state, t0 + 59_999);
+    step(state, T0 + 59_999);
     expect(state.tests.get(idOf(1))?.state).toBe('running');
-    step(state, t0 + 60_000);
+    step(state, T0 + 60_000);
     expect(outcomes(state)).toEqual({ 'bootstrap-1': 'missing', 'peer-1': 'passed' });
     reportChecks(state, 'bootstrap-1');
     expect(outcomes(state)).toMatchObject({ 'bootstrap-1': 'missing' });
@@ -116,13 +116,13 @@ describe('a run', () => {
   it('excludes generations created after its start', () => {
     const state = serving();
     begin(state);
-    apply(state, decideRedeployment(state, silentFollower, t0));
+    apply(state, decideRedeployment(state, silentFollower, T0));
     expect(commandOf(state, 'bootstrap-3')).toBeUndefined();
     const report = { id: idOf(1), checks: [passed] };
     expect(decideTestReported(state, { slot: 'bootstrap-3', generation: 2 }, report)).toEqual({
       answer: undefined,
     });
-    step(state, t0 + 60_000);
+    step(state, T0 + 60_000);
     expect(outcomes(state)).toMatchObject({ 'bootstrap-3': 'missing' });
   });
 
@@ -140,14 +140,14 @@ describe('finished runs', () => {
   it('are deleted in batches, except for the newest five', () => {
     const state = serving({ peers: 120 });
     for (let run = 1; run <= 7; run++) {
-      begin(state, run, t0 + run);
+      begin(state, run, T0 + run);
       for (const name of state.tests.get(idOf(run))!.machines)
         reportChecks(state, parseMachineId(name)!.slot, [passed], run);
-      step(state, t0 + run);
+      step(state, T0 + run);
     }
     let steps = 0;
     for (; isTesting(state); steps++) {
-      const decision = decideTestsStep(state, t0 + 10);
+      const decision = decideTestsStep(state, T0 + 10);
       expect(decision.changes?.length).toBeLessThanOrEqual(51);
       apply(state, decision);
     }

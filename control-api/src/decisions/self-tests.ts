@@ -35,13 +35,13 @@ import {
 } from './rows.ts';
 
 /** Timeout of a run. Longer than the timeouts of a node's checks. */
-const runLimitMs = 60_000;
+const RUN_LIMIT_MS = 60_000;
 /** Number of recent runs to keep. */
-const rememberedRuns = 5;
+const REMEMBERED_RUNS = 5;
 /** Script runs are also kept this long after their timeout, because many can finish before a caller polls. */
-const scriptKeptMs = 120_000;
+const SCRIPT_KEPT_MS = 120_000;
 /** Max result rows removed per commit. */
-const maxPruned = 50;
+const MAX_PRUNED = 50;
 
 const nothing: Decided<undefined> = { answer: undefined };
 
@@ -49,7 +49,7 @@ const nothing: Decided<undefined> = { answer: undefined };
 export function decideRunTests(state: ClusterState, id: string, now: number): Decision<TestRow> {
   const inProgress = runningChecks(state);
   if (inProgress !== undefined) return { answer: inProgress };
-  return startRun(state, { id, startedAtMs: now, untilMs: now + runLimitMs });
+  return startRun(state, { id, startedAtMs: now, untilMs: now + RUN_LIMIT_MS });
 }
 
 /** Starts a run of `script`. A repeated request returns the existing run. */
@@ -129,7 +129,7 @@ export function decideTestReported(
 
 /** Whether `decideTestsStep` may have anything to do. */
 export function isTesting(state: ClusterState): boolean {
-  return state.tests.size > rememberedRuns || runningTests(state).length > 0;
+  return state.tests.size > REMEMBERED_RUNS || runningTests(state).length > 0;
 }
 
 /** Finishes a run when all nodes have reported or it times out. Otherwise prunes old ones. */
@@ -237,16 +237,16 @@ function placeOf({ machines }: TestRow, name: string): number {
 
 function pruneRuns(state: ClusterState, now: number): Decided<undefined> {
   const [oldest] = [...state.tests.values()]
-    .filter((row) => row.script === undefined || now >= row.untilMs + scriptKeptMs)
+    .filter((row) => row.script === undefined || now >= row.untilMs + SCRIPT_KEPT_MS)
     .sort((one, other) => other.startedAtMs - one.startedAtMs)
-    .slice(rememberedRuns)
+    .slice(REMEMBERED_RUNS)
     .filter((row) => row.state === 'done');
   if (oldest === undefined) return nothing;
   const rows = [...state.testResults.values()].filter(({ test }) => test === oldest.id);
-  const changes: Change[] = rows.slice(0, maxPruned).map((row) => remove('testResults', resultKeyOf(row)));
+  const changes: Change[] = rows.slice(0, MAX_PRUNED).map((row) => remove('testResults', resultKeyOf(row)));
   return {
     answer: undefined,
-    changes: rows.length > maxPruned ? changes : [...changes, remove('tests', oldest.id)],
+    changes: rows.length > MAX_PRUNED ? changes : [...changes, remove('tests', oldest.id)],
   };
 }
 

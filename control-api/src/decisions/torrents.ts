@@ -8,10 +8,10 @@ import type { MetainfoPartRow, TorrentRow } from './rows.ts';
  * Max total characters of one seed's .torrent files. They are all sent in one response, and serialising that
  * response blocks other requests.
  */
-const maxCharactersPerSeed = 64_000_000;
+const MAX_CHARACTERS_PER_SEED = 64_000_000;
 
 /**
- * Stores up to `maxPartsPerCommit` parts of a .torrent file. Runs the same checks as adding the torrent, so it
+ * Stores up to `MAX_PARTS_PER_COMMIT` parts of a .torrent file. Runs the same checks as adding the torrent, so it
  * cannot overwrite the parts of an existing torrent.
  */
 export function decidePutMetainfo(
@@ -54,12 +54,14 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
     const others = [...state.torrents.values()].filter(
       ({ seeds }) => seeds.length === 0 || seeds.some((seed) => seed.slot === slot),
     );
-    return [torrent, ...others].reduce((sum, each) => sum + lengthOfMetainfo(each), 0) > maxCharactersPerSeed;
+    return (
+      [torrent, ...others].reduce((sum, each) => sum + lengthOfMetainfo(each), 0) > MAX_CHARACTERS_PER_SEED
+    );
   });
   if (full !== undefined) {
     return refuse(
       'too-large',
-      `${full.slot} would have more than ${maxCharactersPerSeed / 1e6} MB of .torrent files. Choose another seed or remove a torrent.`,
+      `${full.slot} would have more than ${MAX_CHARACTERS_PER_SEED / 1e6} MB of .torrent files. Choose another seed or remove a torrent.`,
     );
   }
   return refuseNonPeers(state, torrent);

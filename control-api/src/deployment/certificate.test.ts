@@ -3,18 +3,18 @@ import { describe, expect, it } from 'vitest';
 import { serverIdentity } from './certificate.ts';
 
 const seed = new Uint8Array(32).fill(7);
-const name = 'control-api.bees.skep.internal';
+const NAME = 'control-api.bees.skep.internal';
 
 describe('the certificate of a control API', () => {
   it('is identical for the same seed and name, and changes if either changes', async () => {
-    expect(await serverIdentity(seed, name)).toEqual(await serverIdentity(seed.slice(), name));
-    const { certificate } = await serverIdentity(seed, name);
-    expect((await serverIdentity(new Uint8Array(32).fill(8), name)).certificate).not.toBe(certificate);
+    expect(await serverIdentity(seed, NAME)).toEqual(await serverIdentity(seed.slice(), NAME));
+    const { certificate } = await serverIdentity(seed, NAME);
+    expect((await serverIdentity(new Uint8Array(32).fill(8), NAME)).certificate).not.toBe(certificate);
     expect((await serverIdentity(seed, 'other.internal')).certificate).not.toBe(certificate);
   });
 
   it.each([
-    [name, `DNS:${name}`],
+    [NAME, `DNS:${NAME}`],
     [`${'a'.repeat(60)}.${'b'.repeat(60)}.internal`, `DNS:${'a'.repeat(60)}.${'b'.repeat(60)}.internal`],
     ['127.0.0.1', 'IP Address:127.0.0.1'],
     ['fd00::1:2', 'IP Address:FD00:0:0:0:0:0:1:2'],
@@ -35,6 +35,6 @@ describe('the certificate of a control API', () => {
   });
 
   it('rejects a seed of the wrong length', async () => {
-    await expect(serverIdentity(new Uint8Array(16), name)).rejects.toThrow(RangeError);
+    await expect(serverIdentity(new Uint8Array(16), NAME)).rejects.toThrow(RangeError);
   });
 });

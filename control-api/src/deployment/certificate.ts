@@ -7,8 +7,8 @@ import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { ServerIdentity } from '@skep/p2p-core/host';
 
-export const seedBytes = 32;
-const serialBytes = 16;
+export const SEED_BYTES = 32;
+const SERIAL_BYTES = 16;
 /** Everything in a PKCS #8 file before the 32 bytes of an Ed25519 key (RFC 8410, section 7). */
 const privateKeyHeader = Buffer.from('302e020100300506032b657004220420', 'hex');
 const algorithm = { name: 'Ed25519' };
@@ -16,10 +16,10 @@ const notBefore = new Date('2020-01-01T00:00:00Z');
 /** The date that RFC 5280 defines for certificates that do not expire. */
 const notAfter = new Date('9999-12-31T23:59:59Z');
 
-/** `seed` has `seedBytes` bytes. `name` is the DNS name or IP address of the server. */
+/** `seed` has `SEED_BYTES` bytes. `name` is the DNS name or IP address of the server. */
 export async function serverIdentity(seed: Uint8Array, name: string): Promise<ServerIdentity> {
-  if (seed.length !== seedBytes)
-    throw new RangeError(`The seed must have ${seedBytes} bytes, but it has ${seed.length}.`);
+  if (seed.length !== SEED_BYTES)
+    throw new RangeError(`The seed must have ${SEED_BYTES} bytes, but it has ${seed.length}.`);
   // Import the library on demand, because it is large and rarely needed. It requires this polyfill.
   await import('reflect-metadata');
   const x509 = await import('@peculiar/x509');
@@ -53,7 +53,7 @@ export async function serverIdentity(seed: Uint8Array, name: string): Promise<Se
 
 /** Derives a positive serial number from the key, in hexadecimal. */
 function serialOf(publicKey: Uint8Array): string {
-  const serial = Buffer.from(publicKey.subarray(-serialBytes));
+  const serial = Buffer.from(publicKey.subarray(-SERIAL_BYTES));
   serial[0] = (serial[0]! & 0x3f) | 0x40;
   return serial.toString('hex');
 }

@@ -5,7 +5,7 @@
  */
 import { hkdfSync } from 'node:crypto';
 import type { ServerIdentity } from '@skep/p2p-core/host';
-import { seedBytes, serverIdentity } from './certificate.ts';
+import { SEED_BYTES, serverIdentity } from './certificate.ts';
 
 export interface Identity {
   readonly masterSecret: Uint8Array;
@@ -13,15 +13,15 @@ export interface Identity {
   readonly server: ServerIdentity;
 }
 
-const secretBytes = 32;
+const SECRET_BYTES = 32;
 
 /** `name` is the host name that agents use to reach the control API. */
 export async function identityOf(seed: string, name: string): Promise<Identity> {
   const derive = (label: string, length: number) =>
     new Uint8Array(hkdfSync('sha256', seed, 'skep', label, length));
   return {
-    masterSecret: derive('master secret', secretBytes),
-    viewerToken: Buffer.from(derive('viewer token', secretBytes)).toString('hex'),
-    server: await serverIdentity(derive('server key', seedBytes), name),
+    masterSecret: derive('master secret', SECRET_BYTES),
+    viewerToken: Buffer.from(derive('viewer token', SECRET_BYTES)).toString('hex'),
+    server: await serverIdentity(derive('server key', SEED_BYTES), name),
   };
 }

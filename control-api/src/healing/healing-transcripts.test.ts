@@ -24,12 +24,12 @@ import { fileURLToPath } from 'node:url';
 import { ApiError, type ReportAnswer } from '@skep/contract';
 import { afterEach, expect, it } from 'vitest';
 import type { LaunchRequest } from '../ports/launcher.ts';
-import { adminToken, createWorld, FakeAgent, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, FakeAgent, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 const directory = fileURLToPath(new URL('testdata/', import.meta.url));
-const stepMs = 50;
-const everyMs = 1_000;
-const graceMs = 6_000;
+const STEP_MS = 50;
+const EVERY_MS = 1_000;
+const GRACE_MS = 6_000;
 const params = { cluster: 'bees' };
 
 interface Actor {
@@ -132,19 +132,19 @@ class Player {
       if (key !== 'zones' && key !== 'instanceTypes') spec[key] = Number(value);
       else spec.placement = { ...(spec.placement as object), [key]: value.split(',') };
     }
-    await this.#world.client(adminToken).createCluster({ body: spec as { name: string } });
+    await this.#world.client(ADMIN_TOKEN).createCluster({ body: spec as { name: string } });
     await this.#run(1_000);
     await this.#newEvents();
   }
 
   async #run(forMs: number): Promise<void> {
-    for (let leftMs = forMs; leftMs > 0; leftMs -= stepMs) {
-      await this.#world.advance(Math.min(stepMs, leftMs));
+    for (let leftMs = forMs; leftMs > 0; leftMs -= STEP_MS) {
+      await this.#world.advance(Math.min(STEP_MS, leftMs));
       for (const { alive, request } of [...this.#world.launcher.machines.values()]) {
         if (alive) await this.#act(request);
       }
       if (this.#leader === undefined || this.#nowMs < this.#nextAskMs) continue;
-      this.#nextAskMs = this.#nowMs + everyMs;
+      this.#nextAskMs = this.#nowMs + EVERY_MS;
       await this.#actAsLeader();
     }
     await this.#world.advance(0);
@@ -163,11 +163,11 @@ class Player {
     this.#actors.set(token, actor);
     if (this.#nowMs < actor.bootedMs || this.#nowMs < actor.nextReportMs) return;
     if (this.#mute.has(actor.agent.id.slot)) return;
-    actor.nextReportMs = this.#nowMs + everyMs;
+    actor.nextReportMs = this.#nowMs + EVERY_MS;
     try {
       if (!actor.joined) await actor.agent.join(undefined, this.#nowMs - actor.bornMs);
       const { commands } = await actor.agent.report(actor.joined ? 'serving' : 'joined');
-      if (!actor.joined) actor.nextReportMs = this.#nowMs + stepMs;
+      if (!actor.joined) actor.nextReportMs = this.#nowMs + STEP_MS;
       actor.joined = true;
       if (commands !== undefined) this.#apply(actor, commands);
     } catch (error) {
@@ -197,7 +197,7 @@ class Player {
     for (const [slot, generation] of leader.deaths) await ask(slot, generation);
     for (const [slot, { generation, sinceMs }] of this.#silent) {
       if ((await this.#silenceOf(slot)).generation !== generation) this.#silent.delete(slot);
-      else if (this.#nowMs - sinceMs >= graceMs) await ask(slot, generation, this.#nowMs - sinceMs);
+      else if (this.#nowMs - sinceMs >= GRACE_MS) await ask(slot, generation, this.#nowMs - sinceMs);
     }
   }
 
@@ -210,7 +210,7 @@ class Player {
     call: (api: ReturnType<World['client']>) => Promise<{ id: string; state: string }>,
   ): Promise<string> {
     try {
-      const { id, state } = await call(this.#world.client(adminToken));
+      const { id, state } = await call(this.#world.client(ADMIN_TOKEN));
       return `       ${id} ${state}`;
     } catch (error) {
       return `       ${(error as ApiError).problem!.code}: ${(error as ApiError).problem!.detail}`;
@@ -220,7 +220,7 @@ class Player {
   /** Formats the journal events since the previous call. */
   async #newEvents(): Promise<string[]> {
     const query = { after: this.#sequence, limit: 1_000 };
-    const events = await this.#world.client(viewerToken).listEvents({ params, query });
+    const events = await this.#world.client(VIEWER_TOKEN).listEvents({ params, query });
     this.#sequence = events.at(-1)?.sequence ?? this.#sequence;
     return events.map(({ kind, slot, generation, data }) => {
       const about = slot === undefined ? '' : ` ${slot}@${generation}`;
@@ -231,7 +231,7 @@ class Player {
 
   /** Lists redeployments with their milestones, oldest first, then the nodes that are not serving. */
   async #show(): Promise<string[]> {
-    const redeployments = await this.#world.client(viewerToken).listRedeployments({ params });
+    const redeployments = await this.#world.client(VIEWER_TOKEN).listRedeployments({ params });
     const nodes = await this.#world.nodes('bees');
     return [
       ...redeployments.reverse().map(({ id, state, cause, attempts, times }) => {

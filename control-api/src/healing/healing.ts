@@ -19,9 +19,9 @@ import { decideWatchdog, lostVoters } from '../decisions/healing/watchdog.ts';
 import { machineKey, type RedeploymentRow } from '../decisions/rows.ts';
 import { ProblemError } from '../http/problems.ts';
 
-const tickMs = 250;
+const TICK_MS = 250;
 /** A machine that reported within this many intervals counts as alive and gets time to shut down. */
-const aliveIntervals = 2;
+const ALIVE_INTERVALS = 2;
 
 /** The control API's own observations of the machine to be replaced. */
 type Observed = Pick<
@@ -58,7 +58,7 @@ export class Healing {
     options: { readonly drainMs: number; readonly onError: (message: string) => void },
   ) {
     this.#components = components;
-    this.#reachability = new Reachability(components.liveness, tickMs);
+    this.#reachability = new Reachability(components.liveness, TICK_MS);
     this.#drainMs = options.drainMs;
     this.#onError = options.onError;
   }
@@ -104,7 +104,7 @@ export class Healing {
     const reportedAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
     const heardAgoMs = reportedAtMs === undefined ? undefined : now - reportedAtMs;
     const dead = record.machines.get(machineKey(machine.slot, machine.generation))?.state === 'dead';
-    const recentMs = aliveIntervals * record.about.spec.reportIntervalMs;
+    const recentMs = ALIVE_INTERVALS * record.about.spec.reportIntervalMs;
     return {
       heard: !dead && heardAgoMs !== undefined && heardAgoMs <= recentMs,
       ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
@@ -143,7 +143,7 @@ export class Healing {
   }
 
   #tick(): void {
-    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+    this.#timer = this.#components.clock.setTimer(TICK_MS, () => this.#tick());
     this.#reachability.tick(this.#components.clusters.now());
     for (const record of this.#components.clusters.all()) this.#check(record);
   }

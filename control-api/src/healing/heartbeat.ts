@@ -19,12 +19,12 @@ export interface HeartbeatOptions {
   readonly onError: (message: string) => void;
 }
 
-const everyMs = 10_000;
+const EVERY_MS = 10_000;
 /**
  * A longer gap between heartbeats triggers `onReturn`. The limit is well below the one minute after which the
  * watchdog Lambda considers the control API dead.
  */
-const longSilenceMs = 40_000;
+const LONG_SILENCE_MS = 40_000;
 
 export class Heartbeat {
   readonly #components: HeartbeatComponents;
@@ -57,13 +57,13 @@ export class Heartbeat {
       // A conflict is harmless: another control API has just written the heartbeat.
       await store.commit([{ key, expectedVersion, put }]);
       const silentMs = clock.now() - (this.#beatAtMs ?? clock.now());
-      if (silentMs > longSilenceMs) await this.#options.onReturn();
+      if (silentMs > LONG_SILENCE_MS) await this.#options.onReturn();
       this.#beatAtMs = clock.now();
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) this.#options.onError(`could not write the heartbeat: ${String(error)}`);
       this.#isFailing = true;
     }
-    if (!this.#stopped) this.#timer = clock.setTimer(everyMs, () => void this.#beat());
+    if (!this.#stopped) this.#timer = clock.setTimer(EVERY_MS, () => void this.#beat());
   }
 }

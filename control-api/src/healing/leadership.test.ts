@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { adminToken, createWorld, type FakeAgent } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type FakeAgent } from '../testing/world.ts';
 
 const spec = {
   name: 'bees',
@@ -62,7 +62,7 @@ it('keeps the invariants of healing under any interleaving', async () => {
       const holders = new Map<number, Set<string>>();
       const pending: Promise<unknown>[] = [];
       try {
-        await world.client(adminToken).createCluster({ body: { ...spec, heal: ['bootstrap', 'peer'] } });
+        await world.client(ADMIN_TOKEN).createCluster({ body: { ...spec, heal: ['bootstrap', 'peer'] } });
         const agents = new Map<string, FakeAgent>();
         for (const slot of slots) agents.set(slot, await (await world.agent(slot)).serve());
         const generations = new Map(slots.map((slot) => [slot, 1]));

@@ -6,9 +6,9 @@ import { sleep } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Journal } from '../ports/journal.ts';
 
-const maxEvents = 10_000;
+const MAX_EVENTS = 10_000;
 /** Reading a page blocks the main thread. */
-const pageLength = 100;
+const PAGE_LENGTH = 100;
 
 /** The events of peers say nothing about healing. */
 const isUseful = (event: ClusterEvent) => reporterOf(event) !== 'node';
@@ -28,10 +28,10 @@ export class RecentHealings {
   async of(record: ClusterRecord): Promise<Healing[]> {
     let { after, events } = this.#known.get(record) ?? { after: 0, events: [] };
     const { sequence } = await this.#journal.head(record.uid);
-    after = Math.max(after, sequence - maxEvents);
+    after = Math.max(after, sequence - MAX_EVENTS);
     while (after < sequence) {
-      const page = await this.#journal.read(record.uid, after, pageLength);
-      events = [...events, ...page.filter(isUseful)].slice(-maxEvents);
+      const page = await this.#journal.read(record.uid, after, PAGE_LENGTH);
+      events = [...events, ...page.filter(isUseful)].slice(-MAX_EVENTS);
       after = page.at(-1)?.sequence ?? sequence;
       if (after < sequence) await sleep(this.#clock, 0);
     }

@@ -50,17 +50,17 @@ export interface ReconcilerOptions {
 }
 
 /** Max concurrent launches and stops, unless the launcher sets its own limit. */
-const defaultMaxConcurrency = 32;
+const DEFAULT_MAX_CONCURRENCY = 32;
 /** Retries a call that has failed. */
-const RETRY: Backoff = { firstMs: 100, maxMs: 10_000 };
+const retry: Backoff = { firstMs: 100, maxMs: 10_000 };
 /** Delays the next launch attempt of a machine. */
-const RELAUNCH: Backoff = { firstMs: 100, maxMs: 30_000 };
-const tickMs = 500;
+const relaunch: Backoff = { firstMs: 100, maxMs: 30_000 };
+const TICK_MS = 500;
 /**
  * The sweep removes the rows and journals of deleted clusters. It runs only every 10 s, so that event streams
  * normally have time to read the `cluster-deleted` event first.
  */
-const sweepEveryTicks = 20;
+const SWEEP_EVERY_TICKS = 20;
 
 export class Reconciler {
   readonly #components: ReconcilerComponents;
@@ -244,7 +244,7 @@ export class Reconciler {
       const leftMs = effect.notBeforeMs - clusters.now();
       // Do not wait if the time left is far above the longest back-off. That means that the wall clock
       // changed across a restart.
-      if (leftMs <= 0 || leftMs > RELAUNCH.maxMs * 2 || early()) return true;
+      if (leftMs <= 0 || leftMs > relaunch.maxMs * 2 || early()) return true;
       await wakeups.wait([rowsTopic(record.uid)], leftMs);
     }
   }
@@ -267,10 +267,10 @@ export class Reconciler {
   }
 
   #tick(): void {
-    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+    this.#timer = this.#components.clock.setTimer(TICK_MS, () => this.#tick());
     const { clusters } = this.#components;
     this.#ticks += 1;
-    if (this.#ticks % sweepEveryTicks === 0) this.#work('sweep', () => clusters.sweep());
+    if (this.#ticks % SWEEP_EVERY_TICKS === 0) this.#work('sweep', () => clusters.sweep());
     for (const record of clusters.all()) {
       if (record.about.state === 'deleting') {
         this.#kick(record);
@@ -316,14 +316,14 @@ export class Reconciler {
       } catch (error) {
         if (error instanceof ProblemError) return;
         if (failures === 0) this.#options.onError(`trying again: ${messageOf(error)}`);
-        await this.#components.wakeups.wait([], backoffMs(RETRY, failures, this.#components.random));
+        await this.#components.wakeups.wait([], backoffMs(retry, failures, this.#components.random));
       }
     }
   }
 
   /** Runs the action within the launcher's concurrency limit. */
   async #limited<T>(action: () => Promise<T>): Promise<T> {
-    const { maxConcurrency = defaultMaxConcurrency } = this.#components.launcher;
+    const { maxConcurrency = DEFAULT_MAX_CONCURRENCY } = this.#components.launcher;
     if (this.#inProgress >= maxConcurrency) await new Promise<void>((go) => this.#queue.push(go));
     if (this.#stopped) throw new Error('the control API is stopping');
     this.#inProgress += 1;
@@ -340,7 +340,7 @@ export class Reconciler {
   }
 
   #attemptBackOffMs(attempt: number): number {
-    return backoffMs(RELAUNCH, attempt, this.#components.random);
+    return backoffMs(relaunch, attempt, this.#components.random);
   }
 }
 

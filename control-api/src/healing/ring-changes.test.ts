@@ -1,6 +1,6 @@
 /** Adds and removes slots through the API. Agent reports drive each step of a ring change. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { adminToken, createWorld, type FakeAgent, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, type FakeAgent, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 const params = { cluster: 'bees' };
 
@@ -10,14 +10,14 @@ describe('the ring over the API', () => {
 
   beforeEach(async () => {
     world = await createWorld();
-    await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
+    await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
     agents = new Map();
     for (const slot of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1']) {
       agents.set(slot, await (await world.agent(slot)).serve());
     }
   });
 
-  const admin = () => world.client(adminToken);
+  const admin = () => world.client(ADMIN_TOKEN);
   const grow = () => admin().addNode({ params, body: { role: 'bootstrap' } });
   const remove = (slot: string) => admin().removeNode({ params: { ...params, slot: slot as 'peer-1' } });
   const reportVersion = async (ringVersion: number, ...slots: string[]) => {
@@ -26,7 +26,7 @@ describe('the ring over the API', () => {
   };
   const movingOf = async (slot: string) => (await world.node('bees', slot))?.moving;
   const changes = async () => {
-    const events = await world.client(viewerToken).listEvents({ params, query: { limit: 1_000 } });
+    const events = await world.client(VIEWER_TOKEN).listEvents({ params, query: { limit: 1_000 } });
     return events
       .filter((event) => event.kind === 'ring-changed')
       .map(({ slot, data }) => `${slot} ${data.change}`);

@@ -16,7 +16,7 @@ import {
 import type { SlotRow } from '../decisions/rows.ts';
 import { ProblemError } from '../http/problems.ts';
 
-const tickMs = 250;
+const TICK_MS = 250;
 
 export interface RingChangesComponents {
   readonly clock: Clock;
@@ -42,7 +42,7 @@ export class RingChanges {
   }
 
   start(): void {
-    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+    this.#timer = this.#components.clock.setTimer(TICK_MS, () => this.#tick());
   }
 
   stop(): void {
@@ -58,7 +58,7 @@ export class RingChanges {
   }
 
   #tick(): void {
-    this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
+    this.#timer = this.#components.clock.setTimer(TICK_MS, () => this.#tick());
     for (const record of this.#components.clusters.all()) {
       if (this.#busy.has(record) || !isChanging(record)) continue;
       this.#busy.add(record);

@@ -5,7 +5,7 @@
 import type { AgentEvent } from '@skep/contract';
 import { beforeEach, expect, it } from 'vitest';
 import { reportOf } from '../testing/serving-cluster.ts';
-import { createWorld, type FakeAgent, viewerToken, type World } from '../testing/world.ts';
+import { createWorld, type FakeAgent, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 let world: World;
 let leader: FakeAgent;
@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 
 const events = () =>
-  world.client(viewerToken).listEvents({ params: { cluster: 'bees' }, query: { limit: 1_000 } });
+  world.client(VIEWER_TOKEN).listEvents({ params: { cluster: 'bees' }, query: { limit: 1_000 } });
 
 it('limits the journal space of one machine and accepts its events again later', async () => {
   const data = { address: 'x'.repeat(400), reason: 'x'.repeat(400), forMs: 1 };
@@ -130,7 +130,7 @@ it("counts the bytes of a body against the machine's rate limit", async () => {
 it('does not charge a flood of requests to the next generation', async () => {
   world.launcher.crash(peer.launched.machine, 'killed by SIGKILL');
   await world.advance(10);
-  const { lease } = await world.client(viewerToken).getCluster({ params: { cluster: 'bees' } });
+  const { lease } = await world.client(VIEWER_TOKEN).getCluster({ params: { cluster: 'bees' } });
   await leader.acquire(lease.term + 1);
   await leader.redeploy('peer-1', 1, lease.term + 1);
   const next = await (await world.agent('peer-1')).serve();

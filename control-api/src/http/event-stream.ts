@@ -18,8 +18,8 @@ export interface EventStreamComponents {
   readonly now: () => number;
 }
 
-const eventsPerPull = 500;
-const samplesPerPull = 2_000;
+const EVENTS_PER_PULL = 500;
+const SAMPLES_PER_PULL = 2_000;
 const encoder = new TextEncoder();
 
 /**
@@ -65,16 +65,16 @@ export function eventStream(
 
   function newSamples(): string {
     if (samplesAfterMs === undefined) return '';
-    const samples = liveness.history(record.uid)?.after(samplesAfterMs, samplesPerPull) ?? [];
+    const samples = liveness.history(record.uid)?.after(samplesAfterMs, SAMPLES_PER_PULL) ?? [];
     samplesAfterMs = samples.at(-1)?.atMs ?? samplesAfterMs;
-    hasMoreSamples = samples.length === samplesPerPull;
+    hasMoreSamples = samples.length === SAMPLES_PER_PULL;
     return samples.length === 0 ? '' : format('samples', JSON.stringify(samples));
   }
 
   async function next(): Promise<string | undefined> {
     while (!closing.signal.aborted && !wakeups.closed) {
       unread = false;
-      const events = await journal.read(record.uid, cursor, eventsPerPull);
+      const events = await journal.read(record.uid, cursor, EVENTS_PER_PULL);
       const newest = events.at(-1);
       if (newest !== undefined) {
         cursor = newest.sequence;

@@ -25,9 +25,9 @@ export interface FileComponents {
   readonly uploads?: Uploads;
 }
 
-const ticketMs = 3_600_000;
-const maxListedFiles = 1_000;
-const noStorage = 'This control API cannot store files. Use the process, docker or aws runner.';
+const TICKET_MS = 3_600_000;
+const MAX_LISTED_FILES = 1_000;
+const NO_STORAGE = 'This control API cannot store files. Use the process, docker or aws runner.';
 
 export function createFileHandlers(
   components: HandlerComponents,
@@ -36,8 +36,8 @@ export function createFileHandlers(
   const { host, clusters, liveness } = components;
   const seedbox = () =>
     components.seedbox ?? refuse('This control API has no seedbox. Start one with `skep ui`.');
-  const gateway = () => components.gateway ?? refuse(noStorage);
-  const uploads = () => components.uploads ?? refuse(noStorage);
+  const gateway = () => components.gateway ?? refuse(NO_STORAGE);
+  const uploads = () => components.uploads ?? refuse(NO_STORAGE);
   const find = (name: string): ClusterRecord => {
     const record = clusters.byName(name);
     if (record === undefined) throw gone(name);
@@ -69,9 +69,9 @@ export function createFileHandlers(
   const listFiles = async (from: Seedbox, infoHash: string): Promise<FileList> => {
     const { haveBytes, lengthBytes, message } = from.view(infoHash);
     const stored = await from.content(infoHash);
-    const untilMs = Math.round(host.clock.wallTime() + ticketMs);
+    const untilMs = Math.round(host.clock.wallTime() + TICKET_MS);
     const files = (stored ? offeredFiles(stored) : [])
-      .slice(0, maxListedFiles)
+      .slice(0, MAX_LISTED_FILES)
       .map(([index, { path, length }]) => ({
         path,
         lengthBytes: length,

@@ -113,7 +113,7 @@ export interface HandlerOptions {
 }
 
 /** The journal allowance charged for one refusal event. */
-const refusalCharacters = 200;
+const REFUSAL_CHARACTERS = 200;
 
 export function createHandlers(components: HandlerComponents, options: HandlerOptions): Handlers {
   const { host, store, journal, launcher, clusters, liveness } = components;
@@ -159,7 +159,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     const isGranted = !('refusal' in decision) && (decision.changes?.length ?? 0) > 0;
     if (isGranted || (decision.events?.length ?? 0) === 0) return decision;
     if (journalAllowance.left(record, machine) <= 0) return { ...decision, events: [] };
-    journalAllowance.spend(record, machine, refusalCharacters);
+    journalAllowance.spend(record, machine, REFUSAL_CHARACTERS);
     return decision;
   };
 

@@ -1,5 +1,5 @@
 /** Collects the data for `GET /metrics`. */
-import { metricsContentType } from '@skep/contract/api/metrics-text';
+import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { RecentHealings } from '../healing/recent-healings.ts';
 import type { HandlerComponents, Handlers } from './handlers.ts';
@@ -44,7 +44,7 @@ export function createMetricsHandler(components: HandlerComponents): Handlers['g
       studies: components.studies?.studies() ?? [],
       downloads: components.seedbox?.list() ?? [],
     };
-    const headers = { 'content-type': metricsContentType };
+    const headers = { 'content-type': METRICS_CONTENT_TYPE };
     return new Response(prometheusText(snapshot, query.peers === 'each'), { headers });
   };
 }

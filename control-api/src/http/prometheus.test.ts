@@ -1,7 +1,7 @@
 import type { TorrentHolding } from '@skep/contract';
 import { encodePieceMap } from '@skep/contract/cluster/piece-map';
 import { expect, it } from 'vitest';
-import { adminToken, createWorld, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN, type World } from '../testing/world.ts';
 import { type ClusterSnapshot, prometheusText } from './prometheus.ts';
 
 const infoHash = 'a'.repeat(40);
@@ -14,7 +14,7 @@ const params = { cluster: 'bees' };
 
 async function startCluster() {
   const world = await createWorld();
-  const admin = world.client(adminToken);
+  const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
   const leader = await (await world.agent('bootstrap-1')).serve();
   await (await world.agent('peer-1')).serve();
@@ -23,7 +23,7 @@ async function startCluster() {
 }
 
 const scrape = async (world: World, query = '') =>
-  (await world.request('GET', `/metrics${query}`, { token: viewerToken })).text();
+  (await world.request('GET', `/metrics${query}`, { token: VIEWER_TOKEN })).text();
 
 it('requires a token, and reports the nodes, the lease and the faults', async () => {
   const { world, admin } = await startCluster();

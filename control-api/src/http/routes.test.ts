@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Script } from 'node:vm';
-import { ClusterSpec, endpoints, maxBootstrap, Problem } from '@skep/contract';
+import { ClusterSpec, endpoints, MAX_BOOTSTRAP, Problem } from '@skep/contract';
 import { dashboardHtml } from '@skep/dashboard';
 import { encodeMetainfo, parseInfo } from '@skep/p2p-core/metainfo';
 import { checkConfiguration } from '@skep/p2p-core/ring';
@@ -8,7 +8,7 @@ import { encodeBencode } from '@skep/p2p-core/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createPages } from '../page/pages.ts';
 import { StoreError } from '../ports/store.ts';
-import { adminToken, createWorld, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 let world: World;
 beforeEach(async () => {
@@ -29,11 +29,11 @@ async function problem(answer: Promise<Response>): Promise<Problem> {
 
 const bees = JSON.stringify({ name: 'bees', bootstrap: 1, peers: 2 });
 const params = { cluster: 'bees' };
-const create = () => world.request('POST', '/v1/clusters', { token: adminToken, body: bees });
+const create = () => world.request('POST', '/v1/clusters', { token: ADMIN_TOKEN, body: bees });
 
 it('returns the viewer token only to admins', async () => {
-  expect(await world.client(adminToken).getViewerToken({})).toEqual({ token: viewerToken });
-  expect((await world.request('GET', '/v1/viewer-token', { token: viewerToken })).status).toBe(403);
+  expect(await world.client(ADMIN_TOKEN).getViewerToken({})).toEqual({ token: VIEWER_TOKEN });
+  expect((await world.request('GET', '/v1/viewer-token', { token: VIEWER_TOKEN })).status).toBe(403);
 });
 
 it('refuses a node’s token at every endpoint for users, and lets viewers only read', async () => {
@@ -45,7 +45,7 @@ it('refuses a node’s token at every endpoint for users, and lets viewers only 
     const at = path.replace('{cluster}', 'bees').replace(/\{\w+\}/g, 'peer-1');
     const statusFor = async (token: string) => (await world.request(method, at, { token })).status;
     expect(await statusFor(node.token), path).toBe(401);
-    if (method !== 'GET') expect(await statusFor(viewerToken), path).toBe(403);
+    if (method !== 'GET') expect(await statusFor(VIEWER_TOKEN), path).toBe(403);
   }
 });
 
@@ -74,12 +74,12 @@ describe('problem documents', () => {
     ['an unsupported method on a page', 'POST', '/openapi.json', {}, 405, 'method-not-allowed'],
     ['no token', 'GET', '/v1/clusters', {}, 401, 'unauthorized'],
     ['an unknown token', 'GET', '/v1/clusters', { token: 'x' }, 401, 'unauthorized'],
-    ['a viewer that writes', 'POST', '/v1/clusters', { token: viewerToken, body: bees }, 403, 'forbidden'],
+    ['a viewer that writes', 'POST', '/v1/clusters', { token: VIEWER_TOKEN, body: bees }, 403, 'forbidden'],
     [
       'an admin that reports',
       'POST',
       '/v1/clusters/bees/reports',
-      { token: adminToken, body: '{}' },
+      { token: ADMIN_TOKEN, body: '{}' },
       403,
       'forbidden',
     ],
@@ -91,13 +91,13 @@ describe('problem documents', () => {
       404,
       'not-found',
     ],
-    ['invalid JSON', 'POST', '/v1/clusters', { token: adminToken, body: '{' }, 400, 'bad-request'],
-    ['no body', 'POST', '/v1/clusters', { token: adminToken }, 400, 'bad-request'],
+    ['invalid JSON', 'POST', '/v1/clusters', { token: ADMIN_TOKEN, body: '{' }, 400, 'bad-request'],
+    ['no body', 'POST', '/v1/clusters', { token: ADMIN_TOKEN }, 400, 'bad-request'],
     [
       'an invalid body',
       'POST',
       '/v1/clusters',
-      { token: adminToken, body: '{"name":"B"}' },
+      { token: ADMIN_TOKEN, body: '{"name":"B"}' },
       400,
       'bad-request',
     ],
@@ -105,16 +105,16 @@ describe('problem documents', () => {
       'an unknown field',
       'POST',
       '/v1/clusters',
-      { token: adminToken, body: '{"name":"bees","x":1}' },
+      { token: ADMIN_TOKEN, body: '{"name":"bees","x":1}' },
       400,
       'bad-request',
     ],
-    ['an invalid path parameter', 'GET', '/v1/clusters/BEES', { token: viewerToken }, 400, 'bad-request'],
+    ['an invalid path parameter', 'GET', '/v1/clusters/BEES', { token: VIEWER_TOKEN }, 400, 'bad-request'],
     [
       'an invalid query',
       'GET',
       '/v1/clusters/bees/events?limit=0',
-      { token: viewerToken },
+      { token: VIEWER_TOKEN },
       400,
       'bad-request',
     ],
@@ -122,18 +122,18 @@ describe('problem documents', () => {
       'an oversized body',
       'POST',
       '/v1/clusters',
-      { token: adminToken, body: ' '.repeat(5_000_000) },
+      { token: ADMIN_TOKEN, body: ' '.repeat(5_000_000) },
       413,
       'too-large',
     ],
-    ['an unknown cluster', 'GET', '/v1/clusters/wasps', { token: viewerToken }, 404, 'not-found'],
+    ['an unknown cluster', 'GET', '/v1/clusters/wasps', { token: VIEWER_TOKEN }, 404, 'not-found'],
   ] as const)('%s', async (_, method, path, options, status, code) => {
     expect(await problem(world.request(method, path, options))).toMatchObject({ status, code });
   });
 
   it('name the invalid field and the allowed methods', async () => {
     const wrong = await problem(
-      world.request('POST', '/v1/clusters', { token: adminToken, body: '{"name":"B"}' }),
+      world.request('POST', '/v1/clusters', { token: ADMIN_TOKEN, body: '{"name":"B"}' }),
     );
     expect(wrong.issues?.[0]?.path).toBe('body.name');
     const answer = await world.request('DELETE', '/v1/clusters');
@@ -148,7 +148,7 @@ describe('problem documents', () => {
       detail: expect.stringContaining('disk full'),
     });
     world.store.read = () => Promise.reject(new TypeError('oops'));
-    const failed = world.request('GET', '/v1/clusters/bees/events', { token: viewerToken });
+    const failed = world.request('GET', '/v1/clusters/bees/events', { token: VIEWER_TOKEN });
     const { code, detail } = await problem(failed);
     expect(code).toBe('internal');
     expect(detail).not.toContain('oops');
@@ -158,10 +158,10 @@ describe('problem documents', () => {
   it('an unknown slot', async () => {
     await create();
     const path = '/v1/clusters/bees/nodes/peer-9';
-    expect(await problem(world.request('POST', `${path}/kill`, { token: adminToken }))).toMatchObject({
+    expect(await problem(world.request('POST', `${path}/kill`, { token: ADMIN_TOKEN }))).toMatchObject({
       code: 'node-not-found',
     });
-    expect(await problem(world.request('GET', `${path}/logs`, { token: viewerToken }))).toMatchObject({
+    expect(await problem(world.request('GET', `${path}/logs`, { token: VIEWER_TOKEN }))).toMatchObject({
       code: 'node-not-found',
     });
   });
@@ -204,7 +204,7 @@ describe('the OpenAPI document and the web pages', () => {
 describe('nodes', () => {
   it('can be added and killed, and their logs can be read', async () => {
     await create();
-    const admin = world.client(adminToken);
+    const admin = world.client(ADMIN_TOKEN);
     const added = await admin.addNode({ params, body: { bootstrap: ['bootstrap-1'] } });
     expect(added).toMatchObject({ slot: 'peer-3', state: 'launching' });
     const one = await (await world.agent('bootstrap-1')).serve();
@@ -217,7 +217,7 @@ describe('nodes', () => {
     await admin.killNode({ params: { ...params, slot: 'peer-3' } });
     await world.advance(10);
     expect(await world.node('bees', 'peer-3')).toMatchObject({ state: 'dead', reason: 'killed by SIGKILL' });
-    const logs = await world.client(viewerToken).nodeLogs({ params: { ...params, slot: 'peer-3' } });
+    const logs = await world.client(VIEWER_TOKEN).nodeLogs({ params: { ...params, slot: 'peer-3' } });
     expect(await logs.text()).toBe('log of peer-3@1');
     await expect(admin.addNode({ params, body: { bootstrap: ['bootstrap-9'] } })).rejects.toMatchObject({
       problem: { code: 'node-not-found' },
@@ -236,7 +236,7 @@ describe('torrents', () => {
 
   it('are sent to seeds as a .torrent file and to leeches as a magnet link, and can be removed', async () => {
     await create();
-    const admin = world.client(adminToken);
+    const admin = world.client(ADMIN_TOKEN);
     const seeds = [{ slot: 'peer-1' as const, contentRoot: '/content' }];
     const torrent = await admin.addTorrent({ params, body: { metainfo: metainfo(), seeds } });
     expect(torrent).toMatchObject({ name: 'x', lengthBytes: 5, seeds: ['peer-1'], leeches: 'all' });
@@ -267,7 +267,7 @@ describe('torrents', () => {
 
   it('reveal their contentUrl only to the seed', async () => {
     await create();
-    const admin = world.client(adminToken);
+    const admin = world.client(ADMIN_TOKEN);
     const contentUrl = 'https://bucket.example/x?signature=s3cret';
     const body = { metainfo: metainfo(), seeds: [{ slot: 'peer-1' as const, contentUrl }] };
     await admin.addTorrent({ params, body });
@@ -289,7 +289,7 @@ describe('torrents', () => {
     const add = (body: object) =>
       problem(
         world.request('POST', '/v1/clusters/bees/torrents', {
-          token: adminToken,
+          token: ADMIN_TOKEN,
           body: JSON.stringify(body),
         }),
       );
@@ -317,15 +317,15 @@ describe('a cluster spec', () => {
       })),
     });
     const takes = (bootstrap: number) => ClusterSpec.safeParse({ name: 'bees', bootstrap }).success;
-    expect([takes(maxBootstrap), takes(maxBootstrap + 1)]).toEqual([true, false]);
-    expect(() => checkConfiguration(ringOf(maxBootstrap))).not.toThrow();
+    expect([takes(MAX_BOOTSTRAP), takes(MAX_BOOTSTRAP + 1)]).toEqual([true, false]);
+    expect(() => checkConfiguration(ringOf(MAX_BOOTSTRAP))).not.toThrow();
   });
 });
 
 describe('the event stream', () => {
   async function open(query = '') {
     const answer = await world
-      .client(viewerToken)
+      .client(VIEWER_TOKEN)
       .streamEvents({ params, query: query === '' ? {} : { after: Number(query) } });
     expect(answer.headers.get('content-type')).toBe('text/event-stream');
     const reader = answer.body!.getReader();
@@ -370,7 +370,7 @@ describe('the event stream', () => {
       }
       return found;
     };
-    await world.client(adminToken).addNode({ params, body: {} });
+    await world.client(ADMIN_TOKEN).addNode({ params, body: {} });
     await world.advance(50);
     expect(append).toBe(false);
     expect(stream.messages.some(({ data }) => data?.includes('"between"'))).toBe(true);
@@ -453,7 +453,7 @@ describe('the event stream', () => {
     const stream = await open();
     await world.advance(20_000);
     expect(stream.messages).toContainEqual({ '': 'still here' });
-    await world.client(adminToken).deleteCluster({ params });
+    await world.client(ADMIN_TOKEN).deleteCluster({ params });
     await world.until(stream.isEnded);
     const events = stream.messages.filter(({ event }) => event === 'event');
     expect(JSON.parse(events.at(-1)!.data!).kind).toBe('cluster-deleted');

@@ -7,7 +7,7 @@ import {
   type Endpoint,
   type EndpointName,
   endpoints,
-  lamportHeader,
+  LAMPORT_HEADER,
   lamportOf,
   StudyRefusal,
 } from '@skep/contract';
@@ -44,7 +44,7 @@ export interface RouteOptions {
   readonly onError: (message: string) => void;
 }
 
-const defaultBodyBytes = 1024 * 1024;
+const DEFAULT_BODY_BYTES = 1024 * 1024;
 const bodyBytes: Partial<Record<EndpointName, number>> = {
   // Small, because the body is read before the sender is authenticated.
   join: 4 * 1024,
@@ -58,12 +58,12 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
   uploadPart: 5 * 1024 * 1024,
 };
 /**
- * Rate limit per machine, in bytes. Each request costs `requestCost` plus the size of its body. This allows
+ * Rate limit per machine, in bytes. Each request costs `REQUEST_COST` plus the size of its body. This allows
  * 50 small requests or two 1 MB reports per second, and a burst of ten times as many. A correct agent sends
  * only a few requests per second.
  */
 const requestAllowance = { perSecond: 2_000_000, burst: 20_000_000 };
-const requestCost = 40_000;
+const REQUEST_COST = 40_000;
 /** Callers whose requests and responses carry Lamport timestamps. */
 const usesLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 
@@ -91,8 +91,8 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
         if (left < 0) throw tooMany(machine, -left / requestAllowance.perSecond);
       };
       const act = async (): Promise<Response> => {
-        spend(requestCost);
-        const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
+        spend(REQUEST_COST);
+        const maxBodyBytes = bodyBytes[name] ?? DEFAULT_BODY_BYTES;
         const limits = { maxBodyBytes, charge: spend, isUntrusted: machine !== undefined };
         const parsed = await parseRequest(endpoint, request, params, limits);
         // Check again: the cluster or the machine may have been replaced while the body arrived.
@@ -106,7 +106,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       if (machine !== undefined) clusters.receiveLamport(record, stamp);
       const response = await act().catch(failure);
       if (machine === undefined && response.ok) clusters.receiveLamport(record, stamp);
-      response.headers.set(lamportHeader, String(clusters.sendLamport(record)));
+      response.headers.set(LAMPORT_HEADER, String(clusters.sendLamport(record)));
       return response;
     });
   }

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { adminToken, createWorld, viewerToken, type World } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
 let world: World;
 beforeEach(async () => {
@@ -7,14 +7,14 @@ beforeEach(async () => {
 });
 afterEach(() => Promise.all([world.api.stop(), world.advance(2_000)]));
 
-const newCode = () => world.client(adminToken).createSignInCode({});
-const signIn = (body: { code: string }) => world.client(viewerToken).signIn({ body });
+const newCode = () => world.client(ADMIN_TOKEN).createSignInCode({});
+const signIn = (body: { code: string }) => world.client(VIEWER_TOKEN).signIn({ body });
 
 it('exchanges a code for admin rights, only once', async () => {
   const code = await newCode();
   const { token } = await signIn(code);
   expect((await world.client(token).getSession({})).role).toBe('admin');
-  expect((await world.client(viewerToken).getSession({})).role).toBe('viewer');
+  expect((await world.client(VIEWER_TOKEN).getSession({})).role).toBe('viewer');
   await expect(signIn(code)).rejects.toThrow('used before');
   await expect(world.client(code.code).getSession({})).rejects.toThrow('unknown token');
 });

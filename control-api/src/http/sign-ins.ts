@@ -8,9 +8,9 @@ import type { Host } from '@skep/p2p-core/host';
 import { hashText } from './credentials.ts';
 import { ProblemError } from './problems.ts';
 
-const codeLifeMs = 3_600_000;
+const CODE_LIFE_MS = 3_600_000;
 /** Above this number of codes or sessions, the oldest one ends. */
-const maxKept = 1_000;
+const MAX_KEPT = 1_000;
 
 export class SignIns {
   readonly #host: Host;
@@ -24,7 +24,7 @@ export class SignIns {
 
   createCode(): string {
     const code = this.#newSecret(this.#codes);
-    this.#codes.set(hashText(this.#host.compute, code), this.#host.clock.now() + codeLifeMs);
+    this.#codes.set(hashText(this.#host.compute, code), this.#host.clock.now() + CODE_LIFE_MS);
     return code;
   }
 
@@ -51,7 +51,7 @@ export class SignIns {
   }
 
   #newSecret(kept: Set<string> | Map<string, number>): string {
-    if (kept.size >= maxKept) kept.delete(kept.keys().next().value!);
+    if (kept.size >= MAX_KEPT) kept.delete(kept.keys().next().value!);
     return toHex(this.#host.random.bytes(32));
   }
 }

@@ -8,7 +8,7 @@ import type { SlotAddresses } from '../ports/launcher.ts';
 /** The ports of a machine that has its own IP address. */
 const slotPorts = { listen: 6_881, ring: 6_882, health: 6_883 } as const;
 
-const reservationMs = 60_000;
+const RESERVATION_MS = 60_000;
 
 export class OwnAddresses {
   readonly #clock: Clock;
@@ -27,7 +27,7 @@ export class OwnAddresses {
     const now = this.#clock.now();
     for (const [host, untilMs] of this.#reserved) if (untilMs <= now) this.#reserved.delete(host);
     const hosts = choose(new Set([...taken.map(({ listen }) => listen.host), ...this.#reserved.keys()]));
-    for (const host of hosts) this.#reserved.set(host, now + reservationMs);
+    for (const host of hosts) this.#reserved.set(host, now + RESERVATION_MS);
     return hosts.map((host) => ({
       listen: { host, port: slotPorts.listen },
       ringPort: slotPorts.ring,

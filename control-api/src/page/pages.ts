@@ -18,7 +18,7 @@ export const swaggerUiFiles = {
 } as const;
 export type SwaggerUiFile = keyof typeof swaggerUiFiles;
 
-const chunkBytes = 64 * 1_024;
+const CHUNK_BYTES = 64 * 1_024;
 
 /** Creates the pages from HTML, which may have inline scripts and styles. `readSwaggerUi` loads an asset. */
 export function createPages(
@@ -48,8 +48,8 @@ export function inChunks(bytes: Uint8Array): ReadableStream<Uint8Array> {
     {
       pull(controller) {
         if (at >= bytes.length) return controller.close();
-        controller.enqueue(bytes.subarray(at, at + chunkBytes));
-        at += chunkBytes;
+        controller.enqueue(bytes.subarray(at, at + CHUNK_BYTES));
+        at += CHUNK_BYTES;
       },
     },
     { highWaterMark: 0 },

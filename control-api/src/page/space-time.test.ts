@@ -1,7 +1,7 @@
 /** Tests the lines and arrows of the space-time diagram, and its escaping of text from machines. */
 import type { ClusterEvent } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
-import { adminToken, createWorld, viewerToken } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN } from '../testing/world.ts';
 import { spaceTimeDiagram } from './space-time.ts';
 
 type EventSpec = readonly [kind: ClusterEvent['kind'], machine?: string, data?: object];
@@ -121,12 +121,12 @@ describe('the diagram', () => {
   it('is served by the control API for the newest events or for those after a sequence number', async () => {
     const world = await createWorld();
     const params = { cluster: 'bees' };
-    await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
+    await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
     await (await world.agent('bootstrap-1')).serve();
-    const events = await world.client(viewerToken).listEvents({ params });
+    const events = await world.client(VIEWER_TOKEN).listEvents({ params });
     const newest = events.at(-1)!.sequence;
     const draw = async (query: { after?: number; limit?: number }) => {
-      const answer = await world.client(viewerToken).drawEvents({ params, query });
+      const answer = await world.client(VIEWER_TOKEN).drawEvents({ params, query });
       expect(answer.headers.get('content-type')).toMatch(/^image\/svg\+xml/);
       return answer.text();
     };

@@ -4,7 +4,7 @@
  *
  * The SVG is self-contained and follows the viewer's light or dark theme. All text from machines is escaped.
  */
-import { type ClusterEvent, causesOf, controlApiNode, mergedOrder, originOf } from '@skep/contract';
+import { type ClusterEvent, CONTROL_API_NODE, causesOf, mergedOrder, originOf } from '@skep/contract';
 import { type Change, type Life, storyOf } from '@skep/contract/events/story';
 
 type Subject = 'membership' | 'death' | 'leadership' | 'redeployment' | 'other';
@@ -24,18 +24,18 @@ const lineStyles: Partial<Record<Life, string>> = {
   ending: 'fenced',
 };
 
-const rowHeight = 20;
-const headHeight = 150;
-const timeX = 16;
-const stampX = 150;
-const firstLaneX = 180;
-const textWidth = 660;
-const maxTextLength = 100;
-const maxTooltipLength = 600;
+const ROW_HEIGHT = 20;
+const HEAD_HEIGHT = 150;
+const TIME_X = 16;
+const STAMP_X = 150;
+const FIRST_LANE_X = 180;
+const TEXT_WIDTH = 660;
+const MAX_TEXT_LENGTH = 100;
+const MAX_TOOLTIP_LENGTH = 600;
 /** Arrows that span more rows than this are drawn faintly. */
-const nearRows = 40;
+const NEAR_ROWS = 40;
 
-const style = `
+const STYLE = `
 svg{--ink:#1c1917;--soft:#78716c;--line:#d6d3d1;--page:#fafaf9;--membership:#2563eb;--death:#b91c1c;--leadership:#b45309;--redeployment:#15803d;--other:#78716c}
 @media (prefers-color-scheme:dark){svg{--ink:#f5f5f4;--soft:#a8a29e;--line:#44403c;--page:#171412;--membership:#60a5fa;--death:#f87171;--leadership:#f59e0b;--redeployment:#4ade80;--other:#a8a29e}}
 text{font:12px system-ui,sans-serif;fill:var(--ink)}.soft{fill:var(--soft)}.count{font-variant-numeric:tabular-nums;text-anchor:end}.title{font-size:16px;font-weight:600}
@@ -50,33 +50,33 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
   const ordered = mergedOrder(events);
   const lanes = lanesOf(ordered);
   const laneWidth = lanes.length > 12 ? 30 : 44;
-  const laneX = (lane: string) => firstLaneX + 24 + lanes.indexOf(lane) * laneWidth;
-  const rowY = (row: number) => headHeight + (row + 1) * rowHeight;
-  const textX = firstLaneX + 24 + lanes.length * laneWidth;
-  const width = textX + textWidth;
-  const height = rowY(ordered.length) + rowHeight;
+  const laneX = (lane: string) => FIRST_LANE_X + 24 + lanes.indexOf(lane) * laneWidth;
+  const rowY = (row: number) => HEAD_HEIGHT + (row + 1) * ROW_HEIGHT;
+  const textX = FIRST_LANE_X + 24 + lanes.length * laneWidth;
+  const width = textX + TEXT_WIDTH;
+  const height = rowY(ordered.length) + ROW_HEIGHT;
   const placeOf = (row: number) => ({ x: laneX(laneOf(ordered[row]!)), y: rowY(row) });
 
   const parts: string[] = [
     `<rect class="page" width="${width}" height="${height}"/>`,
-    `<text class="title" x="${timeX}" y="28">${escaped(cluster)}: what happened where</text>`,
-    `<text class="soft" x="${timeX}" y="46">${escaped(note)}</text>`,
+    `<text class="title" x="${TIME_X}" y="28">${escaped(cluster)}: what happened where</text>`,
+    `<text class="soft" x="${TIME_X}" y="46">${escaped(note)}</text>`,
     ...legend(),
-    `<text class="soft" x="${timeX}" y="${headHeight}">time (UTC)</text>`,
-    `<text class="soft count" x="${stampX}" y="${headHeight}">stamp</text>`,
+    `<text class="soft" x="${TIME_X}" y="${HEAD_HEIGHT}">time (UTC)</text>`,
+    `<text class="soft count" x="${STAMP_X}" y="${HEAD_HEIGHT}">stamp</text>`,
   ];
   for (let row = 0; row < ordered.length; row += 2) {
     parts.push(
-      `<rect class="band" x="0" y="${rowY(row) - rowHeight / 2}" width="${width}" height="${rowHeight}"/>`,
+      `<rect class="band" x="0" y="${rowY(row) - ROW_HEIGHT / 2}" width="${width}" height="${ROW_HEIGHT}"/>`,
     );
   }
   // The row serves as the time. The ring's suspicions are left out, because they need real times.
   const { lives } = storyOf(
-    ordered.flatMap((event, row) => (originOf(event) === controlApiNode ? { ...event, atMs: row } : [])),
+    ordered.flatMap((event, row) => (originOf(event) === CONTROL_API_NODE ? { ...event, atMs: row } : [])),
   );
   for (const lane of lanes) {
     const x = laneX(lane);
-    const y = headHeight;
+    const y = HEAD_HEIGHT;
     parts.push(
       `<text transform="translate(${x} ${y - 4}) rotate(-50)">${escaped(lane)}</text>`,
       vertical('guide', x, rowY(-0.6), rowY(ordered.length - 0.4)),
@@ -88,30 +88,30 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
     if (ordered[from]!.kind === 'node-joined') continue;
     const [cause, effect] = [placeOf(from), placeOf(to)];
     if (cause.x === effect.x) continue;
-    parts.push(arrow(cause, effect, `${subjectOf(ordered[to]!)}${to - from > nearRows ? ' far' : ''}`));
+    parts.push(arrow(cause, effect, `${subjectOf(ordered[to]!)}${to - from > NEAR_ROWS ? ' far' : ''}`));
   }
   ordered.forEach((event, row) => {
     const { x, y } = placeOf(row);
-    if (event.slot !== undefined && originOf(event) === controlApiNode) {
+    if (event.slot !== undefined && originOf(event) === CONTROL_API_NODE) {
       parts.push(`<circle class="about" cx="${laneX(event.slot)}" cy="${y}" r="3.5"/>`);
     }
     parts.push(
-      `<g class="${subjectOf(event)}"><title>${escaped(shortened(described(event), maxTooltipLength))}</title>`,
+      `<g class="${subjectOf(event)}"><title>${escaped(shortened(described(event), MAX_TOOLTIP_LENGTH))}</title>`,
       `<circle class="dot" cx="${x}" cy="${y}" r="5"/>`,
-      `<text class="soft" x="${timeX}" y="${y + 4}">${timeOf(event)}</text>`,
-      `<text class="soft count" x="${stampX}" y="${y + 4}">${event.lamport}</text>`,
+      `<text class="soft" x="${TIME_X}" y="${y + 4}">${timeOf(event)}</text>`,
+      `<text class="soft count" x="${STAMP_X}" y="${y + 4}">${event.lamport}</text>`,
       rowText(event, textX, y + 4),
       '</g>',
     );
   });
   const size = `width="${width}" height="${height}" viewBox="0 0 ${width} ${height}"`;
-  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img"><title>${escaped(cluster)}: space-time diagram</title><style>${style}</style>\n${parts.join('\n')}\n</svg>\n`;
+  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img"><title>${escaped(cluster)}: space-time diagram</title><style>${STYLE}</style>\n${parts.join('\n')}\n</svg>\n`;
 }
 
 /** The diagram's columns: the control API, then the slots by role and number. */
 function lanesOf(events: readonly ClusterEvent[]): string[] {
   const slots = new Set(events.flatMap(({ slot }) => slot ?? []));
-  return [controlApiNode, ...[...slots].sort(new Intl.Collator('en', { numeric: true }).compare)];
+  return [CONTROL_API_NODE, ...[...slots].sort(new Intl.Collator('en', { numeric: true }).compare)];
 }
 
 function subjectOf({ kind }: ClusterEvent): Subject {
@@ -119,7 +119,7 @@ function subjectOf({ kind }: ClusterEvent): Subject {
 }
 
 function laneOf(event: ClusterEvent): string {
-  return originOf(event) === controlApiNode ? controlApiNode : event.slot!;
+  return originOf(event) === CONTROL_API_NODE ? CONTROL_API_NODE : event.slot!;
 }
 
 /** Draws two rows at the top that explain the dot colours and the line styles. */
@@ -137,7 +137,7 @@ function legend(): string[] {
     ['fenced', 'replaced, not gone yet'],
   ];
   const parts: string[] = [];
-  let x = timeX + 330;
+  let x = TIME_X + 330;
   const label = (text: string, y: number) => {
     parts.push(`<text x="${x}" y="${y}">${text}</text>`);
     x += 24 + text.length * 6.5;
@@ -147,7 +147,7 @@ function legend(): string[] {
     x += 10;
     label(text, 28);
   }
-  x = timeX + 330;
+  x = TIME_X + 330;
   for (const [phase, text] of lines) {
     parts.push(`<line class="${phase}" x1="${x - 5}" y1="42" x2="${x + 23}" y2="42"/>`);
     x += 30;
@@ -220,7 +220,7 @@ function described(event: ClusterEvent): string {
 
 function rowText(event: ClusterEvent, x: number, y: number): string {
   const [machine, data] = [machineOf(event), dataOf(event)];
-  const room = maxTextLength - machine.length - event.kind.length;
+  const room = MAX_TEXT_LENGTH - machine.length - event.kind.length;
   const shown = shortened(data, room);
   return `<text x="${x}" y="${y}">${escaped(machine)}<tspan class="kind">${escaped(event.kind)}</tspan> <tspan class="soft">${escaped(shown)}</tspan></text>`;
 }

@@ -2,7 +2,7 @@
 import type { ClusterEvent } from '@skep/contract';
 
 /** Number of events kept per cluster. Older events are deleted, so that an agent cannot fill the disk. */
-export const journalCapacity = 100_000;
+export const JOURNAL_CAPACITY = 100_000;
 
 export interface JournalHead {
   /** Sequence number of the newest event, or 0 if there are no events. */

@@ -20,14 +20,14 @@ interface Watched {
   readonly liveness: Liveness;
 }
 
-const tickMs = 1_000;
+const TICK_MS = 1_000;
 /** Max peers that a copy is fetched from. */
-const maxSources = 20;
+const MAX_SOURCES = 20;
 /**
  * An import goes to this many peers, and the swarm does the rest. With only one, a peer could block the import by
  * never taking it, or by claiming to have it.
  */
-const importCopies = 2;
+const IMPORT_COPIES = 2;
 
 export class Gateway {
   readonly #host: Host;
@@ -105,7 +105,7 @@ export class Gateway {
   async #run(seedbox: Seedbox): Promise<void> {
     const { signal } = this.#end;
     for (let isLast = false; !isLast; ) {
-      await sleep(this.#host.clock, tickMs, signal).catch(() => undefined);
+      await sleep(this.#host.clock, TICK_MS, signal).catch(() => undefined);
       isLast = signal.aborted;
       for (const { infoHash } of seedbox.list())
         await this.#queue.run(infoHash, () => this.#tend(seedbox, infoHash)).catch(this.#report);
@@ -155,6 +155,6 @@ export function peersToCall(nodes: readonly NodeView[], infoHash: string, isImpo
   const seeds = active.filter((node) => stateOf(node) === 'seeding');
   const leeches = active.filter((node) => stateOf(node) !== 'seeding');
   return isImport
-    ? leeches.slice(0, Math.max(0, importCopies - seeds.length))
-    : [...seeds, ...leeches].slice(0, maxSources);
+    ? leeches.slice(0, Math.max(0, IMPORT_COPIES - seeds.length))
+    : [...seeds, ...leeches].slice(0, MAX_SOURCES);
 }

@@ -29,7 +29,7 @@ import { copyContent, type StoredContent } from './content.ts';
 import {
   absolutePath,
   describeTorrent,
-  maxMetainfoBytes,
+  MAX_METAINFO_BYTES,
   type ResolvedSource,
   readMetainfo,
   refuseOnFailure,
@@ -74,8 +74,8 @@ interface Saved {
   readonly watched: Record<string, string>;
 }
 
-const tickMs = 1_000;
-const maxSavedBytes = 100_000_000;
+const TICK_MS = 1_000;
+const MAX_SAVED_BYTES = 100_000_000;
 const idle = { downloadRate: 0, uploadRate: 0, peers: 0 };
 
 export class Seedbox {
@@ -95,7 +95,7 @@ export class Seedbox {
   static async open(host: Host, options: SeedboxOptions): Promise<Seedbox> {
     const path = `${options.directory}/list.json`;
     const saved: Saved = (await host.files.stat(path))
-      ? JSON.parse(new TextDecoder().decode(await host.files.read(path, maxSavedBytes)))
+      ? JSON.parse(new TextDecoder().decode(await host.files.read(path, MAX_SAVED_BYTES)))
       : { settings: SeedboxSettings.parse({ folder: options.defaultFolder }), entries: {}, watched: {} };
     const node = await createNode(
       { host },
@@ -290,7 +290,7 @@ export class Seedbox {
     while (!signal.aborted) {
       for (const torrent of [...this.#node.torrents.values()]) this.#check(torrent);
       await this.#watch().catch(this.#report);
-      await sleep(this.#host.clock, tickMs, signal).catch(() => undefined);
+      await sleep(this.#host.clock, TICK_MS, signal).catch(() => undefined);
     }
   }
 
@@ -331,7 +331,7 @@ export class Seedbox {
       this.#seen.set(path, version);
       if (before.get(path) !== version || this.#saved.watched[path] === version) continue;
       try {
-        const metainfo = readMetainfo(this.#host, await files.read(path, maxMetainfoBytes));
+        const metainfo = readMetainfo(this.#host, await files.read(path, MAX_METAINFO_BYTES));
         await this.add({ ...describeTorrent(metainfo), metainfo });
       } catch (error) {
         this.#options.onError(`Skipped ${path}: ${(error as Error).message}`);
@@ -355,7 +355,7 @@ export class Seedbox {
   async #metainfo(infoHash: string): Promise<Metainfo> {
     return parseMetainfo(
       this.#host.compute,
-      await this.#host.files.read(this.#metainfoPath(infoHash), maxSavedBytes),
+      await this.#host.files.read(this.#metainfoPath(infoHash), MAX_SAVED_BYTES),
     );
   }
 

@@ -29,8 +29,8 @@ export interface ResolvedSource {
  * Max files in a torrent. Processing more would block the control API and the nodes for so long that the
  * leader's lease would expire.
  */
-const maxFiles = 100_000;
-export const maxMetainfoBytes = 10_000_000;
+const MAX_FILES = 100_000;
+export const MAX_METAINFO_BYTES = 10_000_000;
 
 /** Hashes content to share, which can take minutes. Rejects with ProblemError. */
 export function resolveSource(
@@ -52,7 +52,7 @@ export function resolveSource(
     }
     const path = absolutePath(source.path);
     const isTorrentFile = /\.torrent$/i.test(path) && (await host.files.stat(path))?.kind === 'file';
-    if (isTorrentFile) return download(await host.files.read(path, maxMetainfoBytes));
+    if (isTorrentFile) return download(await host.files.read(path, MAX_METAINFO_BYTES));
     return resolveContent(host, path, signal);
   });
 }
@@ -66,8 +66,8 @@ export async function resolveContent(
   const metainfo = await refuseOnFailure(() => createMetainfo(host, path, { signal })).catch((error) => {
     throw signal?.aborted ? badRequest('The request was cancelled.') : error;
   });
-  if (metainfo.info.files.length > maxFiles)
-    throw badRequest(`${path} has more than ${maxFiles} files. Share a smaller folder.`);
+  if (metainfo.info.files.length > MAX_FILES)
+    throw badRequest(`${path} has more than ${MAX_FILES} files. Share a smaller folder.`);
   return { ...describeTorrent(metainfo), metainfo, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' };
 }
 
@@ -79,7 +79,7 @@ export function describeTorrent(metainfo: Metainfo) {
 
 export function readMetainfo(host: Host, bytes: Uint8Array): Metainfo {
   try {
-    return parseMetainfo(host.compute, bytes, { maxFiles });
+    return parseMetainfo(host.compute, bytes, { maxFiles: MAX_FILES });
   } catch (error) {
     if (!(error instanceof MetainfoError)) throw error;
     throw new ProblemError({ code: 'bad-metainfo', detail: error.message }, { cause: error });

@@ -5,8 +5,8 @@ import { ProblemError } from '../http/problems.ts';
 import { badRequest, type ResolvedSource, refuseOnFailure, resolveContent } from './sources.ts';
 
 /** An upload expires this long after its last part. */
-const lifetimeMs = 3_600_000;
-const sweepMs = 600_000;
+const LIFETIME_MS = 3_600_000;
+const SWEEP_MS = 600_000;
 
 export class Uploads {
   readonly #host: Host;
@@ -64,12 +64,12 @@ export class Uploads {
 
   async #sweep(): Promise<void> {
     const { clock, files } = this.#host;
-    this.#timer = clock.setTimer(sweepMs, () => void this.#sweep());
+    this.#timer = clock.setTimer(SWEEP_MS, () => void this.#sweep());
     for (const { name: id } of await files.list(this.#directory).catch(() => [])) {
       const expire = async () => {
         const path = await this.#pathOf(id);
         const modifiedMs = (path && (await files.stat(path))?.modifiedMs) || -Infinity;
-        if (clock.wallTime() - modifiedMs > lifetimeMs) await files.remove(`${this.#directory}/${id}`);
+        if (clock.wallTime() - modifiedMs > LIFETIME_MS) await files.remove(`${this.#directory}/${id}`);
       };
       // The next sweep tries again.
       await this.#queue.run(id, expire).catch(() => undefined);

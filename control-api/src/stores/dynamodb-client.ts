@@ -4,13 +4,17 @@
  */
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 
-const connectionTimeout = 2_000;
+const CONNECTION_TIMEOUT = 2_000;
 /** This is enough, because DynamoDB completes even a transaction of 100 actions in well under a second. */
-const requestTimeout = 5_000;
+const REQUEST_TIMEOUT = 5_000;
 
 /** The SDK reads the region, credentials and endpoint from the environment. */
 export function createDynamoDbClient(): DynamoDBClient {
   return new DynamoDBClient({
-    requestHandler: { connectionTimeout, requestTimeout, throwOnRequestTimeout: true },
+    requestHandler: {
+      connectionTimeout: CONNECTION_TIMEOUT,
+      requestTimeout: REQUEST_TIMEOUT,
+      throwOnRequestTimeout: true,
+    },
   });
 }

@@ -14,7 +14,7 @@
 const sequenceDigits = String(Number.MAX_SAFE_INTEGER).length;
 
 /** Sorts after the keys of all events. */
-export const headKey = 'head';
+export const HEAD_KEY = 'head';
 
 export function partitionOf(key: string): string {
   const [kind, uid, ...rest] = key.split('/');

@@ -1,11 +1,11 @@
 /** Pure functions that convert a commit to a DynamoDB transaction and classify its errors. */
 import type { CancellationReason, TransactWriteItem } from '@aws-sdk/client-dynamodb';
 import type { JournalHead } from '../ports/journal.ts';
-import { headKey, journalPartition, partitionOf, sequenceKey } from './dynamodb-keys.ts';
+import { HEAD_KEY, journalPartition, partitionOf, sequenceKey } from './dynamodb-keys.ts';
 import type { EncodedCommit, EncodedEvent, EncodedWrite } from './encoded-commit.ts';
 
 /** An item holds at most 400 KB, including its keys and other attributes. */
-const maxEventTextBytes = 380_000;
+const MAX_EVENT_TEXT_BYTES = 380_000;
 const encoder = new TextEncoder();
 
 export interface JournalGrowth {
@@ -63,7 +63,7 @@ function rowItem(table: string, { key, expectedVersion, text, remove }: EncodedW
 function headItem(table: string, { clusterUid, before, after }: JournalGrowth): TransactWriteItem {
   const Item = {
     pk: { S: journalPartition(clusterUid) },
-    sk: { S: headKey },
+    sk: { S: HEAD_KEY },
     sequence: { N: String(after.sequence) },
     lamport: { N: String(after.lamport) },
   };
@@ -93,7 +93,7 @@ function eventItems(
     const bytes = encoder.encode(text).length + 1;
     if (bytes > roomBytes) {
       packs.push([]);
-      roomBytes = maxEventTextBytes;
+      roomBytes = MAX_EVENT_TEXT_BYTES;
     }
     packs.at(-1)!.push(text);
     roomBytes -= bytes;
@@ -121,7 +121,7 @@ function eventItems(
  */
 export type Cancellation = 'row-changed' | 'journal-moved' | 'busy' | 'refused';
 
-const conditionFailed = 'ConditionalCheckFailed';
+const CONDITION_FAILED = 'ConditionalCheckFailed';
 const transientCodes: readonly (string | undefined)[] = [
   'TransactionConflict',
   'ThrottlingError',
@@ -135,8 +135,8 @@ export function classifyCancellation(
   { rowCount }: Transaction,
 ): Cancellation {
   const codes = reasons.map(({ Code }) => Code);
-  if (codes.slice(0, rowCount).includes(conditionFailed)) return 'row-changed';
-  if (codes.slice(rowCount).includes(conditionFailed)) return 'journal-moved';
+  if (codes.slice(0, rowCount).includes(CONDITION_FAILED)) return 'row-changed';
+  if (codes.slice(rowCount).includes(CONDITION_FAILED)) return 'journal-moved';
   return codes.some((code) => transientCodes.includes(code)) ? 'busy' : 'refused';
 }
 

@@ -23,9 +23,9 @@ import type { ClusterEvent } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Random } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
-import { type Journal, type JournalHead, journalCapacity } from '../ports/journal.ts';
+import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
-import { headKey, journalPartition, partitionOf, partitionOfAll, sequenceKey } from './dynamodb-keys.ts';
+import { HEAD_KEY, journalPartition, partitionOf, partitionOfAll, sequenceKey } from './dynamodb-keys.ts';
 import {
   classifyCancellation,
   classifyFailure,
@@ -50,13 +50,13 @@ type Item = Record<string, AttributeValue>;
 
 const emptyHead: JournalHead = { sequence: 0, lamport: 0 };
 /** With backoff, these attempts take about ten seconds. */
-const maxAttempts = 12;
-const RETRY: Backoff = { firstMs: 20, maxMs: 2_000 };
-const tokenBytes = 16;
+const MAX_ATTEMPTS = 12;
+const retry: Backoff = { firstMs: 20, maxMs: 2_000 };
+const TOKEN_BYTES = 16;
 /** The max number of items per BatchWriteItem call. */
-const batchSize = 25;
+const BATCH_SIZE = 25;
 /** Old events are deleted once per this many appended events. */
-const trimEvery = 1_000;
+const TRIM_EVERY = 1_000;
 
 export class DynamoDbStore implements Store, Journal {
   readonly #client: DynamoDBClient;
@@ -98,8 +98,8 @@ export class DynamoDbStore implements Store, Journal {
     if (transaction === undefined) return false;
     for (const { clusterUid, before, after } of transaction.growths) {
       this.#heads.set(clusterUid, after);
-      if (Math.floor(before.sequence / trimEvery) < Math.floor(after.sequence / trimEvery)) {
-        this.#trim(clusterUid, after.sequence - journalCapacity);
+      if (Math.floor(before.sequence / TRIM_EVERY) < Math.floor(after.sequence / TRIM_EVERY)) {
+        this.#trim(clusterUid, after.sequence - JOURNAL_CAPACITY);
       }
     }
     this.#subscribers.notify(events);
@@ -107,7 +107,7 @@ export class DynamoDbStore implements Store, Journal {
   }
 
   async head(clusterUid: string): Promise<JournalHead> {
-    const item = await this.#item(journalPartition(clusterUid), headKey);
+    const item = await this.#item(journalPartition(clusterUid), HEAD_KEY);
     const head = item ? { sequence: number(item, 'sequence'), lamport: number(item, 'lamport') } : emptyHead;
     this.#heads.set(clusterUid, head);
     return head;
@@ -156,7 +156,7 @@ export class DynamoDbStore implements Store, Journal {
             : classifyFailure(error);
         if (verdict === 'row-changed') return undefined;
         if (verdict === 'refused') throw failed('rejected the write', error);
-        if (attempt === maxAttempts) {
+        if (attempt === MAX_ATTEMPTS) {
           throw failed(verdict === 'unknown' ? 'did not confirm the write' : 'is too busy to write', error);
         }
         if (verdict === 'journal-moved') {
@@ -247,7 +247,7 @@ export class DynamoDbStore implements Store, Journal {
     let batch: Item[] = [];
     for await (const { pk, sk } of items) {
       batch.push({ pk: pk!, sk: sk! });
-      if (batch.length === batchSize) {
+      if (batch.length === BATCH_SIZE) {
         await this.#removeBatch(batch);
         batch = [];
       }
@@ -263,7 +263,7 @@ export class DynamoDbStore implements Store, Journal {
       );
       left = (UnprocessedItems?.[this.#table] ?? []) as typeof left;
       if (left.length === 0) return;
-      if (attempt === maxAttempts) throw new StoreError('the table is too busy to remove items');
+      if (attempt === MAX_ATTEMPTS) throw new StoreError('the table is too busy to remove items');
       await this.#wait(attempt);
     }
   }
@@ -274,7 +274,7 @@ export class DynamoDbStore implements Store, Journal {
       try {
         return await call();
       } catch (error) {
-        if (classifyFailure(error) === 'refused' || attempt === maxAttempts)
+        if (classifyFailure(error) === 'refused' || attempt === MAX_ATTEMPTS)
           throw failed('is unavailable', error);
         await this.#wait(attempt);
       }
@@ -283,11 +283,11 @@ export class DynamoDbStore implements Store, Journal {
 
   #wait(attempt: number): Promise<void> {
     // Conflicting writers need to be spread over the whole delay, not only over its second half.
-    return sleep(this.#clock, this.#random.float() * backoffMs(RETRY, attempt));
+    return sleep(this.#clock, this.#random.float() * backoffMs(retry, attempt));
   }
 
   #token(): string {
-    return toHex(this.#random.bytes(tokenBytes));
+    return toHex(this.#random.bytes(TOKEN_BYTES));
   }
 }
 

@@ -21,7 +21,7 @@ export interface EncodedCommit {
   readonly events: readonly EncodedEvent[];
 }
 
-const maxBytesPerCodeUnit = 3;
+const MAX_BYTES_PER_CODE_UNIT = 3;
 const encoder = new TextEncoder();
 
 /** Throws `RangeError` if the commit exceeds `commitLimits` or contains a row twice. */
@@ -61,7 +61,7 @@ export function encodeCommit(writes: readonly Write[], events: readonly NewEvent
  * `limitBytes`.
  */
 function bytesOf(texts: readonly string[], limitBytes: number): number {
-  const maxBytes = texts.reduce((sum, text) => sum + text.length * maxBytesPerCodeUnit, 0);
+  const maxBytes = texts.reduce((sum, text) => sum + text.length * MAX_BYTES_PER_CODE_UNIT, 0);
   if (maxBytes <= limitBytes) return maxBytes;
   return texts.reduce((sum, text) => sum + encoder.encode(text).length, 0);
 }

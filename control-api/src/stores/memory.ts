@@ -1,6 +1,6 @@
 /** An in-memory store and journal for the simulator and tests. Nothing is persisted. */
 import type { ClusterEvent } from '@skep/contract';
-import { type Journal, type JournalHead, journalCapacity } from '../ports/journal.ts';
+import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
 import type { Json, NewEvent, Row, Store, Write } from '../ports/store.ts';
 import { encodeCommit } from './encoded-commit.ts';
 import { Subscribers } from './subscribers.ts';
@@ -76,6 +76,7 @@ export class MemoryStore implements Store, Journal {
     log.lamport = Math.max(log.lamport, event.lamport);
     log.events.push({ ...structuredClone(event), sequence: log.sequence });
     // Trim in batches, because shifting the whole array for every event would be slow.
-    if (log.events.length > journalCapacity * 1.1) log.events.splice(0, log.events.length - journalCapacity);
+    if (log.events.length > JOURNAL_CAPACITY * 1.1)
+      log.events.splice(0, log.events.length - JOURNAL_CAPACITY);
   }
 }

@@ -6,12 +6,12 @@
  */
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { ClusterEvent } from '@skep/contract';
-import { type Journal, type JournalHead, journalCapacity } from '../ports/journal.ts';
+import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { type EncodedEvent, type EncodedWrite, encodeCommit } from './encoded-commit.ts';
 import { Subscribers } from './subscribers.ts';
 
-const schema = `
+const SCHEMA = `
   CREATE TABLE IF NOT EXISTS rows (
     key TEXT PRIMARY KEY, version INTEGER NOT NULL, value TEXT NOT NULL
   ) STRICT;
@@ -21,9 +21,9 @@ const schema = `
   ) STRICT, WITHOUT ROWID;
 `;
 /** Files with a newer format version are rejected. */
-const formatVersion = 1;
+const FORMAT_VERSION = 1;
 /** Old events are deleted once per this many appended events. */
-const trimEvery = 1_000;
+const TRIM_EVERY = 1_000;
 
 export class SqliteStore implements Store, Journal {
   readonly #database: DatabaseSync;
@@ -38,8 +38,8 @@ export class SqliteStore implements Store, Journal {
         this.#database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL');
         this.#database.exec('PRAGMA synchronous = FULL; BEGIN IMMEDIATE');
         const found = Number(this.#database.prepare('PRAGMA user_version').get()!.user_version);
-        if (found > formatVersion) throw new Error(`it was written by a newer version (format ${found})`);
-        this.#database.exec(`${schema} PRAGMA user_version = ${formatVersion}; COMMIT`);
+        if (found > FORMAT_VERSION) throw new Error(`it was written by a newer version (format ${found})`);
+        this.#database.exec(`${SCHEMA} PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
       });
     } catch (error) {
       this.#database.close();
@@ -117,7 +117,7 @@ export class SqliteStore implements Store, Journal {
   #append({ clusterUid, lamport, text }: EncodedEvent): void {
     const { append, trim } = this.#statements;
     const sequence = Number(append.get(clusterUid, lamport, text)!.sequence);
-    if (sequence % trimEvery === 0) trim.run(clusterUid, sequence - journalCapacity);
+    if (sequence % TRIM_EVERY === 0) trim.run(clusterUid, sequence - JOURNAL_CAPACITY);
   }
 }
 

@@ -8,7 +8,7 @@ import { decideLease } from '../decisions/healing/lease.ts';
 import type { RedeploymentInput } from '../decisions/healing/redeployment.ts';
 import { decideLaunched } from '../decisions/machine-life.ts';
 
-export const t0 = 1_000_000;
+export const T0 = 1_000_000;
 
 /** Input for `commandsFor`: the launcher does not model the network, and the API's address is unknown. */
 export const networkContext = { controlApiHosts: [], modelsNetwork: false };
@@ -60,13 +60,13 @@ export function serving(overrides: object = {}): ClusterRecord {
     healthPort: 102 + index * 3,
   }));
   const state = new ClusterRecord('u');
-  apply(state, decideCreateCluster(spec, 'u', addresses, t0));
-  for (const effect of [...state.effects.values()]) apply(state, decideLaunched(state, effect, 'm', t0));
+  apply(state, decideCreateCluster(spec, 'u', addresses, T0));
+  for (const effect of [...state.effects.values()]) apply(state, decideLaunched(state, effect, 'm', T0));
   for (const machine of [...state.machines.values()]) {
     const value = { ...machine, state: 'serving' as const, tokenSha256: machine.slot };
     state.apply({ table: 'machines', id: `${machine.slot}@1`, value });
   }
   const holder = { slot: 'bootstrap-1', generation: 1 };
-  apply(state, decideLease(state, { action: 'acquire', holder, term: 5 }, t0));
+  apply(state, decideLease(state, { action: 'acquire', holder, term: 5 }, T0));
   return state;
 }

@@ -16,7 +16,7 @@ export interface VirtualHost {
   until(condition: () => boolean | Promise<boolean>): Promise<void>;
 }
 
-const wallOriginMs = 1_800_000_000_000;
+const WALL_ORIGIN_MS = 1_800_000_000_000;
 
 export function createVirtualHost(seed = 1): VirtualHost {
   let nowMs = 0;
@@ -24,7 +24,7 @@ export function createVirtualHost(seed = 1): VirtualHost {
   const timers = new Set<Due>();
   const clock: Clock = {
     now: () => nowMs,
-    wallTime: () => wallOriginMs + nowMs,
+    wallTime: () => WALL_ORIGIN_MS + nowMs,
     setTimer(delayMs, callback) {
       order += 1;
       const due = { atMs: nowMs + Math.max(0, delayMs), order, callback };

@@ -13,8 +13,8 @@ import { MemoryStore } from '../stores/memory.ts';
 import { MemoryLauncher } from './memory-launcher.ts';
 import { createVirtualHost } from './virtual-host.ts';
 
-export const adminToken = 'admin-token-of-the-tests';
-export const viewerToken = 'viewer-token-of-the-tests';
+export const ADMIN_TOKEN = 'admin-token-of-the-tests';
+export const VIEWER_TOKEN = 'viewer-token-of-the-tests';
 const remote = { host: '127.0.0.1', port: 1 };
 
 export async function createWorld(seed = 1, options: Partial<ControlApiOptions> = {}) {
@@ -26,8 +26,8 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
     const api = await createControlApi(
       { host: virtual.host, store, journal: store, launcher },
       {
-        adminToken,
-        viewerToken,
+        adminToken: ADMIN_TOKEN,
+        viewerToken: VIEWER_TOKEN,
         version: '1.2.3',
         baseUrl: () => 'http://10.9.9.9',
         masterSecret: new Uint8Array(32).fill(7),
@@ -86,14 +86,14 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
       return new FakeAgent(world, launcher.living(slot)!);
     },
     async nodes(cluster: string) {
-      return world.client(viewerToken).listNodes({ params: { cluster } });
+      return world.client(VIEWER_TOKEN).listNodes({ params: { cluster } });
     },
     async node(cluster: string, slot: string) {
       return (await world.nodes(cluster)).find((node) => node.slot === slot)!;
     },
     async kinds(cluster: string) {
       const events = await world
-        .client(viewerToken)
+        .client(VIEWER_TOKEN)
         .listEvents({ params: { cluster }, query: { limit: 1_000 } });
       return events.map((event) =>
         `${event.kind} ${event.slot ?? ''}${event.generation ? `@${event.generation}` : ''}`.trim(),

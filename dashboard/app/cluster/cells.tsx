@@ -9,12 +9,12 @@ import { along, bendOf, type Layout, type Point, pair } from './comb.ts';
 import { buttonProps, selected, toggleSelected, wordOf } from './node-button.ts';
 
 /** Above this number of peers, a canvas draws bare cells. */
-export const maxDetailedCells = 60;
+export const MAX_DETAILED_CELLS = 60;
 /** Above this number of peers, each cell stands for several peers in the same state. */
-const maxCells = 300;
-const maxDots = 14;
+const MAX_CELLS = 300;
+const MAX_DOTS = 14;
 
-export const peersPerCell = (peerCount: number) => Math.max(1, Math.ceil(peerCount / maxCells));
+export const peersPerCell = (peerCount: number) => Math.max(1, Math.ceil(peerCount / MAX_CELLS));
 
 /** Returns one peer per cell. A peer in trouble stands for its group, so that it cannot vanish among the others. */
 export function representatives(peers: readonly NodeMoment[]): readonly NodeMoment[] {
@@ -94,7 +94,7 @@ export function Transfers({ links, placeOf, cellRadius, timeMs }: TransfersProps
   const own = (['from', 'to'] as const).flatMap((end) =>
     drawn.filter((link) => link[end] === selected.value).slice(0, 3),
   );
-  const dotted = prefersStillness.value ? [] : drawn.slice(0, maxDots);
+  const dotted = prefersStillness.value ? [] : drawn.slice(0, MAX_DOTS);
   return (
     <g class="transfers">
       {own.map(({ from, to, a, b }) => {

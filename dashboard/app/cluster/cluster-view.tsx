@@ -17,7 +17,7 @@ import { Picture } from './picture.tsx';
 import type { Player } from './player.ts';
 import { Timeline } from './timeline.tsx';
 
-const announceEveryMs = 5_000;
+const ANNOUNCE_EVERY_MS = 5_000;
 const legend: readonly (readonly [SignName, string])[] = [
   ['lead', 'leads'],
   ['doubt', 'suspected'],
@@ -58,7 +58,7 @@ function Headline({ player }: { player: Player }) {
     const timer = setInterval(() => {
       const text = headlineOf(player.moment.peek()).headline;
       if (announcer.current!.textContent !== text) announcer.current!.textContent = text;
-    }, announceEveryMs);
+    }, ANNOUNCE_EVERY_MS);
     return () => clearInterval(timer);
   }, [player]);
   return (

@@ -108,11 +108,11 @@ export function askFault(player: Player, kind: Kind, candidates: readonly string
 }
 
 /** The picture shows a kill a moment later. Until then, a second key press would hit the same node. */
-const repeatedKillMs = 1_000;
+const REPEATED_KILL_MS = 1_000;
 let lastKill = { slot: '', atMs: 0 };
 
 async function killAtOnce({ recording }: Player, slot: string): Promise<string> {
-  if (slot === lastKill.slot && performance.now() - lastKill.atMs < repeatedKillMs) return '';
+  if (slot === lastKill.slot && performance.now() - lastKill.atMs < REPEATED_KILL_MS) return '';
   lastKill = { slot, atMs: performance.now() };
   await api.injectFault({ params: { cluster: recording.name }, body: { kind: 'crash', nodes: [slot] } });
   amend({ node: undefined });

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { PieceBars } from '../files/piece-bars.tsx';
 import { formatRate, formatShare } from '../model/format.ts';
-import { type NodeMoment, rateWindowMs, states } from '../model/moment.ts';
+import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
 import { Action, Problem } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
 import { askFault, faultActions, refusalOf } from './faults.tsx';
@@ -20,7 +20,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   const { torrent, timeMs, rateMs, term } = player.moment.value;
   const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
   const rateOf = (name: 'downloadedBytes' | 'uploadedBytes') =>
-    series && formatRate(series.rate(name, rateMs - rateWindowMs, rateMs));
+    series && formatRate(series.rate(name, rateMs - RATE_WINDOW_MS, rateMs));
   const detail = recording.detailAt(torrent?.infoHash, timeMs);
   const pieces = detail?.pieces.find((each) => each.slot === slot);
   const sources = detail?.links.filter(({ to }) => to === slot).slice(0, 3) ?? [];

@@ -8,7 +8,7 @@ import { selected, signOf, toggleSelected, wordOf } from './node-button.ts';
 import type { Player } from './player.ts';
 
 /** Extra rows above and below the view, so that the Tab key always finds a next row. */
-const spareRows = 4;
+const SPARE_ROWS = 4;
 const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
 
 type Heading = { readonly title: string; readonly summary: string };
@@ -31,8 +31,8 @@ export function NodeList({ player }: { player: Player }) {
   const [scrolled, setScrolled] = useState(0);
   const rowHeight = isPhone.value ? 40 : 24;
   const rows = rowsOf(player.moment.value);
-  const first = Math.max(0, Math.floor(scrolled / rowHeight) - spareRows);
-  const visible = rows.slice(first, first + Math.ceil(height / rowHeight) + 2 * spareRows);
+  const first = Math.max(0, Math.floor(scrolled / rowHeight) - SPARE_ROWS);
+  const visible = rows.slice(first, first + Math.ceil(height / rowHeight) + 2 * SPARE_ROWS);
   return (
     <aside ref={ref} class="nodes" aria-label="Nodes" onScroll={() => setScrolled(ref.current!.scrollTop)}>
       <div style={{ height: `${rows.length * rowHeight}px`, paddingTop: `${first * rowHeight}px` }}>

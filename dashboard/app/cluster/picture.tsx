@@ -5,13 +5,20 @@ import { numberOf, type Recording } from '../model/recording.ts';
 import { countWhile } from '../model/series.ts';
 import { useSize } from '../shell/hooks.ts';
 import { SignPath } from '../shell/sign.tsx';
-import { CanvasCells, Cells, maxDetailedCells, peersPerCell, representatives, Transfers } from './cells.tsx';
+import {
+  CanvasCells,
+  Cells,
+  MAX_DETAILED_CELLS,
+  peersPerCell,
+  representatives,
+  Transfers,
+} from './cells.tsx';
 import { type Layout, layOut, type Point, pair, polar, shortOf } from './comb.ts';
 import { buttonProps } from './node-button.ts';
 import type { Player } from './player.ts';
 import { angleOf, Ring, Rope } from './ring.tsx';
 
-const maxIndexNodes = 6;
+const MAX_INDEX_NODES = 6;
 
 export function Picture({ player }: { player: Player }) {
   const { ref, width, height } = useSize<HTMLDivElement>();
@@ -24,7 +31,7 @@ export function Picture({ player }: { player: Player }) {
     [width, height, members.length, peers.length],
   );
   const { centre, ringRadius, cellRadius, isSmall } = layout;
-  const isDetailed = all.length <= maxDetailedCells;
+  const isDetailed = all.length <= MAX_DETAILED_CELLS;
   const apiPlace = isSmall
     ? { x: width - 46, y: 16 }
     : polar({ ...centre, x: centre.x + 40 }, 1.17 * ringRadius, -0.94);
@@ -55,7 +62,7 @@ export function Picture({ player }: { player: Player }) {
           )}
           <ControlApi {...{ moment, layout, places }} at={apiPlace} />
           <Ring {...{ members, layout, moment }} leaseLeft={leaseLeft(player.recording, moment.timeMs)} />
-          <IndexNodes nodes={index.slice(0, isSmall ? 2 : maxIndexNodes)} {...{ layout }} />
+          <IndexNodes nodes={index.slice(0, isSmall ? 2 : MAX_INDEX_NODES)} {...{ layout }} />
           {peers !== all && (
             <text class="note" x={isSmall ? 0 : 4} y={height - 6}>
               One cell is {peersPerCell(all.length)} peers, sorted by state.

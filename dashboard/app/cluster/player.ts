@@ -8,10 +8,10 @@ import { LiveSource, type Source } from './source.ts';
 
 export const speeds = ['auto', 1, 4, 16, 0.1] as const;
 /** The automatic speed during an election, which is too quick to follow otherwise. */
-const electionSpeed = 0.1;
-const maxSlowedMs = 600;
+const ELECTION_SPEED = 0.1;
+const MAX_SLOWED_MS = 600;
 /** Above this number of nodes, the picture has no moving dots, so a dashboard needs fewer frames. */
-const maxAnimatedNodes = 80;
+const MAX_ANIMATED_NODES = 80;
 
 /** Returns the id of the run that owns a cluster, if any. Such a cluster exists only during its run. */
 export const runOf = (cluster = '') => /^run-(\w+-\d+)$/.exec(cluster)?.[1];
@@ -85,9 +85,9 @@ export class Player {
     const timeMs = this.timeMs.value;
     const isElection = this.recording.story.healings.some(
       ({ steps: { elected = -Infinity, noticed = 0 } }) =>
-        timeMs > Math.max(noticed - 50, elected - maxSlowedMs) && timeMs < elected + 100,
+        timeMs > Math.max(noticed - 50, elected - MAX_SLOWED_MS) && timeMs < elected + 100,
     );
-    return isElection ? electionSpeed : 1;
+    return isElection ? ELECTION_SPEED : 1;
   }
 
   /** Moves the playhead. At the right end, a cluster is live again. */
@@ -134,7 +134,7 @@ export class Player {
   #tick(sinceMs: number): void {
     this.#frame = requestAnimationFrame((frameMs) => {
       const isPlaying = this.isPlaying.peek() && !this.isFollowing.peek();
-      const isAnimated = this.isFollowing.peek() && this.recording.slots.length <= maxAnimatedNodes;
+      const isAnimated = this.isFollowing.peek() && this.recording.slots.length <= MAX_ANIMATED_NODES;
       const everyMs = isPlaying ? 16 : isAnimated && !prefersStillness.peek() ? 40 : 250;
       if (frameMs - sinceMs < everyMs) return this.#tick(sinceMs);
       this.nowMs.value = this.source.nowMs();

@@ -6,14 +6,14 @@ import { prefersStillness } from '../shell/theme.ts';
 import { arc, type Layout, pair, polar } from './comb.ts';
 import { buttonProps, wordOf } from './node-button.ts';
 
-const top = -Math.PI / 2;
+const TOP = -Math.PI / 2;
 const origin = { x: 0, y: 0 };
 /** A larger ring names only the nodes that do not simply serve. */
-const maxNamed = 9;
+const MAX_NAMED = 9;
 /** The arcs around a new machine stand for stop, start, join and serve. */
 const replacementSteps: Partial<Record<NodeMoment['state'], number>> = { ending: 0, starting: 1, joining: 2 };
 
-export const angleOf = (place: number, count: number) => top + (2 * Math.PI * place) / count;
+export const angleOf = (place: number, count: number) => TOP + (2 * Math.PI * place) / count;
 
 interface RingProps {
   readonly members: readonly NodeMoment[];
@@ -69,11 +69,11 @@ export function Ring({ members, layout, moment, leaseLeft }: RingProps) {
         <g aria-hidden="true">
           <circle class="disc" r={r} />
           {node.leads && (
-            <path class="lease" d={arc(origin, r + 5.5, top, top + 2 * Math.PI * leaseLeft - 0.01)} />
+            <path class="lease" d={arc(origin, r + 5.5, TOP, TOP + 2 * Math.PI * leaseLeft - 0.01)} />
           )}
           {step !== undefined &&
             [0, 1, 2, 3].map((quarter) => {
-              const from = top + (quarter * Math.PI) / 2 + 0.13;
+              const from = TOP + (quarter * Math.PI) / 2 + 0.13;
               const look = quarter < step ? 'past' : quarter === step ? 'now' : '';
               return (
                 <path key={quarter} class={`quarter ${look}`} d={arc(origin, r + 6, from, from + 1.31)} />
@@ -86,7 +86,7 @@ export function Ring({ members, layout, moment, leaseLeft }: RingProps) {
               {numberOf(node.slot)}
             </text>
           )}
-          {(members.length <= maxNamed || wordOf(node) !== '') && (
+          {(members.length <= MAX_NAMED || wordOf(node) !== '') && (
             <>
               <text class="name" {...label} y={nameY}>
                 {node.slot}

@@ -7,9 +7,9 @@ import { pause } from '../shell/hooks.ts';
 import { api, hasStatus } from '../shell/session.ts';
 
 /** A stream with samples has a message at least every 2 s. */
-const maxSilenceMs = 6_000;
-const retryMs = 1_000;
-const redrawMs = 100;
+const MAX_SILENCE_MS = 6_000;
+const RETRY_MS = 1_000;
+const REDRAW_MS = 100;
 
 export interface Source {
   readonly recording: Recording;
@@ -76,14 +76,14 @@ export class LiveSource implements Source {
         if (hasStatus(error, 404)) return;
       }
       this.lostAtMs.value ??= this.#heardAtMs;
-      await pause(retryMs);
+      await pause(RETRY_MS);
     }
   }
 
   /** Continues after the last event and the last sample, so that a new connection loses and repeats nothing. */
   async #read(): Promise<void> {
     const silence = new AbortController();
-    const watch = () => setTimeout(() => this.simulation ?? silence.abort(), maxSilenceMs);
+    const watch = () => setTimeout(() => this.simulation ?? silence.abort(), MAX_SILENCE_MS);
     let timer = watch();
     try {
       const response = await api.streamEvents({
@@ -146,7 +146,7 @@ export class LiveSource implements Source {
         this.#redrawTimer = undefined;
         this.version.value += 1;
       },
-      this.version.peek() === 0 ? 0 : redrawMs,
+      this.version.peek() === 0 ? 0 : REDRAW_MS,
     );
   }
 }

@@ -2,7 +2,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { formatClock, formatRate, roundStep } from '../model/format.ts';
 import { faultLabel } from '../model/lines.ts';
-import { rateWindowMs } from '../model/moment.ts';
+import { RATE_WINDOW_MS } from '../model/moment.ts';
 import type { RecordedTorrent, Recording } from '../model/recording.ts';
 import { Action } from '../shell/dialog.tsx';
 import { useSize } from '../shell/hooks.ts';
@@ -10,10 +10,10 @@ import { SignPath } from '../shell/sign.tsx';
 import { type Player, speeds } from './player.ts';
 
 const spans = { '10 min': 600_000, '1 min': 60_000, '1 hour': 3_600_000, all: Infinity };
-const maxCopyLines = 24;
+const MAX_COPY_LINES = 24;
 /** The rate sums at most this many series and scales the sum up, so that a large cluster stays quick to draw. */
-const maxSummedSeries = 200;
-const maxMarks = 60;
+const MAX_SUMMED_SERIES = 200;
+const MAX_MARKS = 60;
 
 interface Frame {
   readonly width: number;
@@ -22,11 +22,11 @@ interface Frame {
   readonly toMs: number;
 }
 
-const margin = 10;
+const MARGIN = 10;
 /** A phone has no room for the axis. */
 const bottomOf = ({ height }: Frame) => (height < 90 ? height : height - 22);
 const xOf = ({ width, fromMs, toMs }: Frame, timeMs: number) =>
-  margin + ((timeMs - fromMs) / (toMs - fromMs)) * (width - 3 * margin);
+  MARGIN + ((timeMs - fromMs) / (toMs - fromMs)) * (width - 3 * MARGIN);
 
 export function Timeline({ player }: { player: Player }) {
   const { ref, width, height } = useSize<HTMLDivElement>();
@@ -151,13 +151,13 @@ function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
   const [base, tall] = isSmall ? [height - 4, 28] : [108, 48];
   const all = [...(recording.series.get(torrent?.infoHash ?? '')?.values() ?? [])];
   const some = (count: number) => all.filter((_, place) => place % Math.ceil(all.length / count) === 0);
-  const summed = some(maxSummedSeries);
-  const stepMs = (toMs - fromMs) / Math.min(all.length > maxSummedSeries ? 60 : 160, width / 4);
+  const summed = some(MAX_SUMMED_SERIES);
+  const stepMs = (toMs - fromMs) / Math.min(all.length > MAX_SUMMED_SERIES ? 60 : 160, width / 4);
   const times = Array.from(
     { length: (Math.min(toMs, nowMs) - fromMs) / stepMs + 1 },
     (_, step) => fromMs + step * stepMs,
   );
-  const windowMs = Math.max(rateWindowMs, stepMs);
+  const windowMs = Math.max(RATE_WINDOW_MS, stepMs);
   const rates = times.map((ms) => {
     const endMs = Math.min(ms + windowMs / 2, nowMs - recording.lagMs);
     const sum = summed.reduce(
@@ -178,17 +178,17 @@ function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
   );
   return (
     <g>
-      {peak > 0 && <path class="rate-area" d={`M${margin} ${base}L${rateLine}V${base}Z`} />}
+      {peak > 0 && <path class="rate-area" d={`M${MARGIN} ${base}L${rateLine}V${base}Z`} />}
       {peak > 0 && <path class="rate" d={`M${rateLine}`} />}
       {!isSmall && (
         <>
           <path
             class="grid"
-            d={`M${margin} ${base}H${width - 2 * margin}M${margin} ${bottom}H${width - 2 * margin}`}
+            d={`M${MARGIN} ${base}H${width - 2 * MARGIN}M${MARGIN} ${bottom}H${width - 2 * MARGIN}`}
           />
           <path
             class="copies"
-            d={some(maxCopyLines)
+            d={some(MAX_COPY_LINES)
               .map(
                 (series) =>
                   `M${line((ms) => bottom - 1 - (36 * (series.at('haveBytes', ms) ?? 0)) / (torrent?.lengthBytes || Infinity))}`,
@@ -242,7 +242,7 @@ function Marks({ recording, frame, nowMs }: Omit<TracksProps, 'torrent'>) {
   ]
     .filter(({ fromMs, toMs }) => toMs >= frame.fromMs && fromMs <= frame.toMs)
     .sort((a, b) => a.fromMs - b.fromMs)
-    .slice(-maxMarks);
+    .slice(-MAX_MARKS);
   // A label takes the first of two rows that has room.
   const rowEnds = frame.height < 90 ? [0] : [0, 0];
   const drawn = marks.map(({ fromMs, toMs, look, label }) => {

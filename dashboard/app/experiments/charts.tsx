@@ -7,8 +7,8 @@ import { linkTo } from '../shell/route.ts';
 
 export type Variant = StudyAnswer['variants'][number];
 
-const colourCount = 6;
-export const colourOf = (place: number) => `var(--v${place % colourCount})`;
+const COLOUR_COUNT = 6;
+export const colourOf = (place: number) => `var(--v${place % COLOUR_COUNT})`;
 export const formatValue = (metric: string, value: number) =>
   formatMetric(value, runMetrics[metric as RunMetricName].unit);
 
@@ -76,7 +76,7 @@ export function Curves({ variants, limitMs, lit }: CurvesProps) {
                 <path
                   class="curve"
                   d={`M${edge('ms').join('L')}${rest}`}
-                  stroke-dasharray={place >= colourCount ? '6 4' : undefined}
+                  stroke-dasharray={place >= COLOUR_COUNT ? '6 4' : undefined}
                 />
               </g>
             );

@@ -11,7 +11,7 @@ import { runCountOf, Study } from './study.tsx';
 
 /** Quick scenarios that show different things. */
 const firstScenarios = ['leader-dies', 'partition', 'seeders-and-leeches'];
-const blank = `name: my-study
+const BLANK = `name: my-study
 question: How long does a file take to reach every peer?
 cluster: { bootstrap: 3, peers: 8, upload: 1 MB/s }
 content:
@@ -67,7 +67,7 @@ export function ExperimentsView() {
         ))}
         {isAdmin.value && <h2>Scenarios</h2>}
         {isAdmin.value && (
-          <button type="button" onClick={() => edit({ title: 'Your own scenario', text: blank })}>
+          <button type="button" onClick={() => edit({ title: 'Your own scenario', text: BLANK })}>
             Write your own…
           </button>
         )}

@@ -1,6 +1,6 @@
 /** The box that adds a torrent: by magnet link, by path, or by a dropped or chosen file. */
 import type { TorrentSource } from '@skep/contract';
-import { maxUploadPartBytes } from '@skep/contract/api/upload-parts';
+import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { formatShare } from '../model/format.ts';
 import { Action, Problem, randomId } from '../shell/dialog.tsx';
@@ -102,9 +102,9 @@ async function sourceOfFile(file: File, report: (status: string) => void): Promi
   if (/\.torrent$/i.test(file.name)) return { kind: 'metainfo', metainfo: await base64Of(file) };
   if (file.size === 0) throw new Error(`${file.name} is empty, so there is nothing to share.`);
   const upload = randomId();
-  for (let offset = 0; offset < file.size; offset += maxUploadPartBytes) {
+  for (let offset = 0; offset < file.size; offset += MAX_UPLOAD_PART_BYTES) {
     report(`Uploading ${file.name}: ${formatShare(offset / file.size)}`);
-    const data = await base64Of(file.slice(offset, offset + maxUploadPartBytes));
+    const data = await base64Of(file.slice(offset, offset + MAX_UPLOAD_PART_BYTES));
     await api.uploadPart({ params: { upload }, body: { name: file.name, offset, data }, timeoutMs: 300_000 });
   }
   report(`Hashing ${file.name}…`);

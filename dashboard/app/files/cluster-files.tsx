@@ -21,7 +21,7 @@ import {
   type TorrentRow,
 } from './torrent-list.tsx';
 
-const maxBars = 60;
+const MAX_BARS = 60;
 
 export function ClusterFiles({ player }: { player: Player }) {
   useKeys(player);
@@ -94,7 +94,7 @@ function Selected({ player, torrent }: { player: Player; torrent: RecordedTorren
     recording
       .detailAt(infoHash, timeMs)
       ?.pieces.toSorted((a, b) => shares.get(b.slot)! - shares.get(a.slot)!) ?? [];
-  const rows = all.filter((_, place) => place % Math.ceil(all.length / maxBars) === 0);
+  const rows = all.filter((_, place) => place % Math.ceil(all.length / MAX_BARS) === 0);
   const which = rows.length < all.length ? `${rows.length} of ${all.length} nodes` : 'node';
   return (
     <figure>

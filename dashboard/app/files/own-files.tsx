@@ -16,7 +16,7 @@ import {
   type TorrentRow,
 } from './torrent-list.tsx';
 
-const minStalledMs = 20_000;
+const MIN_STALLED_MS = 20_000;
 
 export function OwnFiles() {
   const { value: downloads, error, refresh } = usePoll('', () => api.listDownloads({}), 1_000);
@@ -58,7 +58,7 @@ function rowOf(download: DownloadView): TorrentRow {
   const { infoHash, name = infoHash, haveBytes, lengthBytes, downloadRate, peers, stalledMs = 0 } = download;
   const state = isDamaged(download) ? 'error' : download.state;
   const share = haveBytes / (lengthBytes || Infinity);
-  const isStalled = stalledMs >= minStalledMs;
+  const isStalled = stalledMs >= MIN_STALLED_MS;
   const timeLeft =
     downloadRate >= 1
       ? `${formatDuration(1_000 * Math.ceil((lengthBytes - haveBytes) / downloadRate))} left`

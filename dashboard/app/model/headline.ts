@@ -6,7 +6,7 @@ import { faultWords } from './lines.ts';
 import { isOpen, type Moment, type NodeMoment, type State, states } from './moment.ts';
 
 /** How long a finished healing stays in the headline. */
-const newsMs = 8_000;
+const NEWS_MS = 8_000;
 
 type Words = readonly [headline: string, background?: string];
 
@@ -105,7 +105,7 @@ function calmWords(moment: Moment): Words {
   const { nodes, timeMs } = moment;
   const healed = moment.healings.filter(({ steps }) => steps.serving !== undefined);
   const tookOf = ({ steps, fromMs }: Healing) => formatDuration(steps.serving! - fromMs);
-  const recent = healed.filter(({ endMs }) => timeMs - endMs! < newsMs);
+  const recent = healed.filter(({ endMs }) => timeMs - endMs! < NEWS_MS);
   const news = recent.findLast(({ wasLeader }) => wasLeader) ?? recent.at(-1);
   if (news?.wasLeader) {
     const background = `The new ${news.slot} serves, ${tookOf(news)} after the old one was lost. ${leaderWords(moment)}`;

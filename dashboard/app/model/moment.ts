@@ -52,8 +52,8 @@ export interface Moment {
   readonly spread: Spread;
 }
 
-export const rateWindowMs = 2_000;
-const minStalledMs = 20_000;
+export const RATE_WINDOW_MS = 2_000;
+const MIN_STALLED_MS = 20_000;
 
 export const states: Readonly<Record<State, { word: string; sign: SignName; colour: string }>> = {
   serving: { word: 'serves', sign: 'ok', colour: 'soft' },
@@ -167,10 +167,10 @@ export function spreadOf(
     const series = bySlot?.get(slot);
     const share = shareAt(series, torrent, timeMs);
     if (series === undefined || share === undefined) continue;
-    spread.uploadRate += series.rate('uploadedBytes', rateMs - rateWindowMs, rateMs);
+    spread.uploadRate += series.rate('uploadedBytes', rateMs - RATE_WINDOW_MS, rateMs);
     spread.uploadedBytes += series.at('uploadedBytes', timeMs)!;
     if (isSeedAt(series, share, timeMs)) continue;
-    spread.downloadRate += series.rate('downloadedBytes', rateMs - rateWindowMs, rateMs);
+    spread.downloadRate += series.rate('downloadedBytes', rateMs - RATE_WINDOW_MS, rateMs);
     spread.leeches += 1;
     spread.share += share;
     if (share < 1) unfinished.push(series);
@@ -184,6 +184,6 @@ export function spreadOf(
   return {
     ...spread,
     share: spread.share / (spread.leeches || 1),
-    stalledMs: quietMs >= minStalledMs ? quietMs : 0,
+    stalledMs: quietMs >= MIN_STALLED_MS ? quietMs : 0,
   };
 }

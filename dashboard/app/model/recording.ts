@@ -14,11 +14,11 @@ export interface Detail {
 }
 
 /** These limits keep the page's memory below 150 MB. */
-const maxPoints = 200_000;
-const maxEvents = 30_000;
-const maxDetailEntries = 40_000;
+const MAX_POINTS = 200_000;
+const MAX_EVENTS = 30_000;
+const MAX_DETAIL_ENTRIES = 40_000;
 /** A detail describes the time after it only for this long. */
-const detailLifeMs = 6_000;
+const DETAIL_LIFE_MS = 6_000;
 const roleOrder = ['bootstrap', 'index', 'peer'];
 
 export const roleOf = (slot: string): Role =>
@@ -86,8 +86,8 @@ export class Recording {
     if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
     if (event.kind === 'torrent-added' && !this.torrents.has(event.data.infoHash))
       this.setTorrent({ ...event.data, lengthBytes: 0 });
-    if (this.#events.length > maxEvents) {
-      const dropped = this.#events.splice(0, maxEvents / 3);
+    if (this.#events.length > MAX_EVENTS) {
+      const dropped = this.#events.splice(0, MAX_EVENTS / 3);
       this.gapsMs.push(this.#events[0]!.atMs);
       // A leader can stay for longer than the page keeps events.
       this.#events.unshift(...dropped.filter(({ kind }) => kind === 'lease-granted').slice(-1));
@@ -119,12 +119,12 @@ export class Recording {
     const series = bySlot.get(sample.slot) ?? new Series();
     this.series.set(sample.infoHash, bySlot.set(sample.slot, series));
     series.add(sample);
-    if (++this.#pointCount < maxPoints) return;
+    if (++this.#pointCount < MAX_POINTS) return;
     const all = [...this.series.values()].flatMap((each) => [...each.values()]);
     for (const each of all) each.thin();
     // Series that are too short to thin must not cause a pass for every sample.
     this.#pointCount = Math.min(
-      0.9 * maxPoints,
+      0.9 * MAX_POINTS,
       all.reduce((sum, { points }) => sum + points.length, 0),
     );
   }
@@ -135,13 +135,14 @@ export class Recording {
       (sum, { pieces, links }) => sum + 1 + pieces.length + links.length,
       0,
     );
-    if (entries > maxDetailEntries) this.#details = this.#details.slice(Math.floor(this.#details.length / 4));
+    if (entries > MAX_DETAIL_ENTRIES)
+      this.#details = this.#details.slice(Math.floor(this.#details.length / 4));
   }
 
   /** The pieces and transfers at a time. The page knows them only for times at which it watched the torrent. */
   detailAt(infoHash: string | undefined, timeMs: number): Detail | undefined {
     const detail = this.#details.findLast((each) => each.atMs <= timeMs && each.infoHash === infoHash);
-    return detail && timeMs - detail.atMs < detailLifeMs ? detail : undefined;
+    return detail && timeMs - detail.atMs < DETAIL_LIFE_MS ? detail : undefined;
   }
 
   #derive() {

@@ -5,8 +5,8 @@ import { ApiError } from '@skep/contract/api/api-error';
 import { clientOver } from './client.ts';
 import { linkSecrets } from './route.ts';
 
-const requestTimeoutMs = 30_000;
-const retryMs = 1_000;
+const REQUEST_TIMEOUT_MS = 30_000;
+const RETRY_MS = 1_000;
 
 /** `unreachable` lasts until the first answer. */
 export const session = signal<Session | 'loading' | 'unreachable' | 'refused' | 'simulated'>('loading');
@@ -26,7 +26,7 @@ const tokenKeys = ['skep-session', 'skep-viewer'] as const;
 let token: string | undefined;
 
 function fetchWith(tokenOf: () => string | undefined): Fetch {
-  return (url, { timeoutMs = requestTimeoutMs, signal: given, headers, ...init }) => {
+  return (url, { timeoutMs = REQUEST_TIMEOUT_MS, signal: given, headers, ...init }) => {
     const timeout = Number.isFinite(timeoutMs) ? AbortSignal.timeout(timeoutMs) : undefined;
     const signal = AbortSignal.any([given, timeout].filter((each) => each !== undefined));
     return fetch(url, {
@@ -85,7 +85,7 @@ async function tryTokens(): Promise<void> {
         continue;
       }
       if (session.peek() === 'loading') session.value = 'unreachable';
-      setTimeout(resume, retryMs);
+      setTimeout(resume, RETRY_MS);
       return;
     }
   }

@@ -69,7 +69,7 @@ export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
   }
 }
 
-const flushChars = 65_536;
+const FLUSH_CHARS = 65_536;
 
 /** A buffered writer for lines of text. */
 export class LineFile {
@@ -82,7 +82,7 @@ export class LineFile {
 
   add(line: string): void {
     this.#text += `${line}\n`;
-    if (this.#text.length >= flushChars) this.#flush();
+    if (this.#text.length >= FLUSH_CHARS) this.#flush();
   }
 
   /** Safe to call twice. */

@@ -36,8 +36,8 @@ export interface RunQueueOptions {
 }
 
 /** The run itself may be what crashes the control API, for example by using all memory. */
-const maxAttempts = 3;
-const retryMs = 5_000;
+const MAX_ATTEMPTS = 3;
+const RETRY_MS = 5_000;
 
 interface Turn {
   readonly job: Job;
@@ -157,7 +157,7 @@ export class RunQueue {
     const signal = AbortSignal.any([this.#stop.signal, turn.cancel.signal]);
     await this.#update(turn, () => {
       if (isCancelled(run)) throw new Error('it was cancelled');
-      return { state: 'running', attempts: Math.min(attempts + 1, maxAttempts) };
+      return { state: 'running', attempts: Math.min(attempts + 1, MAX_ATTEMPTS) };
     });
     const bundle = folder.begin(planned);
     const listener: ExperimentListener = {
@@ -173,9 +173,9 @@ export class RunQueue {
         : this.#runOnCluster(run, planned, listener, signal);
     try {
       if (bundle.failure !== undefined) throw new Error(bundle.failure);
-      const problem = `The control API stopped during all ${maxAttempts} attempts. Check its log and its memory.`;
+      const problem = `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`;
       const record =
-        attempts < maxAttempts ? await measure() : inconclusiveRecord(folder.study, planned, problem);
+        attempts < MAX_ATTEMPTS ? await measure() : inconclusiveRecord(folder.study, planned, problem);
       if (bundle.finish(record).path === undefined) throw new Error(bundle.failure);
       return record;
     } finally {
@@ -249,7 +249,7 @@ export class RunQueue {
       } catch (error) {
         this.#stop.signal.throwIfAborted();
         this.#options.onError(`could not ${what} (${messageOf(error)}); will retry`);
-        await sleep(this.#parts.host.clock, retryMs, this.#stop.signal);
+        await sleep(this.#parts.host.clock, RETRY_MS, this.#stop.signal);
       }
     }
   }

@@ -37,7 +37,7 @@ export interface SimWorkerOptions {
   readonly lowPriority?: boolean;
 }
 
-const keptErrorChars = 16_384;
+const KEPT_ERROR_CHARS = 16_384;
 
 export class SimWorker {
   readonly #options: SimWorkerOptions;
@@ -55,7 +55,7 @@ export class SimWorker {
     const { promise, resolve, reject } = Promise.withResolvers<RunRecord>();
     let errors = '';
     const onErrorText = (text: Buffer) => {
-      errors = (errors + text).slice(-keptErrorChars);
+      errors = (errors + text).slice(-KEPT_ERROR_CHARS);
     };
     const onUpdate = ({ events, samples, progress, record }: SimUpdate) => {
       for (const event of events) listener.onEvent(event);

@@ -37,8 +37,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-const text = 'name: small\nexpect: { invariants: true }\nvary: { cluster.peers: [2, 3] }\n';
-const study = (options: Partial<StudyOptions> = {}, scenario = text) =>
+const TEXT = 'name: small\nexpect: { invariants: true }\nvary: { cluster.peers: [2, 3] }\n';
+const study = (options: Partial<StudyOptions> = {}, scenario = TEXT) =>
   planStudy(scenario, { seed: '1', runner: 'sim', version: '1', ...options });
 const open = (name = 'a', plan = study()) => StudyFolder.open(join(root, name), plan);
 const read = ({ path }: StudyFolder, file: string) => readFileSync(join(path, file), 'utf8');
@@ -55,7 +55,7 @@ function save(folder: StudyFolder, index: number, verdict: Verdict, problem?: st
 it('continues the same study with any number of repeats, and gives each other study its own folder', () => {
   save(open(), 0, 'passed');
   const others = [
-    study({}, `${text}limit: 1m`),
+    study({}, `${TEXT}limit: 1m`),
     study({ seed: '2' }),
     study({ version: '2' }),
     study({ image: 'b' }),

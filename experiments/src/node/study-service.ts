@@ -31,9 +31,9 @@ import { readScenarios } from './scenario-list.ts';
 import { StudyAnswers } from './study-answers.ts';
 import { type Archive, type Job, readPage, StudyStore } from './study-store.ts';
 
-const maxRunsPerStudy = 1_000;
-const maxOpenStudies = 100;
-const maxIssues = 20;
+const MAX_RUNS_PER_STUDY = 1_000;
+const MAX_OPEN_STUDIES = 100;
+const MAX_ISSUES = 20;
 
 export interface StudyServiceOptions extends RunQueueOptions {
   /** The directory of the example scenarios. */
@@ -106,7 +106,7 @@ export class StudyService {
     if (!directory) return [];
     this.#scenarios ??= readScenarios(directory, {
       runners: this.#runners,
-      maxRuns: maxRunsPerStudy,
+      maxRuns: MAX_RUNS_PER_STUDY,
       onError,
     });
     return this.#scenarios;
@@ -192,7 +192,7 @@ export class StudyService {
     } catch (error) {
       if (!(error instanceof ScenarioError)) throw error;
       const issues = error.mistakes
-        .slice(0, maxIssues)
+        .slice(0, MAX_ISSUES)
         .map((mistake) => ({ path: 'body.scenario', message: describeMistake('scenario', mistake) }));
       throw new StudyRefusal('bad-request', issues[0]!.message, issues);
     }
@@ -207,10 +207,10 @@ export class StudyService {
         if (isDeepStrictEqual(known.request, request)) return known;
         throw new StudyRefusal('study-exists', `A different study has the id ${id}. Choose another id.`);
       }
-      if (this.studies().filter((study) => !hasEnded(study)).length >= maxOpenStudies) {
+      if (this.studies().filter((study) => !hasEnded(study)).length >= MAX_OPEN_STUDIES) {
         throw new StudyRefusal(
           'too-many-requests',
-          `${maxOpenStudies} studies are waiting. Wait, or cancel one.`,
+          `${MAX_OPEN_STUDIES} studies are waiting. Wait, or cancel one.`,
         );
       }
       const createdAtMs = this.#host.clock.wallTime();
@@ -247,10 +247,10 @@ export class StudyService {
 function queuedRuns(study: string, plan: StudyPlan, { only }: NewStudy): RunView[] {
   const numbers = only && new Set(only);
   const chosen = plan.runs.filter(({ number }) => numbers?.has(number) ?? true);
-  if (chosen.length > maxRunsPerStudy) {
+  if (chosen.length > MAX_RUNS_PER_STUDY) {
     throw new StudyRefusal(
       'too-large',
-      `The study has ${chosen.length} runs. Send at most ${maxRunsPerStudy}.`,
+      `The study has ${chosen.length} runs. Send at most ${MAX_RUNS_PER_STUDY}.`,
     );
   }
   return chosen.map(({ number, variant, seed }) => {

@@ -91,7 +91,7 @@ export class StudyStore {
 }
 
 const fileOf = ({ id }: Job) => join('jobs', `${id}.json`);
-const maxPageBytes = 2_000_000;
+const MAX_PAGE_BYTES = 2_000_000;
 
 /** Reads a page of newline-delimited JSON. The page begins with the first line at or after byte `cursor`. */
 export async function readPage<T>(path: string, { cursor, limit }: PageQuery): Promise<Page<T>> {
@@ -101,7 +101,7 @@ export async function readPage<T>(path: string, { cursor, limit }: PageQuery): P
   const items: T[] = [];
   try {
     for await (const line of createInterface({ input })) {
-      if (items.length === limit || offset - cursor > maxPageBytes) return { items, next: offset };
+      if (items.length === limit || offset - cursor > MAX_PAGE_BYTES) return { items, next: offset };
       if (offset >= cursor) items.push(JSON.parse(Buffer.from(line, 'latin1').toString()));
       offset += line.length + 1;
     }

@@ -3,7 +3,7 @@
  * faults take effect. Otherwise the run measures something that the scenario did not ask for.
  */
 import {
-  controlApiNode,
+  CONTROL_API_NODE,
   type Fault,
   faultDurationMs,
   formatMetric,
@@ -13,9 +13,9 @@ import {
 import { isRunning } from '../selectors.ts';
 
 /** Max time for a machine to start or to be killed. */
-export const machineTimeoutMs = 300_000;
+export const MACHINE_TIMEOUT_MS = 300_000;
 /** Extra time for a report or a fault to arrive on a busy computer. */
-const slackMs = 10_000;
+const SLACK_MS = 10_000;
 
 interface Watched {
   readonly sinceMs: number;
@@ -84,7 +84,7 @@ export class Audit {
     this.#faults.push({ fault, untilMs: nowMs + forMs + this.#plan.cluster.graceMs + this.#silenceMs });
     for (const node of nodes) {
       const isSeen = this.#signOf(fault, node);
-      const deadlineMs = nowMs + (forMs || machineTimeoutMs);
+      const deadlineMs = nowMs + (forMs || MACHINE_TIMEOUT_MS);
       if (isSeen !== undefined) this.#effects.push({ slot: node.slot, kind: fault.kind, deadlineMs, isSeen });
     }
   }
@@ -92,7 +92,7 @@ export class Audit {
   /** Agents apply network, disk and clock faults themselves, and confirm each by its `id` in their reports. */
   expectConfirmation(fault: Fault, id: string, nodes: readonly NodeView[], nowMs: number): void {
     if (!('forMs' in fault) || fault.kind === 'pause') return;
-    const deadlineMs = nowMs + fault.forMs + machineTimeoutMs;
+    const deadlineMs = nowMs + fault.forMs + MACHINE_TIMEOUT_MS;
     for (const before of nodes.filter(isRunning)) {
       const { slot } = before;
       if (!fault.nodes.includes(slot) && !blocksReports(fault, slot)) continue;
@@ -134,10 +134,10 @@ export class Audit {
     }
     if (watched.heardAtMs === undefined) {
       this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
-      if (nowMs - watched.sinceMs > machineTimeoutMs) this.flag(this.#nodeDoubt);
+      if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt);
     } else if (nowMs - watched.heardAtMs > this.#silenceMs) {
       this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
-      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs) + slackMs;
+      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs) + SLACK_MS;
       if (nowMs - watched.heardAtMs > patienceMs) this.flag(this.#nodeDoubt);
     }
   }
@@ -163,7 +163,7 @@ export class Audit {
     const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
-    if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + slackMs) return undefined;
+    if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
     return blocksReports(fault, before.slot) ? isAway : undefined;
   }
 
@@ -179,7 +179,7 @@ function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
   if (fault.kind !== 'partition' && fault.kind !== 'degrade') return false;
   const others = fault.kind === 'partition' ? fault.from : fault.with;
   // Ring members judge each other, so both sides of a cut can lose one.
-  return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(controlApiNode));
+  return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(CONTROL_API_NODE));
 }
 
 function blocksReports(fault: Fault, slot: string): boolean {
@@ -187,8 +187,8 @@ function blocksReports(fault: Fault, slot: string): boolean {
   const separates = (inside: string, outside: string) =>
     fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);
   return (
-    (fault.way !== 'in' && separates(slot, controlApiNode)) ||
-    (fault.way !== 'out' && separates(controlApiNode, slot))
+    (fault.way !== 'in' && separates(slot, CONTROL_API_NODE)) ||
+    (fault.way !== 'out' && separates(CONTROL_API_NODE, slot))
   );
 }
 

@@ -38,7 +38,7 @@ interface ObserverParts {
 }
 
 /** A sample that is late by more than this counts as missing. */
-const maxSampleDelayMs = 15_000;
+const MAX_SAMPLE_DELAY_MS = 15_000;
 
 /** The `problem` of a run whose collector threw `error`. */
 export function collectorProblem(error: unknown): string {
@@ -112,7 +112,7 @@ export class Observer {
   async sample(): Promise<number | undefined> {
     const isFresh = (await this.readEvents()) && (await this.poll());
     const atMs = Math.round(this.now());
-    if (atMs - this.#sampledAtMs > this.#plan.sampleIntervalMs + maxSampleDelayMs) {
+    if (atMs - this.#sampledAtMs > this.#plan.sampleIntervalMs + MAX_SAMPLE_DELAY_MS) {
       throw new InconclusiveRun(
         `Samples and events are missing after ${formatMetric(this.#sampledAtMs, 'ms')}, because the control API did not respond in time.`,
       );

@@ -3,7 +3,7 @@ import { type ComponentChild, h } from 'preact';
 import type { Figure, Row, Table } from './figure.ts';
 import { Axis } from './plots/axis.ts';
 import { CompletionPlot, completionPlotHeight } from './plots/completion-plot.ts';
-import { stripHeight } from './plots/strips.ts';
+import { STRIP_HEIGHT } from './plots/strips.ts';
 
 /** A figure with its heading, its legend and its numbers. */
 export function FigureView({ id, title, note, legend, panels, table, numbers }: Figure): ComponentChild {
@@ -48,7 +48,7 @@ function rowView({ name, detail, colour, cells, strip }: Row): ComponentChild {
     cells.map(({ text, detail, isBad }) =>
       h('td', isBad ? { class: 'bad' } : null, text, detail && h('small', null, detail)),
     ),
-    strip && h('td', { class: 'strip', style: { color: colour } }, canvas(name, stripHeight, strip)),
+    strip && h('td', { class: 'strip', style: { color: colour } }, canvas(name, STRIP_HEIGHT, strip)),
   );
 }
 

@@ -7,7 +7,7 @@ import type { StudySummary } from '../statistics/summary.ts';
 import type { StudyResults } from '../study/results.ts';
 import { FigureView, FoldedTable } from './figure-view.ts';
 import { figuresOf } from './figures/index.ts';
-import { pageStyles } from './styles.ts';
+import { PAGE_STYLES } from './styles.ts';
 import { metricsTable, runsTable } from './tables.ts';
 
 interface ReportProps {
@@ -15,7 +15,7 @@ interface ReportProps {
   readonly summary: StudySummary;
 }
 
-const policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
+const POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
 
 /** Renders the report of a run or a study: one HTML file without scripts or external requests. */
 export function renderReport(results: StudyResults, summary = analyse(results)): string {
@@ -24,10 +24,10 @@ export function renderReport(results: StudyResults, summary = analyse(results)):
     null,
     h('meta', { charset: 'utf-8' }),
     h('meta', { name: 'viewport', content: 'width=device-width,initial-scale=1' }),
-    h('meta', { 'http-equiv': 'Content-Security-Policy', content: policy }),
+    h('meta', { 'http-equiv': 'Content-Security-Policy', content: POLICY }),
     h('title', null, `${summary.question} · Skep`),
     h('link', { rel: 'icon', href: 'data:,' }),
-    h('style', { dangerouslySetInnerHTML: { __html: pageStyles } }),
+    h('style', { dangerouslySetInnerHTML: { __html: PAGE_STYLES } }),
   );
   const body = h('body', null, h(Header, results), h(Report, { results, summary }));
   return `<!doctype html>\n${renderToString(h('html', { lang: 'en' }, head, body))}\n`;
@@ -104,7 +104,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
   );
 }
 
-const method =
+const METHOD =
   'Each value is the median over the runs of a variant, and each difference is from the first variant. ' +
   'Ranges are 95 % bootstrap intervals from resampling whole runs. They are not adjusted for multiple comparisons.';
 
@@ -115,7 +115,7 @@ function Appendix({ results, summary }: ReportProps): ComponentChild {
     description && section('The scenario', h('p', null, description)),
     section(
       'All numbers',
-      isStudy && h('p', { class: 'note' }, method),
+      isStudy && h('p', { class: 'note' }, METHOD),
       h(FoldedTable, {
         label: 'Every metric',
         table: metricsTable(summary),

@@ -7,13 +7,13 @@ import type { Figure, Table } from './figure.ts';
 import { figuresOf } from './figures/index.ts';
 import { Axis } from './plots/axis.ts';
 import { CompletionPlot, completionPlotHeight } from './plots/completion-plot.ts';
-import { stripHeight } from './plots/strips.ts';
-import { palette, plotStyles } from './styles.ts';
+import { STRIP_HEIGHT } from './plots/strips.ts';
+import { PLOT_STYLES, palette } from './styles.ts';
 
-const width = 920;
-const margin = 20;
-const letterWidth = 7.5;
-const cellWidth = 136;
+const WIDTH = 920;
+const MARGIN = 20;
+const LETTER_WIDTH = 7.5;
+const CELL_WIDTH = 136;
 
 /** A part of a figure. Blocks stand below each other. */
 type Block = readonly [height: number, content: ComponentChild];
@@ -31,17 +31,17 @@ function renderFigure({ title, note, legend = [], panels = [], table }: Figure):
     ...panelBlocks(panels),
     ...(table === undefined ? [] : tableBlocks(table)),
   ];
-  let y = margin;
+  let y = MARGIN;
   const content = blocks.map(([height, block]) => {
     y += height;
-    return h('svg', { x: margin, y: y - height, width, height }, block);
+    return h('svg', { x: MARGIN, y: y - height, width: WIDTH, height }, block);
   });
-  const size = { width: width + 2 * margin, height: y + margin };
+  const size = { width: WIDTH + 2 * MARGIN, height: y + MARGIN };
   const document = h(
     'svg',
     { xmlns: 'http://www.w3.org/2000/svg', ...size, viewBox: `0 0 ${size.width} ${size.height}` },
     h('title', null, title),
-    h('style', null, plotStyles),
+    h('style', null, PLOT_STYLES),
     h('rect', { ...size, rx: 10, fill: 'var(--paper)' }),
     content,
   );
@@ -53,8 +53,8 @@ function renderFigure({ title, note, legend = [], panels = [], table }: Figure):
 }
 
 function legendBlocks(legend: NonNullable<Figure['legend']>): Block[] {
-  const step = Math.min(width, 44 + letterWidth * Math.max(0, ...legend.map(({ name }) => name.length)));
-  return chunks(legend, Math.floor(width / step)).map((line) => [
+  const step = Math.min(WIDTH, 44 + LETTER_WIDTH * Math.max(0, ...legend.map(({ name }) => name.length)));
+  return chunks(legend, Math.floor(WIDTH / step)).map((line) => [
     24,
     line.map(({ name, colour }, index) => [
       h('rect', { x: index * step, y: 12, width: 14, height: 4, rx: 2, fill: colour }),
@@ -65,7 +65,7 @@ function legendBlocks(legend: NonNullable<Figure['legend']>): Block[] {
 
 function panelBlocks(panels: NonNullable<Figure['panels']>): Block[] {
   const [columns, top] = panels.length > 1 ? [3, 44] : [1, 18];
-  const step = Math.floor(width / columns);
+  const step = Math.floor(WIDTH / columns);
   return chunks(panels, columns).map((line) => [
     top + Math.max(...line.map(completionPlotHeight)),
     line.map((panel, index) => [
@@ -77,10 +77,10 @@ function panelBlocks(panels: NonNullable<Figure['panels']>): Block[] {
 
 function tableBlocks({ headings, rows, scale }: Table): Block[] {
   const lengths = rows.flatMap(({ name, detail = '' }) => [name.length, detail.length]);
-  const room = Math.min(220, letterWidth * Math.max(10, ...lengths));
-  const right = (column: number) => room + column * cellWidth;
+  const room = Math.min(220, LETTER_WIDTH * Math.max(10, ...lengths));
+  const right = (column: number) => room + column * CELL_WIDTH;
   const left = right(headings.length - 1) + 32;
-  const plot = { x: left, y: 4, width: width - left - 20 };
+  const plot = { x: left, y: 4, width: WIDTH - left - 20 };
   const head = [
     headings.map((heading, index) =>
       h('text', { y: 24, ...(index > 0 && { class: 'end', x: right(index) }) }, heading),
@@ -88,7 +88,7 @@ function tableBlocks({ headings, rows, scale }: Table): Block[] {
     scale && h('svg', plot, h(Axis, { scale, y: 20 })),
   ];
   const body = rows.map(({ name, detail, colour, cells, strip }) => [
-    h('line', { class: 'grid', x2: width }),
+    h('line', { class: 'grid', x2: WIDTH }),
     label(name, { x: 0, y: detail ? 19 : 26, room }),
     detail && h('text', { y: 35 }, detail),
     cells.map(({ text, detail, isBad }, index) => [
@@ -101,12 +101,12 @@ function tableBlocks({ headings, rows, scale }: Table): Block[] {
     ]),
     h('svg', { ...plot, color: colour }, strip),
   ]);
-  return [[32, head], ...body.map((row): Block => [stripHeight + 8, row])];
+  return [[32, head], ...body.map((row): Block => [STRIP_HEIGHT + 8, row])];
 }
 
 /** Text on at most two lines that are `room` pixels wide. */
 function label(text: string, { x, y, room }: { x: number; y: number; room: number }): ComponentChild {
-  const [first, second, third] = wrap(text, Math.floor(room / letterWidth));
+  const [first, second, third] = wrap(text, Math.floor(room / LETTER_WIDTH));
   return [
     h('text', { class: 'label', x, y: second ? y - 8 : y }, first),
     second && h('text', { class: 'label', x, y: y + 8 }, second, third && '…'),

@@ -21,12 +21,12 @@ export const palette: Readonly<Record<string, readonly [light: string, dark: str
 };
 
 /** The number of variants that colour can tell apart. */
-export const maxColours = 6;
+export const MAX_COLOURS = 6;
 
 /** The baseline is grey. If the colours are too few, all other variants share one. */
 export function variantColour(index: number, count: number): string {
   if (count === 1) return 'var(--v1)';
-  return `var(--v${count <= maxColours || index === 0 ? index : 2})`;
+  return `var(--v${count <= MAX_COLOURS || index === 0 ? index : 2})`;
 }
 
 const variables = (theme: 0 | 1) =>
@@ -34,11 +34,11 @@ const variables = (theme: 0 | 1) =>
     .map(([name, colours]) => `--${name}:${colours[theme]}`)
     .join(';');
 
-const fonts = 'system-ui,Segoe UI,Roboto,Helvetica Neue,Arial,sans-serif';
+const FONTS = 'system-ui,Segoe UI,Roboto,Helvetica Neue,Arial,sans-serif';
 
-export const plotStyles = `
+export const PLOT_STYLES = `
 svg { overflow: visible }
-text { font: 11.5px ${fonts}; fill: var(--soft) }
+text { font: 11.5px ${FONTS}; fill: var(--soft) }
 text.tick { text-anchor: middle }
 text.end { text-anchor: end }
 text.label { font-size: 13px; fill: var(--ink) }
@@ -55,11 +55,11 @@ text.alarm { fill: var(--dead); font-weight: 700 }
   vector-effect: non-scaling-stroke }
 `;
 
-export const pageStyles = `
+export const PAGE_STYLES = `
 :root { color-scheme: light; ${variables(0)} }
 @media screen and (prefers-color-scheme: dark) { :root { color-scheme: dark; ${variables(1)} } }
 * { box-sizing: border-box; margin: 0; padding: 0 }
-body { background: var(--paper); color: var(--ink); font: 14px/1.45 ${fonts};
+body { background: var(--paper); color: var(--ink); font: 14px/1.45 ${FONTS};
   font-variant-numeric: tabular-nums; overflow-wrap: anywhere }
 svg { display: block; flex: none }
 ul { list-style: none }
@@ -129,4 +129,4 @@ summary { width: fit-content; padding: 4px 0; cursor: pointer; color: var(--soft
   section, tr, .panels div { break-inside: avoid }
   details:not([open]), summary { display: none }
 }
-${plotStyles}`;
+${PLOT_STYLES}`;

@@ -6,14 +6,14 @@ import {
 } from '@skep/contract';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
-import { difference, estimate, minRuns } from './bootstrap.ts';
+import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
 import { clientSentences } from './clients.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
 import { conclusiveRuns, countRuns, gapsOf, type RunCounts, valuesOf } from './values.ts';
 
-const advisedRuns = 10;
+const ADVISED_RUNS = 10;
 
 /** Computes a study's verdict and statistics. The same results always give the same summary. */
 export function analyse(results: StudyResults): StudySummary {
@@ -128,10 +128,10 @@ function fewRunsWarning(variants: readonly VariantSummary[], keyMetrics: readonl
   const fewest = Math.min(
     ...variants.flatMap(({ metrics }) => keyMetrics.flatMap((key) => metrics[key]?.n ?? [])),
   );
-  if (fewest >= advisedRuns) return [];
+  if (fewest >= ADVISED_RUNS) return [];
   const problem =
-    fewest < minRuns
+    fewest < MIN_RUNS
       ? `${fewest === 1 ? 'One run is' : `${fewest} runs are`} too few for a confidence interval`
       : `${fewest} runs give only rough confidence intervals`;
-  return [`${problem}. Use --repeats ${advisedRuns} or more.`];
+  return [`${problem}. Use --repeats ${ADVISED_RUNS} or more.`];
 }

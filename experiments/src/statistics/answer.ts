@@ -7,7 +7,7 @@ import { formatInterval, formatName, formatValue, inPoints } from './format.ts';
 import type { VariantSummary } from './summary.ts';
 
 /** With more variants, the answer names only the lowest and the highest. */
-const maxNamed = 4;
+const MAX_NAMED = 4;
 
 /** Reports the key metrics of a single variant, or compares several variants by the first key metric. */
 export function answerOf(
@@ -40,7 +40,7 @@ function compareVariants(variants: readonly VariantSummary[], metric: RunMetricN
   const measured = variants.flatMap(({ name, metrics }) =>
     metrics[metric] ? [{ name, ...metrics[metric] }] : [],
   );
-  const isShort = measured.length <= maxNamed;
+  const isShort = measured.length <= MAX_NAMED;
   const parts = (isShort ? measured : measured.toSorted((a, b) => a.median.value - b.median.value)).map(
     ({ name, median }) => `${formatValue(median.value, unit)} (${name})`,
   );

@@ -6,8 +6,8 @@ import { RandomStream } from '@skep/p2p-core/host';
 import { normalTail, studentT975 } from './distributions.ts';
 
 /** With fewer runs, even the range of all runs misses the true median at least one time in eight. */
-export const minRuns = 5;
-const resamples = 4_000;
+export const MIN_RUNS = 5;
+const RESAMPLES = 4_000;
 
 export interface Estimate {
   readonly value: number;
@@ -19,7 +19,7 @@ export interface Estimate {
 export function estimate(values: readonly number[], share = 0.5): Estimate {
   const value = quantile(values, share);
   const rangeMisses = share ** values.length + (1 - share) ** values.length;
-  if (rangeMisses > 2 * 0.5 ** minRuns) return { value };
+  if (rangeMisses > 2 * 0.5 ** MIN_RUNS) return { value };
   return { value, interval: intervalOf(resample(values, share, 'first'), values.length) };
 }
 
@@ -56,7 +56,7 @@ function contrast(
 ): Estimate {
   const value = combine(quantile(values, 0.5), quantile(baseline, 0.5));
   const runs = Math.min(values.length, baseline.length);
-  if (runs < minRuns) return { value };
+  if (runs < MIN_RUNS) return { value };
   const others = resample(baseline, 0.5, 'second');
   const contrasts = resample(values, 0.5, 'first').map((median, index) => combine(median, others[index]!));
   return { value, interval: intervalOf(contrasts, runs) };
@@ -70,7 +70,7 @@ function intervalOf(statistics: Float64Array, runs: number): [number, number] {
   const tail = normalTail(Math.sqrt(runs / (runs - 1)) * studentT975(runs - 1));
   // The sort puts NaN last.
   const known = statistics.sort().findLastIndex((value) => !Number.isNaN(value)) + 1;
-  const outside = Math.floor(tail * resamples) - (resamples - known);
+  const outside = Math.floor(tail * RESAMPLES) - (RESAMPLES - known);
   return outside < 0 ? [-Infinity, Infinity] : [statistics[outside]!, statistics[known - 1 - outside]!];
 }
 
@@ -79,7 +79,7 @@ function resample(values: readonly number[], share: number, stream: string): Flo
   const sorted = Float64Array.from(values).sort();
   const rank = share * (sorted.length - 1);
   const { below, above } = drawRanks(sorted.length, rank, stream);
-  return new Float64Array(resamples).map((_, index) =>
+  return new Float64Array(RESAMPLES).map((_, index) =>
     interpolate(sorted[below[index]!]!, sorted[above[index]!]!, rank % 1),
   );
 }
@@ -92,22 +92,22 @@ interface Ranks {
 
 /** The draws do not depend on the values, so the hundreds of intervals in a report share them. */
 const drawn = new Map<string, Ranks>();
-const maxDrawn = 64;
+const MAX_DRAWN = 64;
 
 function drawRanks(count: number, rank: number, stream: string): Ranks {
   const key = `${stream}/${count}/${rank}`;
   const known = drawn.get(key);
   if (known !== undefined) return known;
   const random = new RandomStream('bootstrap', key);
-  const ranks = { below: new Uint32Array(resamples), above: new Uint32Array(resamples) };
+  const ranks = { below: new Uint32Array(RESAMPLES), above: new Uint32Array(RESAMPLES) };
   const picks = new Uint32Array(count);
-  for (let index = 0; index < resamples; index++) {
+  for (let index = 0; index < RESAMPLES; index++) {
     for (let pick = 0; pick < count; pick++) picks[pick] = Math.floor(random.float() * count);
     picks.sort();
     ranks.below[index] = picks[Math.floor(rank)]!;
     ranks.above[index] = picks[Math.ceil(rank)]!;
   }
-  if (drawn.size >= maxDrawn) drawn.clear();
+  if (drawn.size >= MAX_DRAWN) drawn.clear();
   drawn.set(key, ranks);
   return ranks;
 }

@@ -1,12 +1,12 @@
 /** Finds the metrics that became better or worse between two studies. See docs/explanation/statistics.md. */
 import { formatMetric, type RunMetricName, runMetricNames, runMetrics, type Verdict } from '@skep/contract';
 import type { StudyResults, VariantResults } from '../study/results.ts';
-import { difference, type Estimate, minRuns, quantile } from './bootstrap.ts';
+import { difference, type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
 import { holm, pGreater, smallestP } from './rank-test.ts';
 import { conclusiveRuns, gapsOf, valuesOf } from './values.ts';
 
 /** The accepted chance that a comparison of equal systems reports any metric as better or worse. */
-const falseAlarms = 0.05;
+const FALSE_ALARMS = 0.05;
 
 export interface CompareOptions {
   /** Changes up to this share of the earlier value do not count. From 0 to below 1. */
@@ -70,7 +70,7 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
   const changes = holm(tests.map(({ p }) => p)).map((p, index): Change => {
     const { direction, isSame, ...change } = tests[index]!;
     const otherwise = !canDetect(change.runs, tests.length) ? 'too few runs' : isSame ? 'same' : 'unclear';
-    return { ...change, p, outcome: p <= falseAlarms ? direction : otherwise };
+    return { ...change, p, outcome: p <= FALSE_ALARMS ? direction : otherwise };
   });
   gaps.push(...powerGaps(changes));
   for (const { metric, variant, before, after } of changes) {
@@ -103,13 +103,13 @@ function testMetric(metric: RunMetricName, a: readonly number[], b: readonly num
 
 /** Whether a change would be significant if every new run were worse than every old one. */
 function canDetect(runs: Change['runs'], tests: number): boolean {
-  return Math.min(...runs) >= minRuns && 2 * smallestP(...runs) * tests <= falseAlarms;
+  return Math.min(...runs) >= MIN_RUNS && 2 * smallestP(...runs) * tests <= FALSE_ALARMS;
 }
 
 function powerGaps(changes: readonly Change[]): string[] {
   if (changes.length === 0) return ['A and B have no measurements in common.'];
   if (changes.every(({ outcome }) => outcome !== 'too few runs')) return [];
-  let needed = minRuns;
+  let needed = MIN_RUNS;
   while (!canDetect([needed, needed], changes.length)) needed += 1;
   return [`The runs are too few to show a regression. Run both with --repeats ${needed} or more.`];
 }

@@ -6,7 +6,7 @@ export interface CompletionPoint extends Estimate {
   readonly share: number;
 }
 
-const maxSteps = 50;
+const MAX_STEPS = 50;
 
 /**
  * The median time that the runs needed for each share of their downloads. It is infinite for a share that most
@@ -28,7 +28,7 @@ export function completionTimes(
     }))
     .filter(({ size }) => size > 0);
   if (swarms.length === 0) return [];
-  const length = steps ?? Math.min(maxSteps, Math.max(...swarms.map(({ size }) => size)));
+  const length = steps ?? Math.min(MAX_STEPS, Math.max(...swarms.map(({ size }) => size)));
   return Array.from({ length }, (_, index) => ({
     share: (index + 1) / length,
     times: swarms.map(({ size, times }) => times[Math.ceil(((index + 1) * size) / length) - 1] ?? Infinity),

@@ -6,7 +6,7 @@ import { formatInterval, formatName, formatSigned, formatValue, inPoints } from 
 import { valuesOf } from './values.ts';
 
 /** With more values, a parameter's first value is compared only with its last. */
-const maxValues = 4;
+const MAX_VALUES = 4;
 
 /**
  * One sentence for each change of a parameter from its first value. It compares the variants that differ in
@@ -22,7 +22,7 @@ export function effectsOf(variants: readonly VariantResults[], metric: RunMetric
   if (measured < combinations || axes.filter(({ length }) => length > 1).length < 2) return [];
 
   return axes.flatMap(([from, ...others], column) =>
-    (others.length < maxValues ? others : others.slice(-1)).map((to) => {
+    (others.length < MAX_VALUES ? others : others.slice(-1)).map((to) => {
       const changes = rows
         .filter((row) => row[column] === from)
         .map((row) => difference(values.get(row.with(column, to).join())!, values.get(row.join())!));

@@ -2,7 +2,7 @@
 import { normalTail } from './distributions.ts';
 
 /** Above this number of values, the test uses the normal approximation. */
-const maxExact = 40;
+const MAX_EXACT = 40;
 
 /** The one-sided p-value for "`values` tend to be greater than `baseline`". Allows ties. */
 export function pGreater(values: readonly number[], baseline: readonly number[]): number {
@@ -10,7 +10,7 @@ export function pGreater(values: readonly number[], baseline: readonly number[])
   if (all[0] === all.at(-1)) return 1;
   // Twice the mid-rank is a whole number even with ties.
   const rankOf = (value: number) => all.indexOf(value) + all.lastIndexOf(value);
-  const tail = all.length <= maxExact ? exactTail : approximateTail;
+  const tail = all.length <= MAX_EXACT ? exactTail : approximateTail;
   return tail(Array.from(all, rankOf), values.length, sum(values.map(rankOf)));
 }
 

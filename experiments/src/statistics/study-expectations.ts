@@ -13,7 +13,7 @@ import {
 import { describeCondition } from '../conditions.ts';
 import { describeTimes } from '../metric-expectations.ts';
 import type { StudyResults } from '../study/results.ts';
-import { minRuns, ratio } from './bootstrap.ts';
+import { MIN_RUNS, ratio } from './bootstrap.ts';
 import { formatEstimate, formatName } from './format.ts';
 import { valuesOf } from './values.ts';
 
@@ -59,7 +59,7 @@ function judgeVariant(
   }
   const measured = ratio(values, baseline);
   const detail = `measured ${formatEstimate(measured, times === undefined ? runMetrics[metric].unit : 'ratio')}`;
-  if (measured.interval === undefined) return open(`${detail}; a judgement needs ${minRuns} runs of each`);
+  if (measured.interval === undefined) return open(`${detail}; a judgement needs ${MIN_RUNS} runs of each`);
   const [low, high] = measured.interval;
   // An unfinished time is longer than the others, but nobody knows by what factor.
   const isOpenEnded = { of: values.includes(Infinity), times: baseline.includes(Infinity) };

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { parseScenario, planOfManifest, planStudy, type StudyOptions } from './plan.ts';
 
-const base = `name: small
+const BASE = `name: small
 cluster: { peers: 4 }
 content: [{ name: a, bytes: 1 MiB }]
 expect: { downloads: { within: 1m } }
 `;
 const plan = (more: string, options: Partial<StudyOptions> = {}) =>
-  planStudy(base + more, { seed: '1', runner: 'sim', version: '1', ...options });
+  planStudy(BASE + more, { seed: '1', runner: 'sim', version: '1', ...options });
 const names = (...args: Parameters<typeof plan>) => plan(...args).variants.map(({ name }) => name);
 
 describe('variants', () => {
   it('a plain scenario is one run with the exact text', () => {
-    expect(plan('# note').runs).toMatchObject([{ seed: '1', variant: { scenario: `${base}# note` } }]);
+    expect(plan('# note').runs).toMatchObject([{ seed: '1', variant: { scenario: `${BASE}# note` } }]);
   });
 
   it('a map gives all combinations, and each has a scenario that runs alone', () => {

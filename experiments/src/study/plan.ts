@@ -15,9 +15,9 @@ import * as z from 'zod';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { type Choice, variantsOf, withSetting } from './variants.ts';
 
-const maxRuns = 100_000;
+const MAX_RUNS = 100_000;
 /** Limits the text of all variants together, and with it the time to check them. */
-const maxExpandedChars = 20_000_000;
+const MAX_EXPANDED_CHARS = 20_000_000;
 
 export interface StudyOptions {
   /** The seed of the first repeat, in decimal digits. */
@@ -72,8 +72,8 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
   const choices = variantsOf(source, fields.data.vary ?? {}, options.vary ?? {});
   const repeats = options.repeats ?? fields.data.repeats ?? 1;
   const chars = text.length + JSON.stringify(options.vary ?? {}).length;
-  if (choices.length * repeats > maxRuns || choices.length * chars > maxExpandedChars) {
-    const message = `The study is too large. Use fewer variants or repeats, and at most ${maxRuns} runs.`;
+  if (choices.length * repeats > MAX_RUNS || choices.length * chars > MAX_EXPANDED_CHARS) {
+    const message = `The study is too large. Use fewer variants or repeats, and at most ${MAX_RUNS} runs.`;
     throw new ScenarioError([{ line: source.lineOf(['repeats']), field: 'repeats', message }]);
   }
   const check = (plan: ScenarioPlan, variant: string) => [

@@ -1,4 +1,4 @@
-import { bundleFormat, type RunRecord, type ScenarioPlan, type Variant } from '@skep/contract';
+import { BUNDLE_FORMAT, type RunRecord, type ScenarioPlan, type Variant } from '@skep/contract';
 import { commandOf, type PlannedRun, planStudy, type StudyPlan } from './plan.ts';
 
 export interface FinishedRun {
@@ -54,7 +54,7 @@ export function inconclusiveRecord(
 ): RunRecord {
   const { runner, image, versions } = manifest;
   return {
-    ...{ format: bundleFormat, scenario: name, seed, runner, versions },
+    ...{ format: BUNDLE_FORMAT, scenario: name, seed, runner, versions },
     ...(image && { image }),
     verdict: 'inconclusive',
     problem,

@@ -1,9 +1,9 @@
 /** Reads the YAML of a scenario, and finds the line of each field. */
 import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 
-export const maxScenarioBytes = 1_000_000;
+export const MAX_SCENARIO_BYTES = 1_000_000;
 /** Prevents a small YAML file from expanding to a huge value. */
-const maxAliases = 20;
+const MAX_ALIASES = 20;
 
 export type FieldPath = readonly (string | number)[];
 
@@ -42,8 +42,8 @@ export class ScenarioSource {
 
   /** Throws `ScenarioError` if the text is not valid YAML. */
   constructor(text: string) {
-    if (text.length > maxScenarioBytes) {
-      throw new ScenarioError([{ message: `The scenario is larger than ${maxScenarioBytes} bytes.` }]);
+    if (text.length > MAX_SCENARIO_BYTES) {
+      throw new ScenarioError([{ message: `The scenario is larger than ${MAX_SCENARIO_BYTES} bytes.` }]);
     }
     this.#document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false });
     const mistakes = this.#document.errors.map(({ pos, message }) => ({
@@ -52,11 +52,11 @@ export class ScenarioSource {
     }));
     if (mistakes.length > 0) throw new ScenarioError(mistakes);
     try {
-      this.value = this.#document.toJS({ maxAliasCount: maxAliases }) ?? {};
+      this.value = this.#document.toJS({ maxAliasCount: MAX_ALIASES }) ?? {};
       // Throws if an alias contains itself.
       JSON.stringify(this.value);
     } catch {
-      const message = `A YAML alias is unknown, circular or used over ${maxAliases} times. Write its value instead.`;
+      const message = `A YAML alias is unknown, circular or used over ${MAX_ALIASES} times. Write its value instead.`;
       throw new ScenarioError([{ message }]);
     }
   }

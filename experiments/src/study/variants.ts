@@ -2,9 +2,9 @@
 import type { Vary, VaryParameters } from '@skep/contract';
 import { type FieldPath, ScenarioError, type ScenarioSource } from './scenario-source.ts';
 
-const maxVariants = 1_000;
-const maxNameLength = 200;
-const maxValueLength = 40;
+const MAX_VARIANTS = 1_000;
+const MAX_NAME_LENGTH = 200;
+const MAX_VALUE_LENGTH = 40;
 /** Fields that describe the whole study. */
 const fixedFields = ['name', 'question', 'vary', 'repeats'];
 
@@ -32,7 +32,7 @@ export function variantsOf(source: ScenarioSource, vary: Vary, added: VaryParame
   const axes = axesOf(source, vary, added);
   const count = axes.reduce((product, axis) => product * axis.length, 1);
   if (count === 0) throw refuse('A parameter has no values. Add one, or remove the parameter.');
-  if (count > maxVariants) throw refuse(`There are ${count} variants. The maximum is ${maxVariants}.`);
+  if (count > MAX_VARIANTS) throw refuse(`There are ${count} variants. The maximum is ${MAX_VARIANTS}.`);
   const variants = axes.reduce<Choice[]>(
     (combined, axis) => combined.flatMap((one) => axis.map((other) => combine(one, other))),
     [{ name: '', settings: [] }],
@@ -40,7 +40,7 @@ export function variantsOf(source: ScenarioSource, vary: Vary, added: VaryParame
   const name = firstDuplicate(variants.map((variant) => variant.name));
   if (name !== undefined) throw refuse(`Two variants are named ${name}. Remove or rename one.`);
   for (const { name, settings } of variants) {
-    if (name.length > maxNameLength) throw refuse('The variants have very long names. Use named steps.');
+    if (name.length > MAX_NAME_LENGTH) throw refuse('The variants have very long names. Use named steps.');
     const field = firstDuplicate(settings.map(({ path }) => path.join('.')));
     if (field !== undefined) throw refuse(`Two parameters set ${field}. Remove one.`);
   }
@@ -104,7 +104,7 @@ function label(key: string, keys: readonly string[], value: unknown, index: numb
   const ends = key.split('.').map((_, start, parts) => parts.slice(start).join('.'));
   const text =
     typeof value === 'string' ? value : JSON.stringify(value).replaceAll('"', '').replaceAll(',', ' ');
-  return `${ends.findLast(isClear) ?? key}=${text.length > maxValueLength ? `#${index + 1}` : text}`;
+  return `${ends.findLast(isClear) ?? key}=${text.length > MAX_VALUE_LENGTH ? `#${index + 1}` : text}`;
 }
 
 function firstDuplicate(texts: readonly string[]): string | undefined {

@@ -18,9 +18,9 @@ export interface Workload {
 }
 
 // These values come from the measurements in docs/reference/study.md.
-const timesBound = 1.1;
-const settleMs = 4_000;
-const unlimitedBytesPerMs = 100_000;
+const TIMES_BOUND = 1.1;
+const SETTLE_MS = 4_000;
+const UNLIMITED_BYTES_PER_MS = 100_000;
 const bundleBytes = { report: 30_000, perNode: 800, perSample: 110, perTorrentSample: 190 };
 
 /** Assumes that the run meets its expectations, and that each `when` holds at once. */
@@ -35,7 +35,7 @@ export function workloadOf(plan: ScenarioPlan): Workload {
     if (fault !== undefined) return untilMs + ('forMs' in fault ? fault.forMs : 0);
     return untilMs + (churn?.forMs ?? 0) + (addPeers || addContent ? downloadMs : 0);
   });
-  const busyMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs)) + settleMs;
+  const busyMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs)) + SETTLE_MS;
   const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
   const { report, perNode, perSample, perTorrentSample } = bundleBytes;
   const sampleBytes = nodes * perSample + peers * content.length * perTorrentSample;
@@ -61,5 +61,5 @@ function downloadOf(plan: ScenarioPlan, file: ContentPlan, peers: number): { byt
     leeches: leeches.map((slot) => slotRates(slot, plan)),
   });
   const bytes = file.bytes * leeches.length;
-  return { bytes, tookMs: boundMs === undefined ? bytes / unlimitedBytesPerMs : boundMs * timesBound };
+  return { bytes, tookMs: boundMs === undefined ? bytes / UNLIMITED_BYTES_PER_MS : boundMs * TIMES_BOUND };
 }

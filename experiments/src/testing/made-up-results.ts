@@ -1,5 +1,5 @@
 /** Results with chosen numbers, for tests of statistics and reports. */
-import { bundleFormat, type RunRecord, Scenario } from '@skep/contract';
+import { BUNDLE_FORMAT, type RunRecord, Scenario } from '@skep/contract';
 import type { StudyResults } from '../study/results.ts';
 
 /** A run with one download. `Infinity` leaves it unfinished. */
@@ -8,7 +8,7 @@ export function madeUpRun(seconds: number, fields: Partial<RunRecord> = {}): Run
   const finished = tookMs < Infinity ? [{ slot: 'peer-2', generation: 1, tookMs }] : [];
   const file = { content: 'file', infoHash: 'a'.repeat(40), lengthBytes: 1, leeches: 1 };
   return {
-    ...{ format: bundleFormat, scenario: 'made-up', seed: '1', runner: 'sim', versions: { skep: '0' } },
+    ...{ format: BUNDLE_FORMAT, scenario: 'made-up', seed: '1', runner: 'sim', versions: { skep: '0' } },
     ...{ expectations: [], peers: [], faults: [], redeployments: [], violations: [] },
     verdict: 'passed',
     durationMs: 60_000,

@@ -87,8 +87,8 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
 }
 
 /** Max time that a fault which selects `leader` waits for an election. */
-const leaderTimeoutMs = 60_000;
-const leaderPollMs = 200;
+const LEADER_TIMEOUT_MS = 60_000;
+const LEADER_POLL_MS = 200;
 
 async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
   const { observer } = run;
@@ -106,9 +106,9 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
   };
   if (await canResolve()) return inject();
   run.background(async () => {
-    const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + leaderTimeoutMs;
+    const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + LEADER_TIMEOUT_MS;
     while (observer.now() < giveUpAtMs) {
-      await run.sleep(leaderPollMs);
+      await run.sleep(LEADER_POLL_MS);
       if (await canResolve()) return inject();
     }
     throw new InconclusiveRun('Cannot inject a fault into the leader: the ring had no leader for a minute.');

@@ -9,8 +9,8 @@ import {
 } from '@skep/contract';
 import type { ActionContext } from './actions.ts';
 
-const pollMs = 250;
-const maxLineLength = 200;
+const POLL_MS = 250;
+const MAX_LINE_LENGTH = 200;
 
 /** Starts the script, and collects its results in the background. Each node's result becomes an event. */
 export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<void> {
@@ -19,7 +19,7 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
   let test = await subject.runScript(run.draw(run.label).slice(0, 16), Script.parse(plan));
   run.background(async () => {
     while (test.state !== 'done') {
-      await run.sleep(pollMs);
+      await run.sleep(POLL_MS);
       test = await subject.testRun(test.id);
     }
     for (const { slot, outcome, checks } of test.results) {
@@ -48,7 +48,7 @@ export function scriptOutcome(title: string, results: readonly SelfTestResult[])
 
 function explain({ slot, checks: [check] }: SelfTestResult): string {
   if (check === undefined) return `${slot} did not report in time.`;
-  const lastLine = check.output?.trim().split('\n').at(-1)?.slice(0, maxLineLength);
+  const lastLine = check.output?.trim().split('\n').at(-1)?.slice(0, MAX_LINE_LENGTH);
   // The text ends up in terminals, so remove control characters.
   return `${slot}: ${check.detail}${lastLine ? ` Last line: ${lastLine}` : ''}`.replace(/\p{C}/gu, ' ');
 }

@@ -11,8 +11,8 @@ import { createVirtualHost } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
 import { ImageBuilds } from './build.ts';
 
-const repository = '123456789012.dkr.ecr.eu-north-1.amazonaws.com/skep/nodes';
-const image = `${repository}@sha256:1`;
+const REPOSITORY = '123456789012.dkr.ecr.eu-north-1.amazonaws.com/skep/nodes';
+const IMAGE = `${REPOSITORY}@sha256:1`;
 
 /** Fake CodeBuild and ECR for one project. Builds finish as virtual time advances. */
 function world(
@@ -89,7 +89,10 @@ function world(
       return { events: [{ message: `${logStreamName}: no space left\n` }] };
     },
   } as unknown as CloudWatchLogsClient;
-  const images = new ImageBuilds({ clock, compute, codeBuild, ecr, logs }, { project: 'skep', repository });
+  const images = new ImageBuilds(
+    { clock, compute, codeBuild, ecr, logs },
+    { project: 'skep', repository: REPOSITORY },
+  );
   return {
     pushed,
     builds,
@@ -110,7 +113,7 @@ describe('ImageBuilds', () => {
   it('skips the build if the image exists', async () => {
     const { build, pushed, commands } = world();
     pushed.add('abc');
-    expect(await build()).toEqual({ state: 'built', image });
+    expect(await build()).toEqual({ state: 'built', image: IMAGE });
     expect(commands).toEqual([]);
   });
 
@@ -118,7 +121,7 @@ describe('ImageBuilds', () => {
     const { build, builds } = world();
     expect(await build(120_000)).toEqual({
       state: 'built',
-      image,
+      image: IMAGE,
       buildId: 'skep:1',
       logGroup: '/skep/builds',
       logStream: 'stream-1',
@@ -132,7 +135,7 @@ describe('ImageBuilds', () => {
     expect(one).toMatchObject({ state: 'building', buildId: 'skep:1', logStream: 'stream-1' });
     expect(other).toEqual(one);
     expect(await build(3_000)).toMatchObject({ state: 'building', buildId: 'skep:1' });
-    expect(await build(120_000)).toMatchObject({ state: 'built', image });
+    expect(await build(120_000)).toMatchObject({ state: 'built', image: IMAGE });
     expect(builds).toHaveLength(1);
   });
 

@@ -31,12 +31,12 @@ export interface BuildOptions {
   readonly repository: string;
 }
 
-const pollMs = 3_000;
+const POLL_MS = 3_000;
 /** Number of recent builds to search for a running build. Older builds are assumed to have finished. */
-const maxRecentBuilds = 50;
+const MAX_RECENT_BUILDS = 50;
 /** Limits on the log excerpt, which must fit into CloudFormation's failure reason. */
-const logTailLines = 30;
-const logTailCharacters = 600;
+const LOG_TAIL_LINES = 30;
+const LOG_TAIL_CHARACTERS = 600;
 
 export class ImageBuilds {
   readonly #components: BuildComponents;
@@ -54,8 +54,8 @@ export class ImageBuilds {
     const image = await this.#image(sourceHash);
     if (image !== undefined) return { state: 'built', image };
     let build = await this.#joinOrStart(sourceHash);
-    while (build.buildStatus === 'IN_PROGRESS' && clock.now() + pollMs <= deadlineMs) {
-      await sleep(clock, pollMs);
+    while (build.buildStatus === 'IN_PROGRESS' && clock.now() + POLL_MS <= deadlineMs) {
+      await sleep(clock, POLL_MS);
       const { builds = [] } = await this.#components.codeBuild.send(
         new BatchGetBuildsCommand({ ids: [build.id!] }),
       );
@@ -90,10 +90,10 @@ export class ImageBuilds {
   async #logTail({ logs }: Build): Promise<string> {
     const { groupName: logGroupName, streamName: logStreamName } = logs ?? {};
     if (logGroupName === undefined || logStreamName === undefined) return '';
-    const request = new GetLogEventsCommand({ logGroupName, logStreamName, limit: logTailLines });
+    const request = new GetLogEventsCommand({ logGroupName, logStreamName, limit: LOG_TAIL_LINES });
     const { events = [] } = await this.#components.logs.send(request).catch(() => ({ events: [] }));
     const text = events.map(({ message = '' }) => message.trimEnd()).join('\n');
-    return text.slice(-logTailCharacters);
+    return text.slice(-LOG_TAIL_CHARACTERS);
   }
 
   /** Returns `repository@digest`, or undefined if this source has no image. */
@@ -120,7 +120,7 @@ export class ImageBuilds {
     const { ids = [] } = await codeBuild.send(
       new ListBuildsForProjectCommand({ projectName: project, sortOrder: 'DESCENDING' }),
     );
-    const recentIds = ids.slice(0, maxRecentBuilds);
+    const recentIds = ids.slice(0, MAX_RECENT_BUILDS);
     const { builds = [] } =
       recentIds.length === 0 ? {} : await codeBuild.send(new BatchGetBuildsCommand({ ids: recentIds }));
     const same = builds.filter((build) => sourceOf(build) === sourceHash);

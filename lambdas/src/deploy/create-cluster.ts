@@ -15,7 +15,7 @@ const Machine = z.object({
   reason: z.string().optional(),
 });
 
-const pollMs = 2_000;
+const POLL_MS = 2_000;
 
 /**
  * Reuses an existing cluster with the same spec. Resolves within `waitMs`, even if the cluster is incomplete.
@@ -40,8 +40,8 @@ export async function createCluster(
   for (;;) {
     const slots = await slotStatuses(store, uid);
     const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');
-    if (complete || clock.now() + pollMs > deadlineMs) return { cluster: spec.name, uid, complete, slots };
-    await sleep(clock, pollMs);
+    if (complete || clock.now() + POLL_MS > deadlineMs) return { cluster: spec.name, uid, complete, slots };
+    await sleep(clock, POLL_MS);
   }
 }
 

@@ -26,9 +26,9 @@ import {
   type FrozenParameters,
   type LaunchAgreements,
   type LaunchRow,
-  marginMs,
+  MARGIN_MS,
 } from '../launches/agreement.ts';
-import { AWS_RETRY } from '../retry.ts';
+import { awsRetry } from '../retry.ts';
 import { placeOf } from './place.ts';
 
 export interface LaunchComponents {
@@ -59,15 +59,15 @@ export interface LaunchOptions {
  * Max concurrent launches. It is low because EC2 throttles RunInstances to about two calls per second, after
  * a burst of five.
  */
-const maxConcurrency = 8;
+const MAX_CONCURRENCY = 8;
 /** Time limit for launching one machine, including retries. */
-const launchTimeoutMs = 25_000;
+const LAUNCH_TIMEOUT_MS = 25_000;
 /** Timeout of one RunInstances call. */
-const callTimeoutMs = 12_000;
-const minCallMs = 1_000;
+const CALL_TIMEOUT_MS = 12_000;
+const MIN_CALL_MS = 1_000;
 
 /** Longer than any delay before EC2 lists a new instance. */
-const maxListingDelayMs = 600_000;
+const MAX_LISTING_DELAY_MS = 600_000;
 /** Value of `untilMs` when no call is in flight. */
 const never = Number.NEGATIVE_INFINITY;
 
@@ -106,7 +106,7 @@ export class Launches {
 
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
   launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
-    return mapLimit(orders, maxConcurrency, async (order) => {
+    return mapLimit(orders, MAX_CONCURRENCY, async (order) => {
       const { token } = order.machine;
       try {
         return { token, ...(await this.#launch(order)) } as LaunchOutcome;
@@ -132,8 +132,8 @@ export class Launches {
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
     const wanted = this.#frozen(order, place.subnetId, hashOf(render(image)));
 
-    const deadlineMs = clock.now() + launchTimeoutMs;
-    const permission = await this.#permission(order.machine, wanted, clock.wallTime() + launchTimeoutMs);
+    const deadlineMs = clock.now() + LAUNCH_TIMEOUT_MS;
+    const permission = await this.#permission(order.machine, wanted, clock.wallTime() + LAUNCH_TIMEOUT_MS);
     if ('outcome' in permission) return permission;
     const { frozen } = permission;
     const userData = render(frozen.image);
@@ -213,7 +213,7 @@ export class Launches {
     const instance = found.find((each) => each.instanceId === instanceId);
     if (instance !== undefined) return outcomeOf(instance);
     // An unlisted instance is either very new or terminated so long ago that EC2 has dropped it.
-    return this.#components.clock.wallTime() > row.untilMs + maxListingDelayMs
+    return this.#components.clock.wallTime() > row.untilMs + MAX_LISTING_DELAY_MS
       ? { outcome: 'exited', instanceId: row.instanceId, evidence: 'EC2 no longer lists the instance' }
       : { outcome: 'launched', instanceId: row.instanceId };
   }
@@ -223,14 +223,14 @@ export class Launches {
     const { clock, random, runs } = this.#components;
     let last: RunOutcome = { kind: 'throttled', message: 'timed out before calling EC2' };
     let inDoubt = false;
-    for (let failures = 1; clock.now() + minCallMs <= deadlineMs; failures++) {
-      last = await runs.run(parameters, Math.min(callTimeoutMs, deadlineMs - clock.now()));
+    for (let failures = 1; clock.now() + MIN_CALL_MS <= deadlineMs; failures++) {
+      last = await runs.run(parameters, Math.min(CALL_TIMEOUT_MS, deadlineMs - clock.now()));
       inDoubt ||= last.kind === 'unknown';
       // Retry `no-free-address` too: EC2 may need a moment to release the previous generation's address.
       const isRetryable =
         last.kind === 'unknown' || last.kind === 'throttled' || last.kind === 'no-free-address';
       if (!isRetryable) break;
-      await sleep(clock, backoffMs(AWS_RETRY, failures - 1, random));
+      await sleep(clock, backoffMs(awsRetry, failures - 1, random));
     }
     return { last, inDoubt };
   }
@@ -261,7 +261,7 @@ export class Launches {
     const { version, frozen, othersUntilMs } = permission;
     const nowMs = clock.wallTime();
     const untilMs = Math.max(othersUntilMs, inDoubt ? nowMs : never);
-    const isCertain = nowMs >= untilMs + marginMs;
+    const isCertain = nowMs >= untilMs + MARGIN_MS;
     const row: LaunchRow = isCertain ? { state: 'not-made' } : { state: 'launching', untilMs, frozen };
     // If another launch or a teardown has changed the row, that write wins.
     const isCommitted = await agreements.change(tableKeys.launch(machine), version, row);

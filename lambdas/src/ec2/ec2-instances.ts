@@ -14,8 +14,8 @@ import type { Instance, InstanceState, Instances } from './instances.ts';
 import { machineOf } from './machine-tags.ts';
 
 /** DescribeInstances limit on the number of values per filter. */
-const maxFilterValues = 200;
-const terminateBatchSize = 100;
+const MAX_FILTER_VALUES = 200;
+const TERMINATE_BATCH_SIZE = 100;
 const liveStates = ['pending', 'running', 'stopping', 'stopped', 'shutting-down'];
 
 export class Ec2Instances implements Instances {
@@ -29,7 +29,7 @@ export class Ec2Instances implements Instances {
 
   async find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]> {
     const found: Instance[] = [];
-    for (const batch of chunks(machines, maxFilterValues)) {
+    for (const batch of chunks(machines, MAX_FILTER_VALUES)) {
       const Values = batch.map(({ token }) => token);
       found.push(...(await this.#describe([{ Name: `tag:${tagKeys.token}`, Values }])));
     }
@@ -48,7 +48,7 @@ export class Ec2Instances implements Instances {
 
   async terminate(instanceIds: readonly string[]): Promise<readonly string[]> {
     const errors: string[] = [];
-    for (const batch of chunks(instanceIds, terminateBatchSize)) {
+    for (const batch of chunks(instanceIds, TERMINATE_BATCH_SIZE)) {
       if ((await this.#terminate(batch)) === undefined) continue;
       // One bad instance fails the whole batch, so retry them one by one.
       for (const id of batch) {

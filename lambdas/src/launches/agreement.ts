@@ -50,7 +50,7 @@ export interface VersionedRow {
 }
 
 /** Safety margin for EC2's listing delay, clock skew and aborted calls that still take effect. */
-export const marginMs = 30_000;
+export const MARGIN_MS = 30_000;
 
 /** Reads and writes launch rows. Methods throw `StoreError`, or `ZodError` for a malformed row. */
 export class LaunchAgreements {
@@ -158,5 +158,5 @@ export function isProvenGone(
   if (seen.length > 0) return seen.every(({ terminated }) => terminated);
   if (row.state === 'called-off' || row.state === 'gone') return true;
   // An empty list is proof only after all calls have finished and EC2's listings have caught up.
-  return row.state === 'ending' && nowMs >= row.untilMs + marginMs;
+  return row.state === 'ending' && nowMs >= row.untilMs + MARGIN_MS;
 }

@@ -27,7 +27,7 @@ const allBehaviours: CallBehaviour[] = [
   'no capacity',
   'throttled',
 ];
-const longMs = 800_000;
+const LONG_MS = 800_000;
 
 interface Race {
   readonly deploys: number;
@@ -77,8 +77,8 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
   const tearingDown = async (): Promise<void> => {
     const answer =
       setup.teardown === 'machine'
-        ? await new MachineTeardown(components).end([order.machine], longMs)
-        : await new ClusterTeardown(components).end(testUid, longMs);
+        ? await new MachineTeardown(components).end([order.machine], LONG_MS)
+        : await new ClusterTeardown(components).end(testUid, LONG_MS);
     expect(answer.state).toBe('gone');
     expect(ec2.living(), `instance alive at gone, schedule ${schedule.name}`).toEqual([]);
     isGone = true;

@@ -7,7 +7,7 @@ import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aw
 import type { Clock, Http, Random } from '@skep/p2p-core/host';
 import { backoffMs, sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
-import { AWS_RETRY } from '../retry.ts';
+import { awsRetry } from '../retry.ts';
 import type { PrivateNames } from './private-names.ts';
 
 /** https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/crpg-ref-requests.html */
@@ -34,13 +34,13 @@ export interface LifecycleComponents {
 type Attributes = Readonly<Record<string, string>>;
 
 /** Max wait per function call. The network may drop connections that are idle for longer. */
-const callWaitMs = 60_000;
+const CALL_WAIT_MS = 60_000;
 /** Failure reasons are cut to this length, because CloudFormation limits the size of a response. */
-const maxReasonLength = 1_000;
-const maxResponseAttempts = 6;
-const maxListedSlots = 10;
+const MAX_REASON_LENGTH = 1_000;
+const MAX_RESPONSE_ATTEMPTS = 6;
+const MAX_LISTED_SLOTS = 10;
 /** Extra time for a call to return after its `waitMs`. */
-const callMarginMs = 15_000;
+const CALL_MARGIN_MS = 15_000;
 
 /**
  * Handles an event within `withinMs` and sends the result to CloudFormation. Rejects only if sending fails.
@@ -60,7 +60,7 @@ export async function serveLifecycle(
     };
   } catch (error) {
     const { message } = error as Error;
-    answer = { Status: 'FAILED', Reason: message.slice(0, maxReasonLength) };
+    answer = { Status: 'FAILED', Reason: message.slice(0, MAX_REASON_LENGTH) };
   }
   const { StackId, RequestId, LogicalResourceId } = event;
   await sendResponse(components, event.ResponseURL, {
@@ -158,7 +158,7 @@ async function call<Answer extends z.ZodType>(
       return await functions.call(name, request, answer);
     } catch (error) {
       const isRetryable = error instanceof FunctionError && error.code === 'no-answer';
-      const waitMs = backoffMs(AWS_RETRY, failures - 1, random);
+      const waitMs = backoffMs(awsRetry, failures - 1, random);
       if (!isRetryable || clock.now() + waitMs >= deadlineMs) throw error;
       await sleep(clock, waitMs);
     }
@@ -168,20 +168,20 @@ async function call<Answer extends z.ZodType>(
 function missingOf({ slots, message }: z.infer<typeof StandUpAnswer>): string {
   const missing = slots.filter(({ state }) => state !== 'serving');
   const named = missing
-    .slice(0, maxListedSlots)
+    .slice(0, MAX_LISTED_SLOTS)
     .map(({ slot, state, reason }) => `${slot} is ${state}${reason ? ` (${reason})` : ''}`);
   return message ?? `${missing.length} of ${slots.length} nodes: ${named.join(', ')}`;
 }
 
 /** Returns the `waitMs` for the next call. */
 function nextWaitMs(clock: Clock, deadlineMs: number): number {
-  return Math.round(Math.max(0, Math.min(callWaitMs, deadlineMs - clock.now())));
+  return Math.round(Math.max(0, Math.min(CALL_WAIT_MS, deadlineMs - clock.now())));
 }
 
 async function withTimeout<T>(clock: Clock, withinMs: number, work: Promise<T>): Promise<T> {
   const { promise: late, reject } = Promise.withResolvers<never>();
   const seconds = Math.round(withinMs / 1_000);
-  const lateMs = withinMs + callMarginMs;
+  const lateMs = withinMs + CALL_MARGIN_MS;
   const timer = clock.setTimer(lateMs, () =>
     reject(new Error(`timed out after ${seconds} s; run the operation again to continue`)),
   );
@@ -206,8 +206,8 @@ async function sendResponse(
       if (response.ok) return;
       throw new Error(`CloudFormation's response URL returned ${response.status}`);
     } catch (error) {
-      if (attempt === maxResponseAttempts) throw error;
-      await sleep(clock, backoffMs(AWS_RETRY, attempt - 1, random));
+      if (attempt === MAX_RESPONSE_ATTEMPTS) throw error;
+      await sleep(clock, backoffMs(awsRetry, attempt - 1, random));
     }
   }
 }

@@ -47,7 +47,7 @@ interface Tagged {
 }
 
 /** Max load balancers per DescribeTags call. */
-const tagsBatchSize = 20;
+const TAGS_BATCH_SIZE = 20;
 /** States in which an instance still needs to be terminated. */
 const living = ['pending', 'running', 'stopping', 'stopped'];
 
@@ -136,7 +136,7 @@ async function scan(
     }
   }
   for await (const { LoadBalancers = [] } of paginateDescribeLoadBalancers(
-    { client: balancing, pageSize: tagsBatchSize },
+    { client: balancing, pageSize: TAGS_BATCH_SIZE },
     {},
   )) {
     const ResourceArns = LoadBalancers.flatMap(({ LoadBalancerArn }) => LoadBalancerArn ?? []);

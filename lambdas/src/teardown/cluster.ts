@@ -7,13 +7,13 @@ import { mapLimit, sleep } from '@skep/p2p-core/timing';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
 import type { VersionedRow } from '../launches/agreement.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
-import { pollMs, type TeardownComponents } from './machines.ts';
+import { POLL_MS, type TeardownComponents } from './machines.ts';
 
 export interface ClusterTeardownComponents extends TeardownComponents {
   readonly interfaces: NetworkInterfaces;
 }
 
-const maxConcurrency = 16;
+const MAX_CONCURRENCY = 16;
 
 export class ClusterTeardown {
   readonly #components: ClusterTeardownComponents;
@@ -33,8 +33,8 @@ export class ClusterTeardown {
         await agreements.remove(await agreements.list(clusterUid));
         return { state: 'gone', left, gone: [] };
       }
-      if (clock.now() + pollMs > deadlineMs) return { state: 'ending', left, gone: [] };
-      await sleep(clock, pollMs);
+      if (clock.now() + POLL_MS > deadlineMs) return { state: 'ending', left, gone: [] };
+      await sleep(clock, POLL_MS);
     }
   }
 
@@ -61,7 +61,7 @@ export class ClusterTeardown {
   async #endLaunches(clusterUid: string | undefined): Promise<ReadonlyMap<string, VersionedRow>> {
     const { agreements } = this.#components;
     const keys = [...(await agreements.list(clusterUid)).keys()];
-    const ends = await mapLimit(keys, maxConcurrency, (key) => endLaunch(agreements, key));
+    const ends = await mapLimit(keys, MAX_CONCURRENCY, (key) => endLaunch(agreements, key));
     return new Map(keys.map((key, index) => [key, ends[index]!]));
   }
 
@@ -70,7 +70,7 @@ export class ClusterTeardown {
     const open = [...rows].filter(([, { row }]) => row.state === 'ending');
     const tokenOf = (key: string) => key.slice(key.lastIndexOf('/') + 1);
     const found = await this.#components.instances.find(open.map(([key]) => ({ token: tokenOf(key) })));
-    const outcomes = await mapLimit(open, maxConcurrency, async ([key, current]) => {
+    const outcomes = await mapLimit(open, MAX_CONCURRENCY, async ([key, current]) => {
       const token = tokenOf(key);
       const own = found.filter(({ machine }) => machine?.token === token);
       return (await concludeLaunch(this.#components, key, current, own)) ? [] : [token];
@@ -81,7 +81,7 @@ export class ClusterTeardown {
   async #endInterfaces(clusterUid: string | undefined): Promise<string[]> {
     const { interfaces } = this.#components;
     const found = await interfaces.list(clusterUid);
-    const left = await mapLimit(found, maxConcurrency, ({ networkInterfaceId, inUse }) =>
+    const left = await mapLimit(found, MAX_CONCURRENCY, ({ networkInterfaceId, inUse }) =>
       inUse ? Promise.resolve(`${networkInterfaceId} is in use`) : interfaces.delete(networkInterfaceId),
     );
     return left.filter((each) => each !== undefined);

@@ -16,7 +16,7 @@ export interface TeardownComponents {
 }
 
 /** Interval between EC2 polls. */
-export const pollMs = 1_500;
+export const POLL_MS = 1_500;
 
 export class MachineTeardown {
   readonly #components: TeardownComponents;
@@ -40,9 +40,9 @@ export class MachineTeardown {
       });
       left = remaining.map(({ machine }) => machine);
       if (left.length === 0) return { state: 'gone', left: [], gone };
-      if (clock.now() + pollMs > deadlineMs)
+      if (clock.now() + POLL_MS > deadlineMs)
         return { state: 'ending', left: remaining.map(({ message }) => message), gone };
-      await sleep(clock, pollMs);
+      await sleep(clock, POLL_MS);
     }
   }
 

@@ -34,10 +34,10 @@ interface Due {
   readonly callback: () => void;
 }
 
-const wallOriginMs = 1_800_000_000_000;
-/** Size of a time jump. It exceeds a launch's time limit (25 s) plus `marginMs` (30 s). */
-const jumpMs = 60_000;
-const maxSteps = 2_000;
+const WALL_ORIGIN_MS = 1_800_000_000_000;
+/** Size of a time jump. It exceeds a launch's time limit (25 s) plus `MARGIN_MS` (30 s). */
+const JUMP_MS = 60_000;
+const MAX_STEPS = 2_000;
 
 export class InterleavedWorld implements Gates {
   readonly #schedule: Schedule;
@@ -49,7 +49,7 @@ export class InterleavedWorld implements Gates {
 
   readonly clock: Clock = {
     now: () => this.#nowMs,
-    wallTime: () => wallOriginMs + this.#nowMs,
+    wallTime: () => WALL_ORIGIN_MS + this.#nowMs,
     setTimer: (delayMs, callback) => {
       const due = { atMs: this.#nowMs + Math.max(0, delayMs), callback };
       this.#timers.add(due);
@@ -87,7 +87,7 @@ export class InterleavedWorld implements Gates {
     for (let steps = 0; ; steps++) {
       await settle();
       if (isDone && this.#waiting.length === 0 && this.#timers.size === 0) break;
-      if (steps > maxSteps) throw new Error('the actors exceeded the step limit');
+      if (steps > MAX_STEPS) throw new Error('the actors exceeded the step limit');
       this.#step();
     }
     await done;
@@ -108,7 +108,7 @@ export class InterleavedWorld implements Gates {
       return;
     }
     this.#jumpsLeft -= 1;
-    const untilMs = this.#nowMs + jumpMs;
+    const untilMs = this.#nowMs + JUMP_MS;
     while ([...this.#timers].some(({ atMs }) => atMs <= untilMs)) this.#fire();
     this.#nowMs = untilMs;
   }

@@ -14,10 +14,10 @@ interface ModelInstance {
 }
 
 /**
- * Listing delay, and how long after its timeout a late call takes effect. Together they fit in `marginMs`.
+ * Listing delay, and how long after its timeout a late call takes effect. Together they fit in `MARGIN_MS`.
  */
-const lagMs = 15_000;
-const lateMs = 10_000;
+const LAG_MS = 15_000;
+const LATE_MS = 10_000;
 
 export type CallBehaviour = 'answered' | 'response lost' | 'applied late' | 'no capacity' | 'throttled';
 
@@ -51,7 +51,7 @@ export class ModelEc2 implements InstanceRuns, Instances {
       this.#gates.clock.setTimer(timeoutMs, () => resolve({ kind: 'unknown', message: 'timed out' }));
     });
     if (behaviour === 'applied late') {
-      this.#gates.clock.setTimer(timeoutMs + lateMs, () => void this.#make(parameters));
+      this.#gates.clock.setTimer(timeoutMs + LATE_MS, () => void this.#make(parameters));
       return timedOut;
     }
     const outcome = this.#make(parameters);
@@ -95,7 +95,7 @@ export class ModelEc2 implements InstanceRuns, Instances {
 
   #listed(): Instance[] {
     const nowMs = this.#gates.clock.now();
-    return [...this.#made.values()].filter(({ madeAtMs }) => nowMs >= madeAtMs + lagMs).map(toInstance);
+    return [...this.#made.values()].filter(({ madeAtMs }) => nowMs >= madeAtMs + LAG_MS).map(toInstance);
   }
 }
 

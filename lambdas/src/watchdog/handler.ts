@@ -14,11 +14,11 @@ import { type LambdaContext, once } from '../lambda.ts';
 import { type FallbackApi, runWatchdog } from './watchdog.ts';
 
 /** The function runs every minute and must finish before the next run. */
-const maxRunMs = 45_000;
+const MAX_RUN_MS = 45_000;
 /** Time reserved for shutdown. */
-const reservedMs = 10_000;
+const RESERVED_MS = 10_000;
 /** One day, which in effect disables the timeout: machines cannot join while the control API is down. */
-const joinTimeoutMs = 86_400_000;
+const JOIN_TIMEOUT_MS = 86_400_000;
 const remote = { host: '127.0.0.1', port: 0 };
 
 const host = once(createNodeHost);
@@ -33,7 +33,7 @@ export async function handler(
   const answer = await runWatchdog(
     { clock, store, createFallback: () => createFallbackApi(host(), environment) },
     {
-      forMs: Math.min(maxRunMs, context.getRemainingTimeInMillis() - reservedMs),
+      forMs: Math.min(MAX_RUN_MS, context.getRemainingTimeInMillis() - RESERVED_MS),
       ...(environment.SKEP_EXPIRES_AT === undefined ? {} : { expiresAt: environment.SKEP_EXPIRES_AT }),
     },
   );
@@ -73,7 +73,7 @@ async function createFallbackApi(
       version: 'watchdog',
       baseUrl: () => baseUrl,
       apiCertificate: server.certificate,
-      joinTimeoutMs,
+      joinTimeoutMs: JOIN_TIMEOUT_MS,
       sharesStore: true,
       onError,
     },

@@ -1,14 +1,14 @@
 import { tableKeys } from '@skep/contract';
-import { adminToken, createWorld, type World } from '@skep/control-api/testing';
+import { ADMIN_TOKEN, createWorld, type World } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
 import { runWatchdog, type WatchdogOptions } from './watchdog.ts';
 
-const day = 86_400_000;
+const DAY = 86_400_000;
 
 /** A serving cluster of three bootstrap nodes and a peer. Its control API has been down for `silentMs`. */
 async function clusterWithoutControlApi(silentMs: number): Promise<World> {
-  const world = await createWorld(1, { joinTimeoutMs: day });
-  await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
+  const world = await createWorld(1, { joinTimeoutMs: DAY });
+  await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
   for (const slot of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1'])
     await (await world.agent(slot)).serve();
   const put = { atMs: world.host.clock.wallTime(), version: '1' };
@@ -29,7 +29,7 @@ async function watch(world: World, options: Partial<WatchdogOptions> = {}) {
         fallbacks += 1;
         await world.restart();
         return {
-          client: world.client(adminToken),
+          client: world.client(ADMIN_TOKEN),
           start: async () => undefined,
           stop: () => world.api.stop(),
         };

@@ -32,8 +32,8 @@ export interface WatchdogOptions {
 }
 
 /** The control API counts as down if it has written no heartbeat for this long. */
-const goneAfterMs = 60_000;
-const pollMs = 3_000;
+const GONE_AFTER_MS = 60_000;
+const POLL_MS = 3_000;
 
 const Heartbeat = z.object({ atMs: z.number() });
 
@@ -48,15 +48,15 @@ export async function runWatchdog(
   // A control API that has never started has no clusters to heal.
   if (silentMs === undefined) return { acted: false, redeployments: [] };
   const nothing = { controlApiSilentMs: silentMs, acted: false, redeployments: [] };
-  if (silentMs < goneAfterMs || isExpired) return nothing;
+  if (silentMs < GONE_AFTER_MS || isExpired) return nothing;
   const api = await createFallback();
   const before = new Set(await redeployments(api.client));
   await api.start();
   try {
-    while (clock.now() + pollMs <= deadlineMs) {
-      await sleep(clock, pollMs);
+    while (clock.now() + POLL_MS <= deadlineMs) {
+      await sleep(clock, POLL_MS);
       const now = await silence(clock, store);
-      if (now !== undefined && now < goneAfterMs) break;
+      if (now !== undefined && now < GONE_AFTER_MS) break;
     }
     const after = await redeployments(api.client);
     return { ...nothing, acted: true, redeployments: after.filter((each) => !before.has(each)) };

@@ -8,8 +8,8 @@ import { DiskCheck } from './disk-check.ts';
 import { awaitSwarm } from './tracker.ts';
 
 /** The resolution of download times. */
-const diskPollMs = 200;
-const countersPollMs = 1_000;
+const DISK_POLL_MS = 200;
+const COUNTERS_POLL_MS = 1_000;
 const noCounters = {
   downloadRate: 0,
   uploadRate: 0,
@@ -93,7 +93,7 @@ export class ClientTorrent {
     const startedAtMs = host.clock.now();
     this.#transfer = await client.add(this.#job);
     void this.#pollCounters(this.#transfer).catch(() => undefined);
-    while (!(await this.#disk.isComplete())) await sleep(host.clock, diskPollMs, signal);
+    while (!(await this.#disk.isComplete())) await sleep(host.clock, DISK_POLL_MS, signal);
     const seconds = Math.round(host.clock.now() - startedAtMs) / 1_000;
     this.#result = { seconds, sha256: await this.#disk.sha256() };
     onComplete(this.#result);
@@ -104,7 +104,7 @@ export class ClientTorrent {
       this.#counters = await transfer
         .counters()
         .catch((error) => ({ ...this.#counters, message: String(error) }));
-      await sleep(this.#components.host.clock, countersPollMs, this.#end.signal);
+      await sleep(this.#components.host.clock, COUNTERS_POLL_MS, this.#end.signal);
     }
   }
 }

@@ -6,8 +6,8 @@ import type { Program } from '../programs/programs.ts';
 import type { ClientSetup } from './client.ts';
 import { isOwnPort } from './port-owner.ts';
 
-const startLimitMs = 60_000;
-const retryMs = 200;
+const START_LIMIT_MS = 60_000;
+const RETRY_MS = 200;
 
 export interface Daemon {
   readonly command: string;
@@ -40,9 +40,9 @@ export async function startDaemon(
   const program = await setup.programs.start({ command, args, directory });
   signal.addEventListener('abort', () => void program.stop());
   void describeExit(command, program).then((message) => setup.onFailure(new Error(message)));
-  const giveUpAtMs = host.clock.now() + startLimitMs;
+  const giveUpAtMs = host.clock.now() + START_LIMIT_MS;
   for (;;) {
-    await sleep(host.clock, retryMs, signal);
+    await sleep(host.clock, RETRY_MS, signal);
     try {
       // Another user may have taken the port since `chooseApi`. The password would let it run programs as us.
       if (!(await isOwnPort(host.files, port))) throw new Error(`it does not listen at port ${port}`);

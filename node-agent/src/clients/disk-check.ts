@@ -3,7 +3,7 @@ import { equalBytes, toHex } from '@skep/p2p-core/bytes';
 import { type Content, type Host, HostError } from '@skep/p2p-core/host';
 import { createMetainfo, pieceHashAt, type TorrentInfo } from '@skep/p2p-core/metainfo';
 
-const batchSize = 4;
+const BATCH_SIZE = 4;
 
 /** Checks a scratch file, so that the Host's hashing threads do not start during a timed download. */
 export async function warmUpDiskCheck(host: Host, folder: string): Promise<void> {
@@ -36,9 +36,9 @@ export class DiskCheck {
   isComplete(): Promise<boolean> {
     return this.#read(async (content) => {
       while (this.#missing.length > 0) {
-        const batch = this.#missing.slice(0, batchSize);
+        const batch = this.#missing.slice(0, BATCH_SIZE);
         const found = await Promise.all(batch.map((piece) => this.#verify(content, piece)));
-        this.#missing.splice(0, batchSize);
+        this.#missing.splice(0, BATCH_SIZE);
         this.#missing.push(...batch.filter((_, at) => !found[at]));
         if (!found.includes(true)) return false;
       }

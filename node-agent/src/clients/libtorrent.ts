@@ -4,7 +4,7 @@ import type { ClientAdapter } from './client.ts';
 import { bodyOf, chooseApi, startDaemon } from './daemon.ts';
 
 /** The script is a string, because the agent runs as a bundle without other files. */
-const script = `
+const SCRIPT = `
 import hmac, json
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import libtorrent as lt
@@ -60,7 +60,7 @@ class Api(BaseHTTPRequestHandler):
 ThreadingHTTPServer(("127.0.0.1", config["port"]), Api).serve_forever()
 `;
 
-const encryptionDisabled = 2;
+const ENCRYPTION_DISABLED = 2;
 
 export const libtorrent: ClientAdapter = async (setup) => {
   const { host, listen } = setup;
@@ -81,8 +81,8 @@ export const libtorrent: ClientAdapter = async (setup) => {
     enable_natpmp: false,
     enable_incoming_utp: false,
     enable_outgoing_utp: false,
-    in_enc_policy: encryptionDisabled,
-    out_enc_policy: encryptionDisabled,
+    in_enc_policy: ENCRYPTION_DISABLED,
+    out_enc_policy: ENCRYPTION_DISABLED,
     upload_rate_limit: setup.upBytesPerSecond,
     download_rate_limit: setup.downBytesPerSecond,
   };
@@ -94,7 +94,7 @@ export const libtorrent: ClientAdapter = async (setup) => {
         `python=$(${clientPrograms.libtorrent!.probe}) || python=python3; exec "$python" client.py`,
       ],
       port: api.port,
-      files: { 'client.py': script, 'config.json': JSON.stringify({ ...api, settings }) },
+      files: { 'client.py': SCRIPT, 'config.json': JSON.stringify({ ...api, settings }) },
       version: () => call('version'),
     }),
     async add({ torrentPath, folder }) {

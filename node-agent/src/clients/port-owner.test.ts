@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { isOwnPort } from './port-owner.ts';
 
 const host = createNodeHost();
-const nobody = 65_534;
+const NOBODY = 65_534;
 
 /** Returns the port of a new listener that belongs to the user `uid`. */
 async function listenAs(uid: number): Promise<number> {
@@ -19,7 +19,7 @@ async function listenAs(uid: number): Promise<number> {
 it.runIf(process.platform === 'linux' && process.getuid!() === 0)(
   "tells our own listener from another user's, and from a free port",
   async () => {
-    const ports = [await listenAs(0), await listenAs(nobody), 1];
+    const ports = [await listenAs(0), await listenAs(NOBODY), 1];
     expect(await Promise.all(ports.map((port) => isOwnPort(host.files, port)))).toEqual([true, false, false]);
   },
 );

@@ -9,11 +9,11 @@ import type { Host } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { encodeBencode } from '@skep/p2p-core/wire';
 
-const intervalSeconds = 30;
+const INTERVAL_SECONDS = 30;
 /** Some clients announce only every five minutes, even if the interval is shorter. */
-const expiryMs = 600_000;
-const maxReturned = 50;
-const pollMs = 100;
+const EXPIRY_MS = 600_000;
+const MAX_RETURNED = 50;
+const POLL_MS = 100;
 
 /** The path begins with `/announce`, because clients refuse any other tracker on loopback. */
 export function announceUrl({ tracker, passkey }: Pick<RunClient, 'tracker' | 'passkey'>): string {
@@ -54,15 +54,15 @@ export class Tracker {
     if (!(port >= 1 && port <= 0xffff)) return refuse('invalid port');
     const atMs = this.#host.clock.now();
     for (const [key, peer] of swarm)
-      if (key === passkey || !this.#addresses.has(key) || atMs - peer.atMs > expiryMs) swarm.delete(key);
+      if (key === passkey || !this.#addresses.has(key) || atMs - peer.atMs > EXPIRY_MS) swarm.delete(key);
     const others = [...swarm.values()]
       .map(({ compact }) => ({ compact, order: this.#host.random.float() }))
       .sort((one, other) => one.order - other.order)
-      .slice(0, maxReturned);
+      .slice(0, MAX_RETURNED);
     if (searchParams.get('event') !== 'stopped')
       swarm.set(passkey, { compact: [...address.split('.').map(Number), port >> 8, port & 0xff], atMs });
     const peers = Uint8Array.from(others.flatMap(({ compact }) => compact));
-    return new Response(encodeBencode({ interval: intervalSeconds, peers }).slice());
+    return new Response(encodeBencode({ interval: INTERVAL_SECONDS, peers }).slice());
   }
 }
 
@@ -83,6 +83,6 @@ export async function awaitSwarm(
       .then((response) => response.json())
       .catch(() => undefined);
     if (typeof peers === 'number' && peers >= minPeers) return;
-    await sleep(host.clock, pollMs, signal);
+    await sleep(host.clock, POLL_MS, signal);
   }
 }

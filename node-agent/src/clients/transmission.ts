@@ -2,7 +2,7 @@
 import type { ClientAdapter } from './client.ts';
 import { bodyOf, chooseApi, startDaemon } from './daemon.ts';
 
-const sessionHeader = 'x-transmission-session-id';
+const SESSION_HEADER = 'x-transmission-session-id';
 const fields = [
   'haveValid',
   'rateDownload',
@@ -15,19 +15,19 @@ const fields = [
 ] as const;
 type Status = Record<(typeof fields)[number], number> & { errorString: string };
 /** Lower values of `error` concern the tracker and do not stop the transfer. */
-const localError = 3;
+const LOCAL_ERROR = 3;
 
 export const transmission: ClientAdapter = async (setup) => {
   const { host, listen, upBytesPerSecond, downBytesPerSecond } = setup;
   const api = await chooseApi(host);
-  const headers = { authorization: `Basic ${btoa(`skep:${api.secret}`)}`, [sessionHeader]: 'none' };
+  const headers = { authorization: `Basic ${btoa(`skep:${api.secret}`)}`, [SESSION_HEADER]: 'none' };
 
   async function call<T>(method: string, args: object = {}): Promise<T> {
     const body = JSON.stringify({ method, arguments: args });
     const post = () => host.http.fetch(`${api.url}/transmission/rpc`, { method: 'POST', headers, body });
     let response = await post();
     if (response.status === 409) {
-      headers[sessionHeader] = response.headers.get(sessionHeader) ?? 'none';
+      headers[SESSION_HEADER] = response.headers.get(SESSION_HEADER) ?? 'none';
       await response.text();
       response = await post();
     }
@@ -80,7 +80,7 @@ export const transmission: ClientAdapter = async (setup) => {
             uploadedBytes: status.uploadedEver,
             wastedBytes: status.corruptEver,
             peers: status.peersConnected,
-            ...(status.error === localError && { message: status.errorString }),
+            ...(status.error === LOCAL_ERROR && { message: status.errorString }),
           };
         },
       };

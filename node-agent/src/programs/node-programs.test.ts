@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import { nodePrograms } from './node-programs.ts';
-import { maxOutputBytes, ProgramNotFound } from './programs.ts';
+import { MAX_OUTPUT_BYTES, ProgramNotFound } from './programs.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -34,7 +34,7 @@ it('passes only the given environment, and reports the exit code', async () => {
 it('keeps the end of long output', async () => {
   const program = await nodePrograms.start(shell('seq 100000'));
   await program.exited;
-  expect(program.output()).toHaveLength(maxOutputBytes);
+  expect(program.output()).toHaveLength(MAX_OUTPUT_BYTES);
   expect(program.output()).toMatch(/100000\n$/);
 });
 

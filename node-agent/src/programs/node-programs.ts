@@ -6,7 +6,7 @@ import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import {
-  maxOutputBytes,
+  MAX_OUTPUT_BYTES,
   type Program,
   type ProgramExit,
   ProgramNotFound,
@@ -18,7 +18,7 @@ import {
  * the agent dies, so this works after SIGKILL too. On Linux, the guard also finds descendants that left the
  * process group, by the id that they inherited. It repeats the search because they may be forking.
  */
-const guardScript = `
+const GUARD_SCRIPT = `
 read -r group && { read -r _; kill -s KILL -- "-$group"; }
 for _ in 1 2 3 4 5 6 7 8; do
   pids=$(grep -lsF "SKEP_PROGRAM_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3)
@@ -27,7 +27,7 @@ for _ in 1 2 3 4 5 6 7 8; do
 done`;
 
 /** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
-const drainMs = 1_000;
+const DRAIN_MS = 1_000;
 
 export const nodePrograms: Programs = {
   async start({ command, args, directory, env }) {
@@ -58,7 +58,7 @@ interface Guard {
 }
 
 async function startGuard(id: string): Promise<Guard> {
-  const guard = spawn('/bin/sh', ['-c', guardScript, 'skep-guard', id], {
+  const guard = spawn('/bin/sh', ['-c', GUARD_SCRIPT, 'skep-guard', id], {
     env: { PATH: process.env.PATH },
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
@@ -81,13 +81,13 @@ function supervise(child: ChildProcess, guard: Guard): Program {
   let tail = Buffer.alloc(0);
   for (const pipe of pipes) {
     pipe.on('data', (chunk: Buffer) => {
-      tail = Buffer.concat([tail, chunk]).subarray(-maxOutputBytes);
+      tail = Buffer.concat([tail, chunk]).subarray(-MAX_OUTPUT_BYTES);
     });
   }
   const drained = new Promise((done) => child.once('close', done));
   const exited = exitOf(child).then(async (exit) => {
     await guard.killAll();
-    await waitAtMost(drainMs, drained);
+    await waitAtMost(DRAIN_MS, drained);
     for (const pipe of pipes) pipe.destroy();
     return exit;
   });

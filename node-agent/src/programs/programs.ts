@@ -20,7 +20,7 @@ export interface ProgramSpec {
 export interface Program {
   /** Resolves when the program has exited and its descendants have been killed. Never rejects. */
   readonly exited: Promise<ProgramExit>;
-  /** The last `maxOutputBytes` of stdout and stderr, in order of arrival. */
+  /** The last `MAX_OUTPUT_BYTES` of stdout and stderr, in order of arrival. */
   output(): string;
   /** Kills the program and its descendants. With `graceMs`, first sends SIGTERM and waits up to that long. */
   stop(graceMs?: number): Promise<ProgramExit>;
@@ -32,7 +32,7 @@ export interface ProgramExit {
   readonly signal: string | null;
 }
 
-export const maxOutputBytes = 16_384;
+export const MAX_OUTPUT_BYTES = 16_384;
 
 export class ProgramNotFound extends Error {
   constructor(command: string) {

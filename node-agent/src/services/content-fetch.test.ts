@@ -13,8 +13,8 @@ import { nodeHolder } from './node-holder.ts';
 import { TorrentService } from './torrents.ts';
 
 const content = Uint8Array.from({ length: 100_000 }, (_, index) => (index * 7 + (index >> 8)) & 0xff);
-const url = 'http://10.0.0.2:80/bees.bin';
-const path = '/data/content/bees.bin';
+const CONTENT_URL = 'http://10.0.0.2:80/bees.bin';
+const PATH = '/data/content/bees.bin';
 
 let world: SimWorld;
 let host: Host;
@@ -41,13 +41,19 @@ const partly = (from: number, bytes = content.length) =>
   new Response(content.slice(from, from + bytes), { status: from === 0 ? 200 : 206 });
 
 const fetching = (signal = new AbortController().signal) =>
-  fetchContent(host, { url, path, lengthBytes: content.length, onProgress: () => undefined, signal });
+  fetchContent(host, {
+    url: CONTENT_URL,
+    path: PATH,
+    lengthBytes: content.length,
+    onProgress: () => undefined,
+    signal,
+  });
 async function put(on: Host, at: string, bytes: Uint8Array): Promise<void> {
   await world.complete(on.files.makeDirectory(at.slice(0, at.lastIndexOf('/'))));
   await world.complete(on.files.append(at, bytes));
 }
 
-const onDisk = () => world.complete(host.files.read(path, 1_000_000));
+const onDisk = () => world.complete(host.files.read(PATH, 1_000_000));
 
 describe('fetchContent', () => {
   it('resumes interrupted downloads as long as they make progress', async () => {
@@ -58,7 +64,7 @@ describe('fetchContent', () => {
   });
 
   it('requests only the bytes that are not on disk', async () => {
-    await put(host, path, content.slice(0, 60_000));
+    await put(host, PATH, content.slice(0, 60_000));
     await serve((from) => partly(from));
     await world.complete(fetching());
     await world.complete(fetching());
@@ -67,11 +73,11 @@ describe('fetchContent', () => {
   });
 
   it('restarts if the server ignores ranges or the local file is too long', async () => {
-    await put(host, path, new Uint8Array(5));
+    await put(host, PATH, new Uint8Array(5));
     await serve(() => partly(0));
     await world.complete(fetching());
     expect(await onDisk()).toEqual(content);
-    await put(host, path, new Uint8Array(5));
+    await put(host, PATH, new Uint8Array(5));
     await world.complete(fetching());
     expect(await onDisk()).toEqual(content);
     expect(ranges).toEqual(['bytes=5-', null]);
@@ -90,7 +96,7 @@ describe('fetchContent', () => {
   it('rejects a response that is longer than the torrent', async () => {
     await serve(() => new Response(new Uint8Array(content.length + 1)));
     await expect(world.complete(fetching())).rejects.toThrow('returned more than the 100000 bytes');
-    expect(await world.complete(host.files.stat(path))).toBeUndefined();
+    expect(await world.complete(host.files.stat(PATH))).toBeUndefined();
   });
 
   it('stops when aborted', async () => {
@@ -121,7 +127,7 @@ describe('a seed with a content URL', () => {
       infoHash,
       magnet: `magnet:?xt=urn:btih:${infoHash}`,
       metainfo: encoded,
-      contentUrl: url,
+      contentUrl: CONTENT_URL,
     };
     return { holdings, command };
   }

@@ -28,8 +28,8 @@ export function contentSourceOf(
 }
 
 /** Max consecutive failures without progress. */
-const maxFailures = 8;
-const RETRY: Backoff = { firstMs: 500, maxMs: 30_000 };
+const MAX_FAILURES = 8;
+const retry: Backoff = { firstMs: 500, maxMs: 30_000 };
 /** These statuses mean that the URL is wrong or has expired. */
 const permanentStatuses = new Set([400, 401, 403, 404, 410]);
 
@@ -56,8 +56,8 @@ export async function fetchContent(host: Host, options: ContentFetchOptions): Pr
       signal.throwIfAborted();
       if (error instanceof PermanentError) throw error;
       failures = (await lengthOf(host, path)) > have ? 1 : failures + 1;
-      if (failures >= maxFailures) throw error;
-      await sleep(host.clock, backoffMs(RETRY, failures), signal);
+      if (failures >= MAX_FAILURES) throw error;
+      await sleep(host.clock, backoffMs(retry, failures), signal);
     }
   }
 }

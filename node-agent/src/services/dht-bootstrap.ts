@@ -4,8 +4,8 @@ import type { Address, Timer } from '@skep/p2p-core/host';
 import type { Service, ServiceContext } from './service.ts';
 
 /** How long a node waits for its first neighbour. It then serves anyway, because all others may be dead. */
-const neighbourTimeoutMs = 1_500;
-const neighbourPollMs = 20;
+const NEIGHBOUR_TIMEOUT_MS = 1_500;
+const NEIGHBOUR_POLL_MS = 20;
 
 export class DhtBootstrapService implements Service {
   readonly #context: ServiceContext;
@@ -40,7 +40,7 @@ export class DhtBootstrapService implements Service {
     const { config, host } = this.#context;
     // The first bootstrap node has no neighbour to wait for.
     if (config.role === 'bootstrap' && this.#addresses.length === 0) return true;
-    return this.report().dhtNodes > 0 || host.clock.now() - this.#firstCommandAtMs >= neighbourTimeoutMs;
+    return this.report().dhtNodes > 0 || host.clock.now() - this.#firstCommandAtMs >= NEIGHBOUR_TIMEOUT_MS;
   }
 
   close(): void {
@@ -55,6 +55,6 @@ export class DhtBootstrapService implements Service {
     this.#timer?.cancel();
     this.#context.checkReady();
     if (this.#context.state() !== 'joined') return;
-    this.#timer = this.#context.host.clock.setTimer(neighbourPollMs, () => this.#pollUntilServing());
+    this.#timer = this.#context.host.clock.setTimer(NEIGHBOUR_POLL_MS, () => this.#pollUntilServing());
   }
 }

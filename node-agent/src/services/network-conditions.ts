@@ -4,7 +4,7 @@
  */
 import type { Command, Conditions } from '@skep/contract';
 import { combineConditions } from '@skep/contract/faults/combine-conditions';
-import { maxFaults } from '@skep/contract/faults/fault-id';
+import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import type { Service, ServiceContext } from './service.ts';
 
@@ -71,7 +71,7 @@ export class NetworkConditionsService implements Service {
       combineConditions([this.#base, ...active.map(({ conditions }) => conditions)]),
     );
     if (active.length === 0) return;
-    this.#applied = [...new Set([...this.#applied, ...active.map(({ id }) => id)])].slice(-maxFaults);
+    this.#applied = [...new Set([...this.#applied, ...active.map(({ id }) => id)])].slice(-MAX_FAULTS);
     const nextMs = Math.min(...active.map(({ endsAtMs }) => endsAtMs));
     this.#timer = this.#clock.setTimer(nextMs - now, () => this.#update());
   }

@@ -9,7 +9,7 @@ import { countersOf } from '../clients/skep.ts';
 import type { Holder } from './torrents.ts';
 
 /** Resumes a torrent that has failed. */
-const RETRY: Backoff = { firstMs: 2_000, maxMs: 60_000 };
+const retry: Backoff = { firstMs: 2_000, maxMs: 60_000 };
 
 /** With `seedForMs`, a leech leaves the swarm that long after its download. It keeps reporting the result. */
 export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs?: number): Holder {
@@ -46,7 +46,7 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs
         } catch {
           if (torrent.status().error?.code.startsWith('content-')) return;
         }
-        await sleep(host.clock, backoffMs(RETRY, retries), signal);
+        await sleep(host.clock, backoffMs(retry, retries), signal);
         torrent.resume();
       }
     }

@@ -34,7 +34,7 @@ export interface RingServiceOptions {
 export type RingServiceEvent = RingEvent & { readonly added?: string; readonly removed?: string };
 
 /** Timeout for requests to the control API. It is shorter than the default lease. */
-const callTimeoutMs = 3_000;
+const CALL_TIMEOUT_MS = 3_000;
 
 /** Events that trigger an immediate report. */
 const urgent: ReadonlySet<RingEvent['type']> = new Set([
@@ -197,17 +197,17 @@ export class RingService implements Service {
         client().requestLease({
           params,
           body: { action: 'acquire', holder: self, term },
-          timeoutMs: callTimeoutMs,
+          timeoutMs: CALL_TIMEOUT_MS,
         }),
       renew: (term) =>
         client().requestLease({
           params,
           body: { action: 'renew', holder: self, term },
-          timeoutMs: callTimeoutMs,
+          timeoutMs: CALL_TIMEOUT_MS,
         }),
       requestRedeployment: async (request) => {
         try {
-          await client().requestRedeployment({ params, body: request, timeoutMs: callTimeoutMs });
+          await client().requestRedeployment({ params, body: request, timeoutMs: CALL_TIMEOUT_MS });
           return { accepted: true };
         } catch (error) {
           if (!(error instanceof ApiError) || error.problem === undefined) throw error;

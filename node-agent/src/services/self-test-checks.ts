@@ -10,14 +10,14 @@ import { sleep } from '@skep/p2p-core/timing';
 import type { RingService } from './ring.ts';
 import { type Trial, TrialFailure, TrialSkipped } from './trial.ts';
 
-const retryMs = 500;
-const mebibyte = 1_048_576;
-const diskTestBytes = 256 * 1_024;
+const RETRY_MS = 500;
+const MEBIBYTE = 1_048_576;
+const DISK_TEST_BYTES = 256 * 1_024;
 /** With less free space, a node cannot store useful content and may fail to restart. */
-const minFreeBytes = 64 * mebibyte;
-const clockSamples = 3;
+const MIN_FREE_BYTES = 64 * MEBIBYTE;
+const CLOCK_SAMPLES = 3;
 /** Max clock difference that passes. It is well above the error of NTP, but still harmless to Skep. */
-const maxSkewMs = 2_000;
+const MAX_SKEW_MS = 2_000;
 
 /** Checks that every other ring member responds to a ping. */
 export async function checkRing({ clock }: Host, ring: RingService, trial: Trial): Promise<string> {
@@ -28,7 +28,7 @@ export async function checkRing({ clock }: Host, ring: RingService, trial: Trial
     const silent = members.filter(({ answered }) => !answered).map(({ member }) => formatMachineId(member));
     if (silent.length === 0) return `${counted(members.length, 'other member')} of the ring answered.`;
     trial.awaits(`a response from ${silent.join(', ')}`);
-    await sleep(clock, retryMs, trial.signal);
+    await sleep(clock, RETRY_MS, trial.signal);
   }
 }
 
@@ -50,7 +50,7 @@ export async function checkBootstraps(
         const name = formatAddress(address);
         if (silent.has(name)) cancels.push(dht.ping(address, (answered) => answered && silent.delete(name)));
       }
-      await sleep(clock, retryMs, trial.signal);
+      await sleep(clock, RETRY_MS, trial.signal);
     }
   } finally {
     for (const cancel of cancels) cancel();
@@ -92,7 +92,7 @@ export async function checkDht(
 /** Checks that the disk stores data correctly and has free space. Writes only inside `directory`. */
 export async function checkDisk({ files, random }: Host, directory: string, trial: Trial): Promise<string> {
   const path = `${directory}/written`;
-  const bytes = random.bytes(diskTestBytes);
+  const bytes = random.bytes(DISK_TEST_BYTES);
   trial.awaits('a write to reach the disk');
   await trial.unlessAborted(files.writeAtomic(path, bytes));
   trial.awaits('the test file to be read');
@@ -102,11 +102,11 @@ export async function checkDisk({ files, random }: Host, directory: string, tria
   const free = await trial.unlessAborted(files.freeBytes(directory));
   trial.awaits('the test file to be removed');
   await trial.unlessAborted(files.remove(path));
-  if (free < minFreeBytes)
+  if (free < MIN_FREE_BYTES)
     throw new TrialFailure(
-      `Only ${Math.floor(free / mebibyte)} MiB are free on the disk. Free up some space.`,
+      `Only ${Math.floor(free / MEBIBYTE)} MiB are free on the disk. Free up some space.`,
     );
-  return `${diskTestBytes / 1_024} KiB written, synced, read back and removed; ${Math.floor(free / mebibyte)} MiB are free.`;
+  return `${DISK_TEST_BYTES / 1_024} KiB written, synced, read back and removed; ${Math.floor(free / MEBIBYTE)} MiB are free.`;
 }
 
 /**
@@ -121,7 +121,7 @@ export async function checkClock(
   let offsetMs = 0;
   let uncertaintyMs = Number.POSITIVE_INFINITY;
   trial.awaits('the control API’s time');
-  for (let samples = 0; samples < clockSamples; ) {
+  for (let samples = 0; samples < CLOCK_SAMPLES; ) {
     const sentMs = clock.now();
     const sentAt = clock.wallTime();
     let controlMs: number;
@@ -129,7 +129,7 @@ export async function checkClock(
       controlMs = await trial.unlessAborted(controlTime(trial.signal));
     } catch (error) {
       trial.awaits(`the control API’s time (${error instanceof Error ? error.message : error})`);
-      await sleep(clock, retryMs, trial.signal);
+      await sleep(clock, RETRY_MS, trial.signal);
       continue;
     }
     samples += 1;
@@ -139,7 +139,7 @@ export async function checkClock(
     offsetMs = sentAt + halfMs - controlMs;
   }
   const message = `${Math.round(Math.abs(offsetMs))} ms ${offsetMs < 0 ? 'behind' : 'ahead of'} the control API’s, ± ${Math.ceil(uncertaintyMs)} ms`;
-  if (Math.abs(offsetMs) - uncertaintyMs > maxSkewMs)
+  if (Math.abs(offsetMs) - uncertaintyMs > MAX_SKEW_MS)
     throw new TrialFailure(`The wall clock is ${message}: synchronise it with NTP.`);
   return `The wall clock is ${message}.`;
 }

@@ -3,7 +3,7 @@ import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
 import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
 import { HostError } from '@skep/p2p-core/host';
 import type { Program } from '../programs/programs.ts';
-import { maxDetailLength } from './self-test.ts';
+import { MAX_DETAIL_LENGTH } from './self-test.ts';
 import type { Service, ServiceContext, ServiceReport } from './service.ts';
 import { tryWithin } from './trial.ts';
 
@@ -76,14 +76,14 @@ export class ScriptService implements Service {
   /** Never rejects. A script that cannot start is inconclusive, because it has not tested anything. */
   async #execute(command: ScriptCommand, signal: AbortSignal): Promise<Ending> {
     const { host, config } = this.#context;
-    const directory = `${config.dataDirectory}/tools/${command.id}`;
+    const directory = `${config.dataDirectory}/scripts/${command.id}`;
     try {
       const program = await this.#launch(command, directory);
       const ending = await this.#awaitExit(program, command.script.limitMs, signal);
       return { ...ending, output: program.output().slice(-scriptLimits.outputCharacters) };
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      return { outcome: 'inconclusive', detail: message.slice(0, maxDetailLength) };
+      return { outcome: 'inconclusive', detail: message.slice(0, MAX_DETAIL_LENGTH) };
     } finally {
       await host.files.remove(directory).catch(() => undefined);
     }

@@ -12,8 +12,8 @@ import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { type Trial, TrialFailure } from './trial.ts';
 
 /** The content has five full pieces and one partial piece. */
-const pieceLength = 16_384;
-const contentBytes = 5 * pieceLength + 1_234;
+const PIECE_LENGTH = 16_384;
+const CONTENT_BYTES = 5 * PIECE_LENGTH + 1_234;
 
 export interface TestTransferOptions {
   /** The self-test's id. */
@@ -93,7 +93,7 @@ export class TestTransfer {
     });
     try {
       await trial.unlessAborted(torrent.waitFor(({ state }) => state === 'seeding'));
-      const fetched = await files.read(`${contentRoot}/${torrentName(machine)}`, contentBytes);
+      const fetched = await files.read(`${contentRoot}/${torrentName(machine)}`, CONTENT_BYTES);
       if (!equalBytes(fetched, this.#content))
         throw new TrialFailure(`The data from ${name} differs from the expected content.`);
       const { pieceCount } = torrent.info!;
@@ -111,7 +111,7 @@ export class TestTransfer {
   #metainfoOf(machine: MachineId): Promise<Metainfo> {
     return createMetainfo(this.#host, this.#seedPath, {
       name: torrentName(machine),
-      pieceLength,
+      pieceLength: PIECE_LENGTH,
       private: true,
     });
   }
@@ -124,8 +124,8 @@ function torrentName({ slot, generation }: MachineId): string {
 /** Derives pseudo-random content from the test id. */
 function contentOf({ compute }: Host, id: string): Uint8Array {
   const encoder = new TextEncoder();
-  const blocks = Array.from({ length: Math.ceil(contentBytes / 32) }, (_, index) =>
+  const blocks = Array.from({ length: Math.ceil(CONTENT_BYTES / 32) }, (_, index) =>
     compute.hash('sha256', encoder.encode(`${id}/${index}`)),
   );
-  return concatBytes(blocks).slice(0, contentBytes);
+  return concatBytes(blocks).slice(0, CONTENT_BYTES);
 }

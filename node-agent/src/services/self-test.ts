@@ -44,7 +44,7 @@ const limitsMs: Readonly<Record<BuiltInCheck, number>> = {
   disk: 15_000,
   clock: 10_000,
 };
-export const maxDetailLength = 400;
+export const MAX_DETAIL_LENGTH = 400;
 
 export function createSelfTestService(
   { host, node, config, client, reportNow }: ServiceContext,
@@ -227,7 +227,7 @@ class Run {
     return {
       name,
       outcome,
-      detail: detail.slice(0, maxDetailLength),
+      detail: detail.slice(0, MAX_DETAIL_LENGTH),
       tookMs: Math.round(clock.now() - sinceMs),
     };
   }

@@ -9,7 +9,7 @@ import type { Service, ServiceContext } from './service.ts';
 
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
 
-const maxReported = 1_000;
+const MAX_REPORTED = 1_000;
 
 /** Gives a torrent to a BitTorrent client. Calls `onComplete` when the files are complete and hashed. */
 export type Holder = (
@@ -100,7 +100,7 @@ export class TorrentService implements Service {
   report(): { torrents: TorrentHolding[] } {
     const held = [...this.#held.values()].map((holding) => holding.report());
     const fetching = [...this.#fetching].map(([infoHash, each]) => fetchingOf(infoHash, each));
-    return { torrents: [...held, ...fetching].slice(0, maxReported) };
+    return { torrents: [...held, ...fetching].slice(0, MAX_REPORTED) };
   }
 
   /** Cancels HTTP downloads and pending retries. */

@@ -4,7 +4,7 @@ import { spareAddress } from '../host/spare-addresses.ts';
 import { createNode, type Node, type NodeOptions } from '../node.ts';
 import type { Torrent } from '../torrent/torrent.ts';
 import type { Attack, Roster } from './attack.ts';
-import { BEHAVIOURS, type Behaviour } from './behaviours.ts';
+import { type Behaviour, behaviours } from './behaviours.ts';
 import { Fence } from './fence.ts';
 import { override } from './override.ts';
 
@@ -43,7 +43,7 @@ export async function createAttacker(
     const number = identity % identities;
     return spareAddress(listen.host, index * MAX_GROUPS + (number % groups), Math.floor(number / groups));
   };
-  const attack = typeof behaviour === 'string' ? BEHAVIOURS[behaviour] : behaviour;
+  const attack = typeof behaviour === 'string' ? behaviours[behaviour] : behaviour;
   const plan = attack({ host, listen, identities, addressOf, roster: () => roster });
   const node = await createNode(
     { host: withNetwork(host, plan.net ?? fence) },

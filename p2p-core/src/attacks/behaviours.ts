@@ -10,7 +10,7 @@ import { slander } from './slander.ts';
 import { sybil } from './sybil.ts';
 import { whitewash } from './whitewash.ts';
 
-export const BEHAVIOURS = {
+export const behaviours = {
   'free-ride': freeRide,
   collude,
   slander,
@@ -22,4 +22,4 @@ export const BEHAVIOURS = {
   eclipse,
 } satisfies Record<string, Attack>;
 
-export type Behaviour = keyof typeof BEHAVIOURS;
+export type Behaviour = keyof typeof behaviours;

@@ -27,7 +27,7 @@ interface Victim {
   nextDialMs: number;
 }
 
-const SILENT: PeerSession = {
+const silent: PeerSession = {
   onMessage() {},
   onBlock: () => undefined,
   onBlockArrived() {},
@@ -102,7 +102,7 @@ export class Crowd {
         connection.send({ type: 'have-none' });
         const puppet = this.#createPuppet(connection);
         victim.links.set(localHost, { connection, puppet });
-        return { ...SILENT, ...puppet };
+        return { ...silent, ...puppet };
       },
       onEnd: () => {
         victim.links.delete(localHost);

@@ -13,7 +13,7 @@ import { repeat } from './repeat.ts';
 
 const PING_INTERVAL_MS = 10_000;
 /** Serves as token and as transaction id. The attacker checks neither. */
-const UNCHECKED = Uint8Array.of(0);
+const unchecked = Uint8Array.of(0);
 
 export const eclipse: Attack = (context) => ({
   // Otherwise the attacker's own node would join the swarm and connect its victims.
@@ -35,7 +35,7 @@ async function surround(context: AttackContext, key: Uint8Array, signal: AbortSi
         const query = decodeKrpc(datagram);
         if (query?.kind !== 'query') return;
         const { transactionId } = query;
-        socket.send(encodeKrpc({ kind: 'response', transactionId, id, nodes, token: UNCHECKED }), from);
+        socket.send(encodeKrpc({ kind: 'response', transactionId, id, nodes, token: unchecked }), from);
       },
     );
     if (signal.aborted) return socket.close();
@@ -46,7 +46,7 @@ async function surround(context: AttackContext, key: Uint8Array, signal: AbortSi
   // A node pings an unknown sender back, and adds it to its routing table if there is room.
   repeat(clock, PING_INTERVAL_MS, signal, () => {
     for (const { id, socket } of identities) {
-      const ping = { kind: 'query', method: 'ping', transactionId: UNCHECKED, id, readOnly: false } as const;
+      const ping = { kind: 'query', method: 'ping', transactionId: unchecked, id, readOnly: false } as const;
       for (const target of context.roster().targets) socket.send(encodeKrpc(ping), target);
     }
   });

@@ -34,7 +34,7 @@ export class Fence implements Network {
   connectTcp(remote: Address, handler: TcpHandler, options?: ConnectOptions): TcpConnection {
     if (this.#addresses.has(formatAddress(remote))) return this.#net.connectTcp(remote, handler, options);
     this.#clock.setTimer(0, () => handler.onClose(outside(formatAddress(remote))));
-    return { ...UNCONNECTED, remote };
+    return { ...unconnected, remote };
   }
 
   listenTcp(local: Address, accept: (connection: TcpConnection) => TcpHandler): Promise<TcpListener> {
@@ -68,7 +68,7 @@ export function refuse(connection: TcpConnection): TcpHandler {
 
 const outside = (name: string) => new HostError('blocked', `${name} is outside the attacker's cluster.`);
 
-const UNCONNECTED: Omit<TcpConnection, 'remote'> = {
+const unconnected: Omit<TcpConnection, 'remote'> = {
   local: { host: '0.0.0.0', port: 0 },
   queuedBytes: 0,
   highWaterBytes: 0,

@@ -7,7 +7,7 @@ import { decodeMessage, encodeMessage } from '../wire/peer-messages.ts';
 import type { Attack } from './attack.ts';
 import { isHandshake, tamper } from './tamper.ts';
 
-const OFFERS: ReadonlySet<string> = new Set(['have', 'suggest', 'allowed-fast', 'unchoke']);
+const offers: ReadonlySet<string> = new Set(['have', 'suggest', 'allowed-fast', 'unchoke']);
 
 export const freeRide: Attack = ({ host }) => ({ net: withoutUpload(host.net) });
 
@@ -20,7 +20,7 @@ export function withoutUpload(net: Network): Network {
       if (message?.type === 'have-all') connection.send(encodeMessage({ type: 'have-none' }));
       else if (message?.type === 'bitfield')
         connection.send(encodeMessage({ type: 'bitfield', bits: new Uint8Array(message.bits.length) }));
-      else if (message === undefined || !OFFERS.has(message.type)) connection.send(bytes);
+      else if (message === undefined || !offers.has(message.type)) connection.send(bytes);
     },
     sendBlocks() {},
   }));

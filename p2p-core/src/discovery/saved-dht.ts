@@ -5,7 +5,7 @@ import type { Dht } from './dht/index.ts';
 import { withoutIds } from './dht/networks.ts';
 
 /** The pause doubles after each save, because a routing table changes most at the start. */
-const PAUSE: Backoff = { firstMs: 5_000, maxMs: 10 * 60_000 };
+const pause: Backoff = { firstMs: 5_000, maxMs: 10 * 60_000 };
 const MAX_FILE_BYTES = 1 << 20;
 
 export class SavedDht {
@@ -31,7 +31,7 @@ export class SavedDht {
   /** Saves the state of `dht` from time to time until `close`. */
   watch(dht: Dht, saves = 0): void {
     this.#dht = dht;
-    this.#timer = this.#host.clock.setTimer(backoffMs(PAUSE, saves), () => {
+    this.#timer = this.#host.clock.setTimer(backoffMs(pause, saves), () => {
       this.#saving = this.#save(dht);
       this.watch(dht, saves + 1);
     });

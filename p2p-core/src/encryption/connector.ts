@@ -44,12 +44,12 @@ export interface Endpoint extends TcpHandler {
   close(reason: string, code: 'protocol'): void;
 }
 
-const PLAIN_START = new TextEncoder().encode('\x13BitTorrent protocol');
+const plainStart = new TextEncoder().encode('\x13BitTorrent protocol');
 /** Some clients without encryption stay silent instead of closing the connection. */
 const ANSWER_TIMEOUT_MS = 4_000;
 /** The time to connect on each of two networks. Both attempts must fit into the handshake timeout. */
 const ATTEMPT_TIMEOUT_MS = 3_500;
-const NOTHING = new Uint8Array();
+const nothing = new Uint8Array();
 
 export class Connector {
   readonly #host: Host;
@@ -207,7 +207,7 @@ class EncryptionLayer implements TcpHandler {
    * Decrypted bytes that `#next` has not consumed. The first `#initialBytes` came with the handshake. The Host still
    * holds the others in encrypted form, so that its limits apply to them.
    */
-  #unconsumed: Uint8Array = NOTHING;
+  #unconsumed: Uint8Array = nothing;
   #initialBytes = 0;
 
   constructor(host: Host, endpoint: Endpoint, options: LayerOptions) {
@@ -256,7 +256,7 @@ class EncryptionLayer implements TcpHandler {
 
   onClose(error?: HostError): void {
     this.#timer?.cancel();
-    this.#unconsumed = NOTHING;
+    this.#unconsumed = nothing;
     const { fallBack } = this.#options;
     if (fallBack && this.#running !== undefined && !this.#endpoint.isClosed) fallBack();
     else (this.#next ?? this.#endpoint).onClose(error);
@@ -272,10 +272,10 @@ class EncryptionLayer implements TcpHandler {
   #negotiate(view: Uint8Array): number {
     this.#timer?.cancel();
     if (this.#running === undefined) {
-      const start = view.subarray(0, PLAIN_START.length);
-      if (!equalBytes(start, PLAIN_START.subarray(0, start.length))) this.#start();
-      else if (start.length < PLAIN_START.length) return 0;
-      else if (this.#options.allowsPlain) this.#finish({ ciphers: undefined, initial: NOTHING });
+      const start = view.subarray(0, plainStart.length);
+      if (!equalBytes(start, plainStart.subarray(0, start.length))) this.#start();
+      else if (start.length < plainStart.length) return 0;
+      else if (this.#options.allowsPlain) this.#finish({ ciphers: undefined, initial: nothing });
       else throw failure('The peer does not use encryption.');
     }
     let at = 0;

@@ -11,14 +11,14 @@ import { randomInt } from '../host/random.ts';
 import { WireError } from '../wire/peer-messages.ts';
 import { Rc4 } from './rc4.ts';
 
-const PRIME = BigInt(
+const prime = BigInt(
   '0xFFFFFFFFFFFFFFFFC90FDAA22168C234C4C6628B80DC1CD129024E088A67CC74020BBEA63B139B22514A08798E3404DD' +
     'EF9519B3CD3A431B302B0A6DF25F14374FE1356D6D51C245E485B576625E7EC6F44C42E9A63A36210000000000090563',
 );
 const KEY_BYTES = 96;
 export const MAX_PADDING_BYTES = 512;
 /** The verification constant. */
-const VC = new Uint8Array(8);
+const vc = new Uint8Array(8);
 /** The bits of `crypto_provide` and `crypto_select`. */
 const PLAIN = 1;
 const RC4 = 2;
@@ -55,9 +55,9 @@ export function* initiate({ host, send, allowsPlain }: Side, infoHash: Uint8Arra
   const offered = allowsPlain ? PLAIN | RC4 : RC4;
   const name = xor(hash(host, 'req2', infoHash), hash(host, 'req3', secret));
   // The last four bytes are the lengths of the padding and of the initial payload.
-  const offer = concatBytes([VC, Uint8Array.of(0, 0, 0, offered, 0, 0, 0, 0)]);
+  const offer = concatBytes([vc, Uint8Array.of(0, 0, 0, offered, 0, 0, 0, 0)]);
   send(concatBytes([hash(host, 'req1', secret), name, sending.apply(offer)]));
-  yield receiving.apply(VC);
+  yield receiving.apply(vc);
   const selected = (yield* readMethods(receiving)) & offered;
   if (selected === 0) throw failure('The peer chose a method of encryption that we did not offer.');
   return { ciphers: selected & RC4 ? { sending, receiving } : undefined, initial: new Uint8Array() };
@@ -77,12 +77,12 @@ export function* respond(
     cipher(host, 'keyA', secret, infoHash),
     cipher(host, 'keyB', secret, infoHash),
   ];
-  if (!equalBytes(receiving.apply(yield VC.length), VC)) throw failure('The peer used the wrong key.');
+  if (!equalBytes(receiving.apply(yield vc.length), vc)) throw failure('The peer used the wrong key.');
   const offered = yield* readMethods(receiving);
   const selected = allowsPlain && offered & PLAIN ? PLAIN : offered & RC4;
   if (selected === 0) throw failure('The peer offered no acceptable method of encryption.');
   const initial = receiving.apply(yield lengthIn(receiving.apply(yield 2)));
-  send(sending.apply(concatBytes([VC, Uint8Array.of(0, 0, 0, selected, 0, 0)])));
+  send(sending.apply(concatBytes([vc, Uint8Array.of(0, 0, 0, selected, 0, 0)])));
   return { ciphers: selected === RC4 ? { sending, receiving } : undefined, initial };
 }
 
@@ -105,15 +105,15 @@ function sendKey({ random }: Side['host'], send: Side['send']): bigint {
 function secretOf(theirKey: Uint8Array, exponent: bigint): Uint8Array {
   const base = toNumber(theirKey);
   // With these keys, everybody would know the secret.
-  if (base < 2n || base > PRIME - 2n) throw failure('The peer sent an invalid key.');
+  if (base < 2n || base > prime - 2n) throw failure('The peer sent an invalid key.');
   return toKey(power(base, exponent));
 }
 
 function power(base: bigint, exponent: bigint): bigint {
   let result = 1n;
   for (const bit of exponent.toString(2)) {
-    result = (result * result) % PRIME;
-    if (bit === '1') result = (result * base) % PRIME;
+    result = (result * result) % prime;
+    if (bit === '1') result = (result * base) % prime;
   }
   return result;
 }

@@ -6,9 +6,9 @@
  */
 import type { Address } from './host.ts';
 
-const MAPPED_IPV4_PREFIX = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+const mappedIpv4Prefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 /** Rejects leading zeros: some parsers read them as octal and others as decimal. */
-const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)$/;
+const ipv4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)$/;
 
 /**
  * Parses an IP literal into 4 or 16 bytes. Returns undefined if it is invalid or has a scope (`%eth0`) or
@@ -20,7 +20,7 @@ export function parseIp(host: string): Uint8Array | undefined {
 
 /** Returns the IP version, or undefined if `host` is not an IP literal. */
 export function addressFamily(host: string): 4 | 6 | undefined {
-  if (IPV4.test(host)) return 4;
+  if (ipv4.test(host)) return 4;
   return host.includes(':') && parseIpv6(host) !== undefined ? 6 : undefined;
 }
 
@@ -28,7 +28,7 @@ export function addressFamily(host: string): 4 | 6 | undefined {
 export function formatIp(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join('.');
   if (bytes.length !== 16) throw new RangeError(`an IP address has 4 or 16 bytes, not ${bytes.length}`);
-  if (MAPPED_IPV4_PREFIX.every((byte, index) => byte === bytes[index])) return bytes.subarray(12).join('.');
+  if (mappedIpv4Prefix.every((byte, index) => byte === bytes[index])) return bytes.subarray(12).join('.');
   const groups: number[] = [];
   for (let at = 0; at < 16; at += 2) groups.push((bytes[at]! << 8) | bytes[at + 1]!);
   const { start, length } = longestZeroRun(groups);
@@ -83,7 +83,7 @@ export function decodeCompactAddresses(bytes: Uint8Array, family: 4 | 6): Addres
 }
 
 function parseIpv4(text: string): Uint8Array | undefined {
-  return IPV4.test(text) ? new Uint8Array(text.split('.').map(Number)) : undefined;
+  return ipv4.test(text) ? new Uint8Array(text.split('.').map(Number)) : undefined;
 }
 
 function parseIpv6(text: string): Uint8Array | undefined {

@@ -10,7 +10,7 @@ export interface GenerateFileOptions {
   readonly signal: AbortSignal;
 }
 
-const chunkBytes = 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 
 /**
  * Writes a file whose bytes depend only on the seed. If the file exists, continues at its end. Rejects with
@@ -24,7 +24,7 @@ export async function generateFile(
   let haveBytes = (await files.stat(path))?.sizeBytes ?? 0;
   while (haveBytes < lengthBytes) {
     signal.throwIfAborted();
-    const start = haveBytes - (haveBytes % chunkBytes);
+    const start = haveBytes - (haveBytes % CHUNK_BYTES);
     const key = compute.hash('sha256', new TextEncoder().encode(`${seed}/${start}`));
     const bytes = chunkOf(key).subarray(haveBytes - start, lengthBytes - start);
     haveBytes += bytes.length;
@@ -37,8 +37,8 @@ export async function generateFile(
 function chunkOf(key: Uint8Array): Uint8Array {
   const state = new DataView(key.buffer, key.byteOffset);
   let [a, b, c, counter] = [state.getInt32(0), state.getInt32(4), state.getInt32(8), state.getInt32(12)];
-  const chunk = new DataView(new ArrayBuffer(chunkBytes));
-  for (let offset = 0; offset < chunkBytes; offset += 4) {
+  const chunk = new DataView(new ArrayBuffer(CHUNK_BYTES));
+  for (let offset = 0; offset < CHUNK_BYTES; offset += 4) {
     const word = (a + b + counter) | 0;
     counter = (counter + 1) | 0;
     a = b ^ (b >>> 9);

@@ -460,7 +460,7 @@ export interface PieceBuffer {
 
 export type HashAlgorithm = 'sha1' | 'sha256';
 
-export const DIGEST_BYTES: Readonly<Record<HashAlgorithm, number>> = { sha1: 20, sha256: 32 };
+export const digestBytes: Readonly<Record<HashAlgorithm, number>> = { sha1: 20, sha256: 32 };
 
 export interface Compute {
   /** Hashes a small message synchronously. Use `Content` to hash payload. */

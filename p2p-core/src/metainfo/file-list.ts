@@ -53,7 +53,7 @@ const MAX_PATH_BYTES = 4096;
 /** Max total path components. Checking more would block the event loop for seconds. */
 export const MAX_NAMES = 600_000;
 /** Limits on the sum of `nestingCost`. They allow 100,000 paths with seven levels and 200 characters. */
-const NESTING_BUDGET = { base: 10_000_000, perFile: 3_000, max: 150_000_000 };
+const nestingBudget = { base: 10_000_000, perFile: 3_000, max: 150_000_000 };
 /** BitComet marks padding by this name, not by an attribute. */
 const BITCOMET_PADDING = '_____padding_file_';
 
@@ -135,7 +135,7 @@ function readEntries(files: BencodeValue, root: string): Entry[] {
   const list = listOf(files);
   if (list === undefined || list.length === 0) throw invalidInfo("'files' is empty or not a list");
   const entries: Entry[] = [];
-  const budget = Math.min(NESTING_BUDGET.max, NESTING_BUDGET.base + NESTING_BUDGET.perFile * list.length);
+  const budget = Math.min(nestingBudget.max, nestingBudget.base + nestingBudget.perFile * list.length);
   let [names, cost] = [0, 0];
   for (const [index, item] of list.entries()) {
     const file = dictOf(item);

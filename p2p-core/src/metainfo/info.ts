@@ -4,7 +4,7 @@
  */
 
 import { equalBytes, toHex } from '../bytes.ts';
-import { type Compute, DIGEST_BYTES } from '../host/host.ts';
+import { type Compute, digestBytes } from '../host/host.ts';
 import {
   type BencodeDict,
   BencodeError,
@@ -63,7 +63,7 @@ export const MAX_INFO_BYTES = 10_000_000;
 /** Each piece must fit in memory, and no client creates larger ones. */
 export const MAX_PIECE_LENGTH = 256 * 1024 * 1024;
 /** As many as the largest v1 dictionary can have. A tiny v2 dictionary could claim any number. */
-const MAX_PIECES = MAX_INFO_BYTES / DIGEST_BYTES.sha1;
+const MAX_PIECES = MAX_INFO_BYTES / digestBytes.sha1;
 
 /**
  * Parses and hashes an info dictionary. The result references `infoBytes`, so do not modify them afterwards.
@@ -95,7 +95,7 @@ export function parseInfo(
   if (!Number.isSafeInteger(length)) throw invalidInfo('the total size of its files is too large');
   if (length === 0) throw invalidInfo('its files are all empty');
   const pieceCount = Math.ceil(length / pieceLength);
-  const hashBytes = pieceCount * DIGEST_BYTES.sha1;
+  const hashBytes = pieceCount * digestBytes.sha1;
   if (format !== 'v2' && pieceHashes.length !== hashBytes) {
     throw invalidInfo(
       `${length} bytes need ${pieceCount} pieces, so 'pieces' must have ${hashBytes} bytes, not ${pieceHashes.length}`,
@@ -130,7 +130,7 @@ function isSorted(value: BencodeValue): boolean {
 }
 
 /** Shortens a v2 infohash to the 20 bytes that peers, trackers and the DHT use. */
-export const wireHashOf = (infoHashV2: Uint8Array): Uint8Array => infoHashV2.slice(0, DIGEST_BYTES.sha1);
+export const wireHashOf = (infoHashV2: Uint8Array): Uint8Array => infoHashV2.slice(0, digestBytes.sha1);
 
 /** Whether `infoHash` (20 bytes) is the v1 or the v2 name of this info dictionary. */
 export function matchesInfoHash(

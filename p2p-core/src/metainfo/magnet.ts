@@ -38,7 +38,7 @@ const V2_TOPIC = 'urn:btmh:';
 /** The start of a multihash: SHA-256, 32 bytes. */
 const SHA256_PREFIX = '1220';
 /** Pairs of characters that may surround a pasted link. */
-const WRAPPINGS = ['""', "''", '<>'];
+const wrappings = ['""', "''", '<>'];
 
 /**
  * Parses a magnet link with a v1 infohash, a v2 infohash or both. Ignores unknown parameters, and warns about
@@ -148,7 +148,7 @@ function encodeValue(text: string): string {
 }
 
 function unwrap(text: string): string {
-  const isWrapped = text.length > 1 && WRAPPINGS.includes(text[0]! + text.at(-1)!);
+  const isWrapped = text.length > 1 && wrappings.includes(text[0]! + text.at(-1)!);
   return isWrapped ? text.slice(1, -1).trim() : text;
 }
 

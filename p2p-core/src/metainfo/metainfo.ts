@@ -40,7 +40,7 @@ export interface Metainfo {
 
 export const MAX_TORRENT_BYTES = 10_000_000;
 /** Prefixes of files that users often mistake for torrents. */
-const MISTAKES: readonly (readonly [start: string, advice: string])[] = [
+const mistakes: readonly (readonly [start: string, advice: string])[] = [
   ['<', 'It is a web page. Download the torrent again.'],
   ['magnet:', 'It contains a magnet link. Use the link instead of the file.'],
   ['\x1f\x8b', 'It is compressed. Unpack it with gunzip.'],
@@ -122,7 +122,7 @@ function decodeTorrent(bytes: Uint8Array): DecodedBencode {
   if (bytes.length === 0) throw new MetainfoError('empty', 'The torrent file is empty.');
   if (bytes[0] !== DICTIONARY_START) {
     const start = String.fromCharCode(...bytes.subarray(0, 16)).trimStart();
-    const advice = MISTAKES.find(([mistake]) => start.startsWith(mistake))?.[1];
+    const advice = mistakes.find(([mistake]) => start.startsWith(mistake))?.[1];
     throw new MetainfoError(
       'not-a-torrent',
       advice === undefined

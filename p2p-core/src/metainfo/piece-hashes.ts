@@ -3,7 +3,7 @@
  * Merkle root per file, and the hashes of the file's pieces (its piece layer) come separately (BEP 52).
  */
 import { concatBytes, equalBytes, toHex } from '../bytes.ts';
-import { type Compute, DIGEST_BYTES } from '../host/host.ts';
+import { type Compute, digestBytes } from '../host/host.ts';
 import { ceilLog2 } from '../host/math.ts';
 import { LEAF_BYTES, MerkleTree, NODE_BYTES, type PieceAlgorithm } from '../host/merkle.ts';
 import { type BencodeValue, bytesOf, dictOf, type EncodableValue } from '../wire/bencode.ts';
@@ -21,7 +21,7 @@ export interface PieceHash {
 /** A hybrid torrent is checked with its v1 hashes. A v2 torrent must have no `missingLayers`. */
 export function pieceHashAt(info: TorrentInfo, index: number): PieceHash {
   if (info.format !== 'v2') {
-    const digest = info.pieceHashes.subarray(index * DIGEST_BYTES.sha1, (index + 1) * DIGEST_BYTES.sha1);
+    const digest = info.pieceHashes.subarray(index * digestBytes.sha1, (index + 1) * digestBytes.sha1);
     return { algorithm: 'sha1', digest, length: pieceLengthAt(info, index) };
   }
   const { files, layers } = info.v2!;

@@ -18,14 +18,14 @@ const SHORTENED_BYTES = 240;
 /** Truncation preserves extensions up to this length. */
 const MAX_EXTENSION_LENGTH = 16;
 
-const FORBIDDEN_EVERYWHERE = /[/\0]/g;
+const forbiddenEverywhere = /[/\0]/g;
 /** Reserved characters, control characters, and marks that change the direction of text or are invisible. */
-const FORBIDDEN_ON_WINDOWS =
+const forbiddenOnWindows =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match control characters
   /[/\\<>:"|?*\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g;
-const WINDOWS_DEVICE = /^(con|prn|aux|nul|conin\$|conout\$|com[0-9¹²³]|lpt[0-9¹²³])(?=[ .]|$)/i;
+const windowsDevice = /^(con|prn|aux|nul|conin\$|conout\$|com[0-9¹²³]|lpt[0-9¹²³])(?=[ .]|$)/i;
 /** Simple ASCII names, which need no character replacement or Unicode normalization. */
-const PLAIN = /^[\w()-]*$/;
+const plain = /^[\w()-]*$/;
 
 /** Sanitizes one path component. Returns `_` if nothing remains. */
 export function safeComponent(name: string, rules: NameRules): string {
@@ -36,12 +36,12 @@ export function safeComponent(name: string, rules: NameRules): string {
 }
 
 function allowedName(name: string, rules: NameRules): string {
-  if (PLAIN.test(name)) return rules === 'windows' && WINDOWS_DEVICE.test(name) ? `_${name}` : name;
-  if (rules === 'linux') return name.replace(FORBIDDEN_EVERYWHERE, '_');
+  if (plain.test(name)) return rules === 'windows' && windowsDevice.test(name) ? `_${name}` : name;
+  if (rules === 'linux') return name.replace(forbiddenEverywhere, '_');
   const text = name.toWellFormed();
-  if (rules === 'macos') return text.replace(FORBIDDEN_EVERYWHERE, '_');
-  const safe = text.replace(FORBIDDEN_ON_WINDOWS, '_');
-  return WINDOWS_DEVICE.test(safe) ? `_${safe}` : safe;
+  if (rules === 'macos') return text.replace(forbiddenEverywhere, '_');
+  const safe = text.replace(forbiddenOnWindows, '_');
+  return windowsDevice.test(safe) ? `_${safe}` : safe;
 }
 
 /** Windows ignores dots and spaces at the end of a name. */
@@ -113,7 +113,7 @@ function makeUnique(paths: readonly (readonly string[])[], keyOf: (name: string)
 /** Returns the same key for names that differ only by case or Unicode normalization. */
 function comparisonKey(name: string): string {
   // Fast path for the common case.
-  if (PLAIN.test(name)) return name.toLowerCase();
+  if (plain.test(name)) return name.toLowerCase();
   return name.normalize('NFC').toUpperCase().toLowerCase().normalize('NFC');
 }
 

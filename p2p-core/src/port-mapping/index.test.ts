@@ -4,7 +4,7 @@ import type { UdpHandler } from '../host/host.ts';
 import { PortMapping } from './index.ts';
 import type { MapperHost, Protocol } from './mapper.ts';
 
-const gateway = '192.168.1.1';
+const GATEWAY = '192.168.1.1';
 
 /** A router that grants port 50006 for TCP and 50017 for UDP. */
 function start(protocols: readonly [Protocol, ...Protocol[]], settings: Partial<typeof router> = {}) {
@@ -19,14 +19,14 @@ function start(protocols: readonly [Protocol, ...Protocol[]], settings: Partial<
       else router.mapped.add(protocol);
       response[1] = 0x81;
       response.writeUInt16BE(50_000 + request[36]!, 42);
-      if (router.responds) setTimeout(onMessage, 1, response, { host: gateway, port: 5351 });
+      if (router.responds) setTimeout(onMessage, 1, response, { host: GATEWAY, port: 5351 });
     },
   });
   const setTimer = (ms: number, callback: () => void) => {
     const timer = setTimeout(callback, ms);
     return { cancel: () => clearTimeout(timer) };
   };
-  const net = { bindUdp, defaultRoute: async () => ({ gateway, localHost: '192.168.1.2' }) };
+  const net = { bindUdp, defaultRoute: async () => ({ gateway: GATEWAY, localHost: '192.168.1.2' }) };
   const host = { clock: { setTimer }, random: { bytes: (length: number) => new Uint8Array(length) }, net };
   return new PortMapping(host as unknown as MapperHost, { host: '0.0.0.0', port: 6881 }, protocols);
 }

@@ -18,7 +18,7 @@ import { upnpMapper } from './upnp.ts';
 const LIFETIME_SECONDS = 7_200;
 /** Max interval between attempts. It bounds the outage after a router restart or a change of network. */
 const MAX_INTERVAL_MS = 5 * 60_000;
-const RETRY: Backoff = { firstMs: 10_000, maxMs: MAX_INTERVAL_MS };
+const retry: Backoff = { firstMs: 10_000, maxMs: MAX_INTERVAL_MS };
 const MIN_INTERVAL_MS = 2_000;
 /** Max delay that removing the mappings adds to `close`. */
 const REMOVE_TIMEOUT_MS = 500;
@@ -121,7 +121,7 @@ export class PortMapping implements PortMappingStatus {
       const seconds = await this.#renew();
       if (this.publicPort !== before) for (const restart of this.#onPortChange) restart();
       failures = seconds === undefined ? failures + 1 : 0;
-      const wantedMs = seconds === undefined ? backoffMs(RETRY, failures - 1) : seconds * 500;
+      const wantedMs = seconds === undefined ? backoffMs(retry, failures - 1) : seconds * 500;
       const waitMs = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, wantedMs));
       await sleep(this.#host.clock, waitMs, signal).catch(() => undefined);
     }

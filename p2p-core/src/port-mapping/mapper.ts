@@ -22,7 +22,7 @@ export type Grant = Pick<MapRequest, 'externalPort' | 'lifetimeSeconds'>;
 export type Mapper = (request: MapRequest, signal: AbortSignal) => Promise<Grant>;
 
 /** The wait after each try. */
-const WAITS_MS = [250, 500, 750];
+const waitsMs = [250, 500, 750];
 
 /** Sends `message` to `targets` until `read` accepts a datagram. Ignores all senders except the router. */
 export async function askRouter<T>(
@@ -38,7 +38,7 @@ export async function askRouter<T>(
     if (answer !== undefined) answered.abort();
   });
   const end = AbortSignal.any([signal, answered.signal]);
-  for (const waitMs of WAITS_MS) {
+  for (const waitMs of waitsMs) {
     if (end.aborted) break;
     for (const target of question.targets) socket.send(question.message, target);
     await sleep(clock, waitMs, end).catch(() => undefined);

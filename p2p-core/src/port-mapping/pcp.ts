@@ -8,8 +8,8 @@ import { askRouter, type Grant, type Mapper, type MapperHost, type MapRequest } 
 const SERVER_PORT = 5351;
 const PCP_VERSION = 2;
 const PCP_MAP = 1;
-const IP_PROTOCOLS = { TCP: 6, UDP: 17 };
-const PMP_OPCODES = { UDP: 1, TCP: 2 };
+const ipProtocols = { TCP: 6, UDP: 17 };
+const pmpOpcodes = { UDP: 1, TCP: 2 };
 const RESPONSE_BIT = 0x80;
 
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -48,7 +48,7 @@ function encodePcp(request: MapRequest, localHost: string, nonce: Uint8Array): U
   view.setUint32(4, request.lifetimeSeconds);
   bytes.set(parseIp(`::ffff:${localHost}`)!, 8);
   bytes.set(nonce, 24);
-  bytes[36] = IP_PROTOCOLS[request.protocol];
+  bytes[36] = ipProtocols[request.protocol];
   view.setUint16(40, request.internalPort);
   view.setUint16(42, request.externalPort);
   bytes.set(parseIp('::ffff:0.0.0.0')!, 44);
@@ -68,7 +68,7 @@ export function decodePcp(response: Uint8Array, sent: Uint8Array): Grant | 'refu
 function encodeNatPmp(request: MapRequest): Uint8Array {
   const bytes = new Uint8Array(12);
   const view = viewOf(bytes);
-  bytes[1] = PMP_OPCODES[request.protocol];
+  bytes[1] = pmpOpcodes[request.protocol];
   view.setUint16(4, request.internalPort);
   view.setUint16(6, request.externalPort);
   view.setUint32(8, request.lifetimeSeconds);

@@ -3,17 +3,17 @@ import { HostError, type HttpInit } from '../host/host.ts';
 import type { Route } from '../host/uplink.ts';
 import { askRouter, type Mapper, type MapperHost } from './mapper.ts';
 
-const SSDP_GROUP = { host: '239.255.255.250', port: 1900 };
+const ssdpGroup = { host: '239.255.255.250', port: 1900 };
 /** Devices of version 2 respond to this search too. */
-const SEARCH = [
+const search = [
   'M-SEARCH * HTTP/1.1',
-  `HOST: ${SSDP_GROUP.host}:${SSDP_GROUP.port}`,
+  `HOST: ${ssdpGroup.host}:${ssdpGroup.port}`,
   'MAN: "ssdp:discover"',
   'MX: 1',
   'ST: urn:schemas-upnp-org:device:InternetGatewayDevice:1',
   '\r\n',
 ].join('\r\n');
-const CONNECTION_SERVICE = /^urn:schemas-upnp-org:service:WAN(IP|PPP)Connection:\d$/;
+const connectionService = /^urn:schemas-upnp-org:service:WAN(IP|PPP)Connection:\d$/;
 const ONLY_PERMANENT_LEASES = '725';
 /** Max attempts to find an external port that is free and allowed. */
 const PORT_TRIES = 4;
@@ -63,8 +63,8 @@ export function upnpMapper(host: MapperHost, route: Route): Mapper {
 }
 
 async function findServices(host: MapperHost, route: Route, signal: AbortSignal): Promise<Service[]> {
-  const message = new TextEncoder().encode(SEARCH);
-  const targets = [SSDP_GROUP, { ...SSDP_GROUP, host: route.gateway }];
+  const message = new TextEncoder().encode(search);
+  const targets = [ssdpGroup, { ...ssdpGroup, host: route.gateway }];
   const read = (response: Uint8Array) => decodeLocation(response, route.gateway);
   const location = await askRouter(host, route, { message, targets, read }, signal);
   return decodeServices((await fetchText(host, location, { signal })).text, location);
@@ -82,7 +82,7 @@ export function decodeServices(xml: string, location: string): Service[] {
   const base = urlAt(hostname, textOf(xml, 'URLBase')) ?? location;
   const services = xml.split('</service>').flatMap((part) => {
     const type = textOf(part, 'serviceType');
-    const url = CONNECTION_SERVICE.test(type) && urlAt(hostname, textOf(part, 'controlURL'), base);
+    const url = connectionService.test(type) && urlAt(hostname, textOf(part, 'controlURL'), base);
     return url ? [{ type, url }] : [];
   });
   return services.slice(0, 4);

@@ -7,7 +7,7 @@ const FIRST_BAN_MS = 3_600_000;
 export const MAX_BAN_MS = 7 * 24 * 3_600_000;
 const PAROLE_MS = MAX_BAN_MS;
 /** A ban that ends early still lasts 2 s the first time, then 8 s, and from then on 15 s. */
-const MIN_BAN_MS = [2_000, 8_000, 15_000];
+const minBanMs = [2_000, 8_000, 15_000];
 export const MAX_BANS = 10_000;
 
 export interface Ban {
@@ -45,7 +45,7 @@ export class Bans {
   endEarly(peer: PeerName, nowMs: number): void {
     if (!this.isBanned(peer, nowMs)) return;
     const ban = this.#last.get(peer)!;
-    const minMs = MIN_BAN_MS[ban.count - 1] ?? MIN_BAN_MS.at(-1)!;
+    const minMs = minBanMs[ban.count - 1] ?? minBanMs.at(-1)!;
     if (nowMs - ban.sinceMs >= minMs) this.put({ ...ban, untilMs: nowMs });
   }
 

@@ -11,7 +11,7 @@ export interface Account {
   readonly sent: number;
 }
 
-const EMPTY: Account = { received: 0, sent: 0 };
+const empty: Account = { received: 0, sent: 0 };
 
 export class Ledger {
   readonly #accounts = new Map<PeerName, Account & { readonly atMs: number }>();
@@ -22,7 +22,7 @@ export class Ledger {
 
   accountOf(peer: PeerName, nowMs: number): Account {
     const account = this.#accounts.get(peer);
-    if (account === undefined) return EMPTY;
+    if (account === undefined) return empty;
     const decay = 0.5 ** ((nowMs - account.atMs) / HALF_LIFE_MS);
     return { received: account.received * decay, sent: account.sent * decay };
   }

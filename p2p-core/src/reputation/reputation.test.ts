@@ -3,7 +3,7 @@ import type { Clock } from '../host/host.ts';
 import { MAX_BANS } from './bans.ts';
 import { MAX_ACCOUNTS } from './ledger.ts';
 import { peerNameOf, subnetOf } from './peer-name.ts';
-import { createEigenTrust, REPUTATION_POLICIES } from './policies/index.ts';
+import { createEigenTrust, reputationPolicies } from './policies/index.ts';
 import { Reputation } from './reputation.ts';
 import { MAX_WITNESSES } from './witnesses.ts';
 
@@ -15,7 +15,7 @@ const at = (host: string) => ({ host, port: 6881 });
 const hosts = (count: number, prefix = '10.9') =>
   Array.from({ length: count }, (_, n) => `${prefix}.${n >> 8}.${n & 255}`);
 
-function makeNode(policy = REPUTATION_POLICIES.shares, startMs = 100 * WEEK) {
+function makeNode(policy = reputationPolicies.shares, startMs = 100 * WEEK) {
   const time = { nowMs: 0, startMs };
   const clock = { now: () => time.nowMs, wallTime: () => time.startMs + time.nowMs } as Clock;
   const node = new Reputation({ clock, policy });
@@ -51,7 +51,7 @@ describe('priorities', () => {
   ] as const)(
     '%s gives %d KiB to a peer that gave 100 and is one of two that a witness names',
     (name, kib) => {
-      const { node, report, totalKib } = makeNode(REPUTATION_POLICIES[name]);
+      const { node, report, totalKib } = makeNode(reputationPolicies[name]);
       node.recordTransfer(ANN, { received: 784 * KIB });
       node.recordTransfer(BOB, { received: 100 * KIB });
       report(ANN, [BOB, CAT]);

@@ -36,7 +36,7 @@ const MAX_MEMBERS = 128;
 /** Upper limit for terms, versions, generations and incarnations. Normal operation never reaches it. */
 export const MAX_COUNT = 2 ** 48;
 
-const SLOT_NAME = /^[\x21-\x7e]{1,64}$/;
+const slotName = /^[\x21-\x7e]{1,64}$/;
 
 /** Throws RingError `bad-configuration`, which describes the first problem found. */
 export function checkConfiguration(configuration: RingConfiguration): void {
@@ -48,7 +48,7 @@ export function checkConfiguration(configuration: RingConfiguration): void {
   const slots = new Set<string>();
   for (const member of configuration.members) {
     const name = formatMember(member);
-    if (!SLOT_NAME.test(member.slot))
+    if (!slotName.test(member.slot))
       throw bad(`slot "${member.slot}" is not 1 to 64 visible ASCII characters`);
     if (slots.has(member.slot)) throw bad(`slot ${member.slot} appears twice`);
     slots.add(member.slot);

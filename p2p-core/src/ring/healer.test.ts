@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { Healer } from './healer.ts';
-import { DEFAULT_TIMING } from './timing.ts';
+import { defaultTiming } from './timing.ts';
 
 const death = { slot: 'b', generation: 2, reason: 'exit 137', cause: 'evidence' as const };
 
 function leadingHealer(): Healer {
-  const healer = new Healer(DEFAULT_TIMING, (slot) => slot === 'b');
+  const healer = new Healer(defaultTiming, (slot) => slot === 'b');
   healer.lead(4);
   return healer;
 }
 
 describe('the healer', () => {
   it('requests redeployments only on the leader', () => {
-    const healer = new Healer(DEFAULT_TIMING, (slot) => slot === 'b');
+    const healer = new Healer(defaultTiming, (slot) => slot === 'b');
     expect(healer.wake(0, [death])).toEqual([]);
     healer.lead(4);
     expect(healer.wake(0, [death])).toEqual([

@@ -48,8 +48,8 @@ const MAX_CASES = 4_096;
 const MAX_IN_FLIGHT = 16;
 /** A request costs many tokens, so that refills are whole numbers and cause no rounding errors. */
 const REQUEST_COST = 1_000;
-const REQUEST_RATE: Rate = { perSecond: 8 * REQUEST_COST, burst: 24 * REQUEST_COST };
-const NOTHING: readonly HealerOutput[] = [];
+const requestRate: Rate = { perSecond: 8 * REQUEST_COST, burst: 24 * REQUEST_COST };
+const nothing: readonly HealerOutput[] = [];
 
 interface Case {
   death: SlotDeath;
@@ -65,7 +65,7 @@ export class Healer {
   #term: number | undefined;
   #request = 0;
   #inFlight = 0;
-  readonly #requests = new TokenBucket(REQUEST_RATE, Number.NEGATIVE_INFINITY);
+  readonly #requests = new TokenBucket(requestRate, Number.NEGATIVE_INFINITY);
   /** The earliest time at which the rate allows another request. */
   #allowedMs = Number.NEGATIVE_INFINITY;
 
@@ -99,7 +99,7 @@ export class Healer {
 
   /** `deaths` must list all current deaths. The healer forgets any that are missing. */
   wake(now: number, deaths: readonly SlotDeath[]): readonly HealerOutput[] {
-    if (this.#term === undefined || (this.#cases.size === 0 && deaths.length === 0)) return NOTHING;
+    if (this.#term === undefined || (this.#cases.size === 0 && deaths.length === 0)) return nothing;
     this.#track(now, deaths);
     const outputs: HealerOutput[] = [];
     for (const item of this.#due(now)) {

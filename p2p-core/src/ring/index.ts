@@ -16,4 +16,4 @@ export type { DeathCause, MemberId, MemberState } from './member.ts';
 export type { RingKeys } from './messages.ts';
 export { type Authority, createRing, type Ring, type RingComponents, type RingOptions } from './ring.ts';
 export type { DropCause, RingMemberStatus, RingStatus } from './step.ts';
-export { DEFAULT_TIMING, type RingTiming } from './timing.ts';
+export { defaultTiming, type RingTiming } from './timing.ts';

@@ -29,9 +29,9 @@ export interface Acceptance {
   readonly newest: boolean;
 }
 
-const SEEN: Acceptance = { fresh: false, newest: false };
-const LATE: Acceptance = { fresh: true, newest: false };
-const NEWEST: Acceptance = { fresh: true, newest: true };
+const seen: Acceptance = { fresh: false, newest: false };
+const late: Acceptance = { fresh: true, newest: false };
+const newestTimestamps: Acceptance = { fresh: true, newest: true };
 
 /**
  * Rejects replayed and duplicated datagrams from one sender, but accepts reordered ones. It stores the most
@@ -50,13 +50,13 @@ export class ReplayWindow {
    */
   accept(sequence: number): Acceptance {
     const newest = sequence > this.#newest;
-    if (!newest && (sequence <= this.#floor || this.#recent.includes(sequence))) return SEEN;
+    if (!newest && (sequence <= this.#floor || this.#recent.includes(sequence))) return seen;
     const oldest = this.#recent[this.#next];
     if (oldest !== undefined && oldest > this.#floor) this.#floor = oldest;
     this.#recent[this.#next] = sequence;
     this.#next = (this.#next + 1) % ReplayWindow.size;
-    if (!newest) return LATE;
+    if (!newest) return late;
     this.#newest = sequence;
-    return NEWEST;
+    return newestTimestamps;
   }
 }

@@ -54,7 +54,7 @@ const PAUSE_FRACTION = 1 / 2;
 const MIN_SLEEP_MS = 1;
 /** Sequence numbers reserved for each start. A process never sends this many datagrams. */
 const DATAGRAMS_PER_START = 2 ** 32;
-const NOTHING: readonly RingOutput[] = [];
+const nothing: readonly RingOutput[] = [];
 
 export class RingMachine {
   readonly #self: MemberId;
@@ -127,7 +127,7 @@ export class RingMachine {
     }
     this.#dueMs = this.#isActive ? this.#nextDueMs(now) : Number.POSITIVE_INFINITY;
     const outputs = this.#outputs;
-    if (outputs.length === 0) return NOTHING;
+    if (outputs.length === 0) return nothing;
     this.#outputs = [];
     return outputs;
   }

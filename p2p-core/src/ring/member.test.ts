@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Claim, outranks, STANDINGS } from './member.ts';
+import { type Claim, outranks, standings } from './member.ts';
 
 const member = { slot: 'a', generation: 1 };
 const claim: fc.Arbitrary<Claim> = fc
-  .tuple(fc.integer({ min: 0, max: 4 }), fc.constantFrom(...STANDINGS))
+  .tuple(fc.integer({ min: 0, max: 4 }), fc.constantFrom(...standings))
   .map(([incarnation, standing]) => ({ member, incarnation, standing }));
 
 describe('claims about a member', () => {

@@ -21,8 +21,8 @@ export type DeathCause = 'evidence' | 'silence';
  * Member states in order of severity. `silent` means dead by silence, and `dead` means dead by evidence. The
  * wire format uses the index.
  */
-export const STANDINGS = ['alive', 'suspect', 'silent', 'dead', 'left'] as const;
-export type Standing = (typeof STANDINGS)[number];
+export const standings = ['alive', 'suspect', 'silent', 'dead', 'left'] as const;
+export type Standing = (typeof standings)[number];
 
 /** A gossiped statement about a member's state. */
 export interface Claim {
@@ -41,7 +41,7 @@ export function outranks(
   held: Pick<Claim, 'incarnation' | 'standing'>,
 ): boolean {
   if (claim.incarnation !== held.incarnation) return claim.incarnation > held.incarnation;
-  return STANDINGS.indexOf(claim.standing) > STANDINGS.indexOf(held.standing);
+  return standings.indexOf(claim.standing) > standings.indexOf(held.standing);
 }
 
 export function stateOf(standing: Standing): MemberState {

@@ -6,7 +6,7 @@ import { Detector } from './detection/detector.ts';
 import type { Claim } from './member.ts';
 import { createDatagramCodec, type Envelope, MAX_DATAGRAM_BYTES, type RingMessage } from './messages.ts';
 import { mulberry32 } from './testing/world.ts';
-import { DEFAULT_TIMING } from './timing.ts';
+import { defaultTiming } from './timing.ts';
 
 const compute: Compute = {
   hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
@@ -189,7 +189,7 @@ describe('datagrams', () => {
     const configuration = { version: 1, members };
     const detector = new Detector(
       { random: { float: mulberry32(1), bytes: (length) => new Uint8Array(length) } },
-      { self: members[0]!, configuration, timing: DEFAULT_TIMING, connectForEvidence: false },
+      { self: members[0]!, configuration, timing: defaultTiming, connectForEvidence: false },
     );
     const max = 2 ** 48 - 1;
     members.slice(2).forEach((about, index) => {

@@ -16,7 +16,7 @@ import {
   listOf,
 } from '../wire/bencode.ts';
 import { isCount, MAX_COUNT } from './configuration.ts';
-import { type Claim, type MemberId, STANDINGS } from './member.ts';
+import { type Claim, type MemberId, standings } from './member.ts';
 
 /** Small enough to avoid IP fragmentation on common networks. */
 export const MAX_DATAGRAM_BYTES = 1_200;
@@ -171,7 +171,7 @@ function idOf({ slot, generation }: MemberId): [string, number] {
 }
 
 function toList({ member, incarnation, standing, accuser, silentMs }: Claim) {
-  const claim = [...idOf(member), incarnation, STANDINGS.indexOf(standing)];
+  const claim = [...idOf(member), incarnation, standings.indexOf(standing)];
   // Round down, so that a silence is never overestimated.
   return accuser === undefined ? claim : [...claim, ...idOf(accuser), Math.floor(silentMs ?? 0)];
 }
@@ -254,7 +254,7 @@ function claimOf(value: BencodeValue): Claim | undefined {
   if (list?.length !== 4 && list?.length !== 7) return undefined;
   const member = memberOf(list.slice(0, 2));
   const incarnation = countOf(list[2]);
-  const standing = STANDINGS[countOf(list[3]) ?? -1];
+  const standing = standings[countOf(list[3]) ?? -1];
   if (member === undefined || incarnation === undefined || standing === undefined) return undefined;
   const claim = { member, incarnation, standing };
   const accusing = standing === 'suspect' || standing === 'silent';

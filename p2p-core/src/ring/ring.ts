@@ -18,7 +18,7 @@ import { RingMachine } from './machine.ts';
 import type { MemberId } from './member.ts';
 import { createDatagramCodec, type DatagramCodec, RING_KEY_BYTES, type RingKeys } from './messages.ts';
 import type { RingInput, RingOutput, RingStatus } from './step.ts';
-import { DEFAULT_TIMING, type RingTiming } from './timing.ts';
+import { defaultTiming, type RingTiming } from './timing.ts';
 
 /**
  * The control API calls that the ring makes on behalf of this node. A rejected promise means that the control
@@ -98,7 +98,7 @@ export async function createRing(components: RingComponents, options: RingOption
   checkConfiguration(options.configuration);
   checkKeys(options);
   const store = new VoteStore(components.host, options);
-  const timing = { ...DEFAULT_TIMING, ...options.timing };
+  const timing = { ...defaultTiming, ...options.timing };
   const { clock } = components.host;
   const machine = new RingMachine(
     { random: components.host.random, lamport: components.lamport },

@@ -49,7 +49,7 @@ export interface RingTiming {
   readonly redeployReminderMs: number;
 }
 
-export const DEFAULT_TIMING: RingTiming = {
+export const defaultTiming: RingTiming = {
   probeIntervalMs: 500,
   probeTimeoutMs: 200,
   graceMs: 6_000,

@@ -13,11 +13,11 @@ import { decodeHashes, encodeHashes, MAX_LISTED, MAX_UPLOAD_BYTES } from './mess
 
 const CHECK_INTERVAL_MS = 1_000;
 const RENEWAL_INTERVAL_MS = 6 * 3_600_000;
-const RETRY: Backoff = { firstMs: CHECK_INTERVAL_MS, maxMs: 60_000 };
+const retry: Backoff = { firstMs: CHECK_INTERVAL_MS, maxMs: 60_000 };
 /** Number of index nodes that must acknowledge a torrent. */
 const COPIES = 2;
 /** Errors about one torrent. Sending it again would not help. */
-const FINAL_REFUSALS: readonly string[] = ['bad-message', 'private', 'too-large'];
+const finalRefusals: readonly string[] = ['bad-message', 'private', 'too-large'];
 
 /** The part of a `Node` that the announcer watches. */
 interface WatchedNode {
@@ -105,7 +105,7 @@ export class Announcer {
         target.failures = 0;
       } catch (error) {
         rethrowBugs(error);
-        target.retryAtMs = clock.now() + backoffMs(RETRY, target.failures++, random);
+        target.retryAtMs = clock.now() + backoffMs(retry, target.failures++, random);
       }
     }
     this.#isBusy = false;
@@ -141,7 +141,7 @@ export class Announcer {
     for (const info of unknown) {
       await post('/info', info.infoBytes).catch((error: unknown) => {
         rethrowBugs(error);
-        if (!FINAL_REFUSALS.includes(error.code)) throw error;
+        if (!finalRefusals.includes(error.code)) throw error;
       });
       answeredAtMs.set(info, nowMs);
     }

@@ -1,7 +1,7 @@
 import { HostError } from '../host/host.ts';
 
 /** The HTTP status of each error. */
-export const ERROR_STATUS = {
+export const errorStatus = {
   'bad-message': 400,
   private: 403,
   'too-large': 413,
@@ -11,7 +11,7 @@ export const ERROR_STATUS = {
   full: 507,
 } as const;
 
-export type IndexErrorCode = keyof typeof ERROR_STATUS;
+export type IndexErrorCode = keyof typeof errorStatus;
 
 /** A refused or failed index operation. Callers branch on `code`; `message` is for the user. */
 export class IndexError extends Error {

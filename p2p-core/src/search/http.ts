@@ -2,7 +2,7 @@
 import { concatBytes } from '../bytes.ts';
 import { formatAddress } from '../host/address.ts';
 import type { Address, Clock, Host } from '../host/host.ts';
-import { ERROR_STATUS, IndexError, type IndexErrorCode } from './errors.ts';
+import { errorStatus, IndexError, type IndexErrorCode } from './errors.ts';
 import { MAX_ANSWER_BYTES } from './messages.ts';
 
 /** A transfer fails after this much silence. A new connection recovers sooner than TCP's back-off does. */
@@ -30,7 +30,7 @@ export async function call(
     timer.cancel();
     const bytes = await readBody(clock, response, MAX_ANSWER_BYTES);
     if (response.ok) return bytes;
-    const code = Object.entries(ERROR_STATUS).find(([, status]) => status === response.status)?.[0];
+    const code = Object.entries(errorStatus).find(([, status]) => status === response.status)?.[0];
     throw new IndexError(
       (code ?? 'unavailable') as IndexErrorCode,
       `The index node answered with status ${response.status}.`,

@@ -8,7 +8,7 @@ import { IndexError } from './errors.ts';
 
 const DAY_MS = 24 * 3_600_000;
 /** Per address group. Bytes count because parsing 4 MiB of file names takes almost a second. */
-const DAILY_LIMIT = { uploads: 1_000, bytes: 64 * 2 ** 20 };
+const dailyLimit = { uploads: 1_000, bytes: 64 * 2 ** 20 };
 /** On a busy computer, parsing a larger torrent can silence a node until its cluster replaces it. */
 const MAX_FOREIGN_BYTES = 256 * 1024;
 const MAX_GROUPS = 100_000;
@@ -20,7 +20,7 @@ export class Quota {
   /** If set, only these hex infohashes are free for exempt addresses. */
   exemptTorrents: ReadonlySet<string> | undefined;
   readonly #clock: Clock;
-  readonly #usedToday = new Map<string, typeof DAILY_LIMIT>();
+  readonly #usedToday = new Map<string, typeof dailyLimit>();
   /** The address group of each running upload, or undefined if its sender is exempt. */
   readonly #running: (string | undefined)[] = [];
   readonly #maxRunning: number;
@@ -72,7 +72,7 @@ export class Quota {
     return this.#running.length < this.#maxRunning / 2 && own.length < MAX_RUNNING_PER_GROUP;
   }
 
-  #charge(group: string | undefined, cost: typeof DAILY_LIMIT): void {
+  #charge(group: string | undefined, cost: typeof dailyLimit): void {
     if (group === undefined) return;
     if (this.#clock.now() - this.#dayStartMs >= DAY_MS) {
       this.#dayStartMs = this.#clock.now();
@@ -81,7 +81,7 @@ export class Quota {
     const { uploads = 0, bytes = 0 } = this.#usedToday.get(group) ?? {};
     const used = { uploads: uploads + cost.uploads, bytes: bytes + cost.bytes };
     const hasEntry = this.#usedToday.has(group) || this.#usedToday.size < MAX_GROUPS;
-    if (!hasEntry || used.uploads > DAILY_LIMIT.uploads || used.bytes > DAILY_LIMIT.bytes)
+    if (!hasEntry || used.uploads > dailyLimit.uploads || used.bytes > dailyLimit.bytes)
       throw new IndexError('over-quota', 'Your network has added too much today. Try again tomorrow.');
     this.#usedToday.set(group, used);
   }

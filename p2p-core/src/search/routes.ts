@@ -2,7 +2,7 @@
 import type { Address, Host, HttpHandler } from '../host/host.ts';
 import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
 import { SerialQueue } from '../timing/serial-queue.ts';
-import { ERROR_STATUS, IndexError, rethrowBugs } from './errors.ts';
+import { errorStatus, IndexError, rethrowBugs } from './errors.ts';
 import { readBody } from './http.ts';
 import {
   decodeHashes,
@@ -38,9 +38,9 @@ export function createHandler(components: Components): HttpHandler {
     route({ ...components, writes }, request, remote).catch((error: unknown) => {
       rethrowBugs(error);
       if (error instanceof IndexError)
-        return new Response(error.message, { status: ERROR_STATUS[error.code] });
+        return new Response(error.message, { status: errorStatus[error.code] });
       // The error's own message would reveal a local path.
-      const status = error.code === 'disk-full' ? ERROR_STATUS.full : ERROR_STATUS.unavailable;
+      const status = error.code === 'disk-full' ? errorStatus.full : errorStatus.unavailable;
       return new Response('The index node cannot use its disk. Try another one.', { status });
     });
 }

@@ -10,7 +10,7 @@ import { decodeRows, encodeRows, infoNamed, rowOf } from './testing/index.ts';
 import { parseQuery } from './words.ts';
 
 const HOUR_MS = 3_600_000;
-const START = { store: '', after: 0 };
+const startCursor = { store: '', after: 0 };
 const named = (...names: string[]) => names.map((name) => infoNamed(name));
 const found = (store: IndexStore, query: string) => store.search(query).rows.map(({ name }) => name);
 
@@ -91,7 +91,7 @@ it('ignores private torrents, duplicates and renewals within 3 hours', async () 
   ] as const) {
     hours.now = now;
     await store.add(named('a'));
-    expect([store.rowCount, store.changes(START).last]).toEqual([1, last]);
+    expect([store.rowCount, store.changes(startCursor).last]).toEqual([1, last]);
   }
 });
 
@@ -115,7 +115,7 @@ it('a sweep deletes expired rows and all cursors, including that of a running pu
   await store.sweepIfDue();
   expect(store.cursorOf('partner').after).toBe(7);
   hours.now = 24;
-  expect(store.changes(START).changes).toMatchObject([{ ageMs: HOUR_MS }]);
+  expect(store.changes(startCursor).changes).toMatchObject([{ ageMs: HOUR_MS }]);
   await store.sweepIfDue();
   await store.saveCursor('partner', cursor);
   expect([found(store, 'film'), store.rowCount, store.cursorOf('partner').after]).toEqual([
@@ -147,7 +147,7 @@ it('cursors survive a restart, and a restored backup lists all that it has added
   copyFileSync(join(directory, 'index'), join(directory, 'backup'));
   const second = await open();
   await second.add(named('b', 'c'));
-  const page = second.changes(START);
+  const page = second.changes(startCursor);
   await second.close();
   for (const [file, expected] of [
     ['index', 'def'],

@@ -34,7 +34,7 @@ const ROWS_PER_COMMIT = 100;
 const MAX_INDEXED_PREFIX = 3;
 const MAX_COMPLETIONS = 16;
 
-const SCHEMA = [
+const schema = [
   `CREATE TABLE torrents (id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, change INTEGER NOT NULL UNIQUE,
      announcedAt INTEGER, length INTEGER, fileCount INTEGER, name TEXT, fileNames TEXT)`,
   `CREATE VIRTUAL TABLE words USING fts5(text, content='', contentless_delete=1, detail=none,
@@ -97,7 +97,7 @@ async function openChecked(host: Host, path: string, options: IndexStoreOptions)
       throw new HostError('damaged', `${path} is damaged. Check the disk.`);
     if (database.read('PRAGMA user_version')[0]!.user_version === 0)
       await database.write([
-        ...SCHEMA.map((sql) => [sql] as const),
+        ...schema.map((sql) => [sql] as const),
         ['INSERT INTO sweep VALUES (?)', Math.floor(host.clock.wallTime())],
       ]);
     return new IndexStore({ host, database: markingDamage(host, database, path) }, options);

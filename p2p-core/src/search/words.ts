@@ -9,7 +9,7 @@ const MAX_TERMS = 16;
 /** The parts of all terms together. A search may have to follow each part through the whole index. */
 const MAX_PARTS = 16;
 /** Splits camel case, and Chinese characters, which have no spaces between them. */
-const PART_BOUNDARY = /(?<=[\p{Ll}\d])(?=\p{Lu})|(?<=\p{Lu})(?=\p{Lu}\p{Ll})|(?=\p{sc=Han})|(?<=\p{sc=Han})/u;
+const partBoundary = /(?<=[\p{Ll}\d])(?=\p{Lu})|(?<=\p{Lu})(?=\p{Lu}\p{Ll})|(?=\p{sc=Han})|(?<=\p{sc=Han})/u;
 
 function termsOf(text: string): string[] {
   const withoutAccents = text.normalize('NFKD').replace(/[\u0300-\u036f]/g, '');
@@ -25,7 +25,7 @@ function foldCase(text: string): string {
 export function wordsOf({ name, fileNames }: IndexRow): string {
   const words = new Set<string>();
   for (const term of new Set(termsOf(`${name} ${fileNames.join(' ')}`)))
-    for (const word of [term, ...term.split(PART_BOUNDARY)]) words.add(word);
+    for (const word of [term, ...term.split(partBoundary)]) words.add(word);
   return foldCase([...words].join(' '));
 }
 
@@ -52,7 +52,7 @@ export function parseQuery(query: string, completionsOf?: (prefix: string) => st
   let partsLeft = MAX_PARTS;
   const expressions = terms.map((term, index) => {
     const quoteLast = index === terms.length - 1 ? quotePrefix : quote;
-    const parts = [...new Set(term.split(PART_BOUNDARY).map(foldCase))].slice(0, partsLeft);
+    const parts = [...new Set(term.split(partBoundary).map(foldCase))].slice(0, partsLeft);
     if (parts.length <= 1) return quoteLast(term);
     partsLeft -= parts.length;
     const allParts = [...parts.slice(0, -1).map(quote), quoteLast(parts.at(-1)!)].join(' AND ');

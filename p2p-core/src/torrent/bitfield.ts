@@ -19,7 +19,7 @@ export class Bitfield {
     const field = new Bitfield(size);
     field.#bytes.set(bytes);
     if (size > 0) field.#bytes[bytes.length - 1]! &= 0xff << spare;
-    for (const byte of field.#bytes) field.#count += POPULATION[byte]!;
+    for (const byte of field.#bytes) field.#count += population[byte]!;
     return field;
   }
 
@@ -83,5 +83,5 @@ export class Bitfield {
   }
 }
 
-const POPULATION = new Uint8Array(256);
-for (let byte = 1; byte < 256; byte++) POPULATION[byte] = POPULATION[byte >>> 1]! + (byte & 1);
+const population = new Uint8Array(256);
+for (let byte = 1; byte < 256; byte++) population[byte] = population[byte >>> 1]! + (byte & 1);

@@ -97,7 +97,7 @@ export class TorrentError extends Error {
   }
 }
 
-const ADVICE: Partial<Record<HostErrorCode, string>> = {
+const advice: Partial<Record<HostErrorCode, string>> = {
   'disk-full':
     'The disk is full. Free some space and start the download again; it continues where it stopped.',
   'not-found': 'The folder of the content is gone. Restore it and start the download again.',
@@ -107,7 +107,7 @@ const ADVICE: Partial<Record<HostErrorCode, string>> = {
 export function diskError(error: HostError): TorrentError {
   const remedy = error.code === 'io' ? 'Check the disk' : 'Correct that';
   const message = `Storing failed: ${error.message.replace(/\.$/, '')}. ${remedy} and start the download again; it continues where it stopped.`;
-  return new TorrentError(error.code, ADVICE[error.code] ?? message);
+  return new TorrentError(error.code, advice[error.code] ?? message);
 }
 
 /** Part of the file is in the page cache but did not reach the disk. */

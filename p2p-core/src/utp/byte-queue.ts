@@ -1,8 +1,8 @@
-import { NO_BYTES } from './packet.ts';
+import { noBytes } from './packet.ts';
 
 /** A queue of bytes in one buffer. It never overwrites a byte, so its views stay valid. */
 export class ByteQueue {
-  #buffer: Uint8Array = NO_BYTES;
+  #buffer: Uint8Array = noBytes;
   #start = 0;
   length = 0;
 
@@ -29,7 +29,7 @@ export class ByteQueue {
   }
 
   #resize(capacity: number): void {
-    const buffer = capacity === 0 ? NO_BYTES : new Uint8Array(capacity);
+    const buffer = capacity === 0 ? noBytes : new Uint8Array(capacity);
     buffer.set(this.peek());
     this.#buffer = buffer;
     this.#start = 0;

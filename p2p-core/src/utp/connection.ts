@@ -11,7 +11,7 @@ import {
   distance,
   encodePacket,
   FIN,
-  NO_BYTES,
+  noBytes,
   type Packet,
   RESET,
   STATE,
@@ -144,7 +144,7 @@ export class UtpConnection implements ByteStream {
     if (this.#state === 'open') {
       // TCP would already have sent the last few messages.
       this.#sender.pump(this.#context.clock.now());
-      this.#transmit(RESET, this.#sender.nextSeq, NO_BYTES);
+      this.#transmit(RESET, this.#sender.nextSeq, noBytes);
     }
     this.#leaveNetwork(undefined);
     this.#state = 'closed';
@@ -299,7 +299,7 @@ export class UtpConnection implements ByteStream {
   }
 
   #acknowledge(): void {
-    this.#transmit(STATE, this.#sender.nextSeq, NO_BYTES);
+    this.#transmit(STATE, this.#sender.nextSeq, noBytes);
   }
 
   #transmit(type: number, seq: number, payload: Uint8Array): void {
@@ -318,7 +318,7 @@ export class UtpConnection implements ByteStream {
       windowBytes: this.#announcedWindowBytes,
       seq,
       ack: receiver.ack,
-      selectiveAck: type === STATE ? receiver.selectiveAck() : NO_BYTES,
+      selectiveAck: type === STATE ? receiver.selectiveAck() : noBytes,
       payload,
     });
     socket.send(packet, this.remote);

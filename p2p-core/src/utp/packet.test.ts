@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fromHex, toHex } from '../bytes.ts';
-import { DATA, decodePacket, distance, encodePacket, NO_BYTES, STATE, SYN, timestampOf } from './packet.ts';
+import { DATA, decodePacket, distance, encodePacket, noBytes, STATE, SYN, timestampOf } from './packet.ts';
 
 const bytesOf = (hex: string) => fromHex(hex.replaceAll(' ', ''))!;
 const FIELDS = '1234 fffffffe 80000001 00100000 ffff 0102';
@@ -12,8 +12,8 @@ const header = {
   windowBytes: 2 ** 20,
   seq: 0xffff,
   ack: 0x0102,
-  selectiveAck: NO_BYTES,
-  payload: NO_BYTES,
+  selectiveAck: noBytes,
+  payload: noBytes,
 };
 
 test.each([

@@ -12,7 +12,7 @@ const HEADER_BYTES = 20;
 const SELECTIVE_ACK = 1;
 /** With the IPv6 and UDP headers, a packet has 1,280 bytes. Nearly every path carries that in one piece. */
 export const MAX_PAYLOAD_BYTES = 1_232 - HEADER_BYTES;
-export const NO_BYTES = new Uint8Array();
+export const noBytes = new Uint8Array();
 
 export interface Packet {
   readonly type: number;
@@ -72,7 +72,7 @@ const fields = new DataView(output.buffer);
  */
 export function decodePacket(bytes: Uint8Array): Packet | undefined {
   if (bytes.length < HEADER_BYTES || (bytes[0]! & 15) !== VERSION || bytes[0]! >> 4 > SYN) return undefined;
-  let selectiveAck: Uint8Array = NO_BYTES;
+  let selectiveAck: Uint8Array = noBytes;
   let at = HEADER_BYTES;
   for (let extension = bytes[1]; extension !== 0; ) {
     const end = at + 2 + (bytes[at + 1] ?? 0);

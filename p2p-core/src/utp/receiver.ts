@@ -1,6 +1,6 @@
 /** The receiving half of a uTP connection: it puts packets back in order. */
 import { ByteQueue } from './byte-queue.ts';
-import { distance, FIN, NO_BYTES, type Packet } from './packet.ts';
+import { distance, FIN, noBytes, type Packet } from './packet.ts';
 
 /** How far a packet may be ahead of the last one in order. */
 const MAX_AHEAD_PACKETS = 1_024;
@@ -71,7 +71,7 @@ export class Receiver {
 
   /** The bitmask of early packets, in whole groups of 32 bits. Empty if there are none. */
   selectiveAck(): Uint8Array {
-    if (!this.hasGaps) return NO_BYTES;
+    if (!this.hasGaps) return noBytes;
     const bits = [...this.#early.keys()].map((seq) => distance(this.ack, seq) - 2);
     const mask = new Uint8Array(4 * ((Math.max(0, ...bits) >> 5) + 1));
     for (const bit of bits) mask[bit >> 3]! |= 1 << (bit & 7);

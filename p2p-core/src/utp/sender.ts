@@ -1,7 +1,7 @@
 /** The sending half of a uTP connection: it cuts bytes into packets, and resends the lost ones. */
 import { ByteQueue } from './byte-queue.ts';
 import { Ledbat } from './ledbat.ts';
-import { DATA, distance, FIN, MAX_PAYLOAD_BYTES, NO_BYTES, type Packet, SYN } from './packet.ts';
+import { DATA, distance, FIN, MAX_PAYLOAD_BYTES, noBytes, type Packet, SYN } from './packet.ts';
 
 /** libtorrent drops a packet that is more than about 950 ahead of the last one in order. */
 const MAX_UNACKED_PACKETS = 900;
@@ -182,7 +182,7 @@ export class Sender {
   }
 
   #sendNew(nowMs: number, type: number, length: number): void {
-    const payload = length === 0 ? NO_BYTES : this.queue.peek(length);
+    const payload = length === 0 ? noBytes : this.queue.peek(length);
     this.queue.drop(length);
     // A running timer was for a probe of the peer's window.
     if (this.#sent.length === 0) this.deadlineMs = Infinity;

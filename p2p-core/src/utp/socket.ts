@@ -15,7 +15,7 @@ import {
   decodePacket,
   distance,
   encodePacket,
-  NO_BYTES,
+  noBytes,
   type Packet,
   RESET,
   STATE,
@@ -164,8 +164,8 @@ export class UtpSocket implements Transport {
       windowBytes: this.#context.receiveBufferBytes(),
       seq,
       ack: packet.seq,
-      selectiveAck: NO_BYTES,
-      payload: NO_BYTES,
+      selectiveAck: noBytes,
+      payload: noBytes,
     });
     this.#context.socket.send(answer, to);
   }

@@ -330,7 +330,7 @@ export class BencodeReader {
   }
 }
 
-const CHARACTER_OF_BYTE: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
+const characterOfByte: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
   String.fromCharCode(byte),
 );
 
@@ -341,7 +341,7 @@ const textCache: string[] = new Array<string>(TEXT_CACHE_SIZE).fill('');
 
 function latin1Text(bytes: Uint8Array, start: number, end: number): string {
   const length = end - start;
-  if (length === 1) return CHARACTER_OF_BYTE[bytes[start]!]!;
+  if (length === 1) return characterOfByte[bytes[start]!]!;
   if (length === 0) return '';
   if (length > CACHED_TEXT_MAX_LENGTH) return latin1TextUncached(bytes, start, end);
   let hash = length;

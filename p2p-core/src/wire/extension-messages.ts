@@ -15,9 +15,9 @@ export interface ExtensionHandshake {
 }
 
 /** Decoding is tolerant because other clients also accept small flaws, such as leading zeros. */
-const LIMITS = { maxTokens: 4096, allowTrailing: true, tolerant: true };
+const limits = { maxTokens: 4096, allowTrailing: true, tolerant: true };
 const MAX_EXTENSIONS = 255;
-const COMMON_KEYS = new Set(['m', 'p', 'reqq', 'v']);
+const commonKeys = new Set(['m', 'p', 'reqq', 'v']);
 
 export function encodeExtensionHandshake(handshake: ExtensionHandshake): Uint8Array {
   const { client, listenPort, fields, requestQueue } = handshake;
@@ -42,7 +42,7 @@ export function decodeExtensionHandshake(payload: Uint8Array): ExtensionHandshak
     ids,
     client: textOf(dict.get('v'))?.slice(0, 100),
     listenPort: integerWithin(dict.get('p'), 1, 65535),
-    fields: new Map([...dict].filter(([key]) => !COMMON_KEYS.has(key))),
+    fields: new Map([...dict].filter(([key]) => !commonKeys.has(key))),
     requestQueue: integerWithin(dict.get('reqq'), 1, Number.MAX_SAFE_INTEGER),
   };
 }
@@ -50,7 +50,7 @@ export function decodeExtensionHandshake(payload: Uint8Array): ExtensionHandshak
 /** Decodes the dictionary at the start of a message. */
 export function decodeExtensionDict(payload: Uint8Array): { dict: BencodeDict; end: number } | undefined {
   try {
-    const { value, end } = decodeBencode(payload, LIMITS);
+    const { value, end } = decodeBencode(payload, limits);
     const dict = dictOf(value);
     return dict === undefined ? undefined : { dict, end };
   } catch {

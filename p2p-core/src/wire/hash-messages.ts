@@ -19,7 +19,7 @@ export type HashMessage =
   | { readonly type: 'hashes'; readonly range: HashRange; readonly hashes: Uint8Array };
 
 /** The types of the message ids from `FIRST_HASH_ID` up. */
-export const HASH_TYPES = ['hash-request', 'hashes', 'hash-reject'] as const;
+export const hashTypes = ['hash-request', 'hashes', 'hash-reject'] as const;
 export const FIRST_HASH_ID = 21;
 export const HASH_RANGE_BYTES = NODE_BYTES + 16;
 
@@ -33,7 +33,7 @@ export function decodeHashBody(id: number, body: Uint8Array): HashMessage {
     count: numbers.getUint32(8),
     proofLayers: numbers.getUint32(12),
   };
-  const type = HASH_TYPES[id - FIRST_HASH_ID]!;
+  const type = hashTypes[id - FIRST_HASH_ID]!;
   return type === 'hashes' ? { type, range, hashes: body.subarray(HASH_RANGE_BYTES) } : { type, range };
 }
 

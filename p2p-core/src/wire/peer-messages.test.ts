@@ -16,7 +16,7 @@ import {
 const bytes = (hex: string) => fromHex(hex.replaceAll(' ', ''))!;
 
 /** Expected encodings, from BEP 3, 5, 6 and 10. */
-const VECTORS: [OutgoingMessage, string][] = [
+const vectors: [OutgoingMessage, string][] = [
   [{ type: 'keep-alive' }, '00000000'],
   [{ type: 'choke' }, '00000001 00'],
   [{ type: 'unchoke' }, '00000001 01'],
@@ -36,7 +36,7 @@ const VECTORS: [OutgoingMessage, string][] = [
 ];
 
 describe('messages', () => {
-  test.each(VECTORS)('%o', (message, hex) => {
+  test.each(vectors)('%o', (message, hex) => {
     expect(toHex(encodeMessage(message))).toBe(toHex(bytes(hex)));
     const cursor = { offset: 2 };
     const view = new Uint8Array([0xaa, 0xaa, ...bytes(hex), 0xbb]);
@@ -44,7 +44,7 @@ describe('messages', () => {
     expect(cursor.offset).toBe(view.length - 1);
   });
 
-  test.each(VECTORS)('does not decode %o until its last byte arrives', (_message, hex) => {
+  test.each(vectors)('does not decode %o until its last byte arrives', (_message, hex) => {
     const whole = bytes(hex);
     for (let length = 0; length < whole.length; length++) {
       const cursor = { offset: 0 };

@@ -12,8 +12,8 @@ import {
   encodeHashBody,
   FIRST_HASH_ID,
   HASH_RANGE_BYTES,
-  HASH_TYPES,
   type HashMessage,
+  hashTypes,
 } from './hash-messages.ts';
 
 export type WireErrorCode = 'bad-handshake' | 'bad-length' | 'too-long' | 'bad-field';
@@ -33,7 +33,7 @@ export class WireError extends Error {
 export const HANDSHAKE_LENGTH = 68;
 /** Offset in the handshake at which the infohash ends and the peer id starts. */
 export const INFO_HASH_END = 48;
-const PROTOCOL = new TextEncoder().encode('\x13BitTorrent protocol');
+const protocol = new TextEncoder().encode('\x13BitTorrent protocol');
 
 export interface Handshake {
   /** 20 bytes. */
@@ -52,7 +52,7 @@ export interface HandshakeFlags {
 
 export function encodeHandshake(handshake: Handshake): Uint8Array {
   const bytes = new Uint8Array(HANDSHAKE_LENGTH);
-  bytes.set(PROTOCOL, 0);
+  bytes.set(protocol, 0);
   if (handshake.supports.extensions) bytes[25] = 0x10;
   if (handshake.supports.fast) bytes[27]! |= 0x04;
   if (handshake.supports.dht) bytes[27]! |= 0x01;
@@ -69,9 +69,9 @@ export const offersV2 = (view: Uint8Array): boolean => (view[27]! & 0x10) !== 0;
  * Throws WireError at the first byte that does not match the protocol name.
  */
 export function decodeHandshake(view: Uint8Array): Handshake | undefined {
-  const known = Math.min(view.length, PROTOCOL.length);
+  const known = Math.min(view.length, protocol.length);
   for (let i = 0; i < known; i++) {
-    if (view[i] !== PROTOCOL[i]) {
+    if (view[i] !== protocol[i]) {
       throw new WireError(
         'bad-handshake',
         'The peer does not speak the BitTorrent protocol, or requires encryption.',
@@ -132,7 +132,7 @@ export interface WireLimits {
 }
 
 /** Each limit is below the 2 MiB that a Host buffers per connection. */
-export const DEFAULT_WIRE_LIMITS: WireLimits = {
+export const defaultWireLimits: WireLimits = {
   // The largest info dictionary has 500,000 pieces.
   maxBitfieldBytes: 1 << 16,
   maxExtendedBytes: 1 << 18,
@@ -157,24 +157,24 @@ const HASH_REQUEST = FIRST_HASH_ID;
 const HASHES = 22;
 const HASH_REJECT = 23;
 
-const BARE_TYPES = ['choke', 'unchoke', 'interested', 'not-interested'] as const;
-const BARE_IDS = new Map<string, number>([
-  ...BARE_TYPES.map((type, id) => [type, id] as const),
+const bareTypes = ['choke', 'unchoke', 'interested', 'not-interested'] as const;
+const bareIds = new Map<string, number>([
+  ...bareTypes.map((type, id) => [type, id] as const),
   ['have-all', HAVE_ALL],
   ['have-none', HAVE_NONE],
 ]);
 /** Body length by message id, without the id byte. -1 means variable. */
-const FIXED_BODY = new Int8Array(256).fill(-1);
-for (const id of [CHOKE, 1, 2, 3, HAVE_ALL, HAVE_NONE]) FIXED_BODY[id] = 0;
-for (const id of [HAVE, SUGGEST, ALLOWED_FAST]) FIXED_BODY[id] = 4;
-for (const id of [REQUEST, CANCEL, REJECT]) FIXED_BODY[id] = 12;
-for (const id of [HASH_REQUEST, HASH_REJECT]) FIXED_BODY[id] = HASH_RANGE_BYTES;
-FIXED_BODY[PORT] = 2;
+const fixedBody = new Int8Array(256).fill(-1);
+for (const id of [CHOKE, 1, 2, 3, HAVE_ALL, HAVE_NONE]) fixedBody[id] = 0;
+for (const id of [HAVE, SUGGEST, ALLOWED_FAST]) fixedBody[id] = 4;
+for (const id of [REQUEST, CANCEL, REJECT]) fixedBody[id] = 12;
+for (const id of [HASH_REQUEST, HASH_REJECT]) fixedBody[id] = HASH_RANGE_BYTES;
+fixedBody[PORT] = 2;
 
-const KEEP_ALIVE: PeerMessage = { type: 'keep-alive' };
-const BARE: readonly PeerMessage[] = BARE_TYPES.map((type) => ({ type }));
-const ALL: PeerMessage = { type: 'have-all' };
-const NONE: PeerMessage = { type: 'have-none' };
+const keepAlive: PeerMessage = { type: 'keep-alive' };
+const bare: readonly PeerMessage[] = bareTypes.map((type) => ({ type }));
+const all: PeerMessage = { type: 'have-all' };
+const none: PeerMessage = { type: 'have-none' };
 
 /** The read position in a view. Callers reuse it to avoid an allocation per message. */
 export interface WireCursor {
@@ -189,14 +189,14 @@ export interface WireCursor {
 export function decodeMessage(
   view: Uint8Array,
   cursor: WireCursor,
-  limits: WireLimits = DEFAULT_WIRE_LIMITS,
+  limits: WireLimits = defaultWireLimits,
 ): PeerMessage | undefined {
   const at = cursor.offset;
   if (view.length - at < 4) return undefined;
   const length = readUint32(view, at);
   if (length === 0) {
     cursor.offset = at + 4;
-    return KEEP_ALIVE;
+    return keepAlive;
   }
   if (view.length - at < 5) return undefined;
   const id = view[at + 4]!;
@@ -214,7 +214,7 @@ export function decodeMessage(
       length: bodyLength - 8,
     };
   }
-  if (FIXED_BODY[id] === -1 && id !== BITFIELD && id !== EXTENDED && id !== HASHES) {
+  if (fixedBody[id] === -1 && id !== BITFIELD && id !== EXTENDED && id !== HASHES) {
     cursor.offset = body;
     return { type: 'unknown', id, length: bodyLength };
   }
@@ -241,9 +241,9 @@ export function decodeMessage(
     case ALLOWED_FAST:
       return { type: 'allowed-fast', index: readUint32(view, body) };
     case HAVE_ALL:
-      return ALL;
+      return all;
     case HAVE_NONE:
-      return NONE;
+      return none;
     case EXTENDED:
       return { type: 'extended', id: view[body]!, payload: view.subarray(body + 1, body + bodyLength) };
     case HASH_REQUEST:
@@ -251,12 +251,12 @@ export function decodeMessage(
     case HASH_REJECT:
       return decodeHashBody(id, view.subarray(body, body + bodyLength));
     default:
-      return BARE[id];
+      return bare[id];
   }
 }
 
 function checkLength(id: number, bodyLength: number, limits: WireLimits): void {
-  const fixed = FIXED_BODY[id]!;
+  const fixed = fixedBody[id]!;
   if (fixed >= 0) {
     if (bodyLength !== fixed) {
       throw new WireError(
@@ -323,9 +323,9 @@ export function encodeMessage(message: OutgoingMessage): Uint8Array {
     case 'hash-request':
     case 'hashes':
     case 'hash-reject':
-      return withBody(FIRST_HASH_ID + HASH_TYPES.indexOf(message.type), encodeHashBody(message));
+      return withBody(FIRST_HASH_ID + hashTypes.indexOf(message.type), encodeHashBody(message));
     default:
-      return withBody(BARE_IDS.get(message.type)!, EMPTY);
+      return withBody(bareIds.get(message.type)!, empty);
   }
 }
 
@@ -366,7 +366,7 @@ export function encodePieceHeader(block: Block): Uint8Array {
   return bytes;
 }
 
-const EMPTY = new Uint8Array(0);
+const empty = new Uint8Array(0);
 
 function withIndex(id: number, index: number): Uint8Array {
   const bytes = new Uint8Array(9);

@@ -1,5 +1,5 @@
 /** Checks the Lamport clocks: in the merged log of all nodes, no effect comes before its cause. */
-import { Causes, controlApiNode, originOf } from '@skep/contract';
+import { Causes, CONTROL_API_NODE, originOf } from '@skep/contract';
 import type { NewEvent } from '@skep/control-api';
 import type { Invariant } from './invariants.ts';
 
@@ -23,7 +23,7 @@ export function effectsAreStampedAfterTheirCauses(): Invariant {
       log.newest.set(origin, event);
       const pairs = log.causes.add(event);
       // Skip the previous event if two control APIs have run. They share an origin, but not a Lamport clock.
-      const hasOneClock = origin !== controlApiNode || !world.control.hadSecond;
+      const hasOneClock = origin !== CONTROL_API_NODE || !world.control.hadSecond;
       if (before !== undefined && hasOneClock) pairs.push({ cause: before, effect: event });
       const wrong = pairs.find(({ cause, effect }) => cause.lamport >= effect.lamport);
       return wrong === undefined

@@ -2,12 +2,12 @@
  * Runs all of Skep in one simulated world: a control API, a fleet of machines and one cluster of agents. They
  * run production code. The world observes them from outside and checks invariants on what it sees.
  */
-import { type ApiClient, ApiError, ClusterSpec, controlApiNode } from '@skep/contract';
+import { type ApiClient, ApiError, ClusterSpec, CONTROL_API_NODE } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
 import type { FabricOptions, SimHost, TraceEntry } from '../host/index.ts';
 import { RandomStream, SimWorld } from '../host/index.ts';
-import { type ControlOptions, ControlPlane, controlAddress } from './control-plane.ts';
+import { CONTROL_ADDRESS, type ControlOptions, ControlPlane } from './control-plane.ts';
 import { sharedEigenTrust } from './eigentrust.ts';
 import { Fleet, type FleetMachine, type FleetOptions } from './fleet.ts';
 import type { WorldHooks } from './hooks.ts';
@@ -34,7 +34,7 @@ export interface ClusterWorldOptions {
   readonly hooks?: (world: ClusterWorld) => WorldHooks;
 }
 
-const clusterName = 'bees';
+const CLUSTER_NAME = 'bees';
 
 export class ClusterWorld {
   readonly world: SimWorld;
@@ -63,7 +63,7 @@ export class ClusterWorld {
   private constructor(options: ClusterWorldOptions) {
     const { seed } = options;
     this.requestedSpec = options.spec ?? {};
-    this.spec = ClusterSpec.parse({ name: clusterName, ...options.spec });
+    this.spec = ClusterSpec.parse({ name: CLUSTER_NAME, ...options.spec });
     this.world = new SimWorld({
       seed,
       ...(options.network === undefined ? {} : { network: options.network }),
@@ -118,7 +118,7 @@ export class ClusterWorld {
   static async create(options: ClusterWorldOptions): Promise<ClusterWorld> {
     const world = await ClusterWorld.open(options);
     const { client } = world;
-    const body = { name: clusterName, ...options.spec };
+    const body = { name: CLUSTER_NAME, ...options.spec };
     // Retry, because the simulated store can fail at random.
     const create = async (): Promise<ClusterSpec> => {
       for (;;) {
@@ -161,11 +161,11 @@ export class ClusterWorld {
 
   /** Returns the current host of a slot or of the control API. The host may be paused or dead. */
   hostOf(node: string): SimHost | undefined {
-    return node === controlApiNode ? this.control.host : this.machineIn(node)?.host;
+    return node === CONTROL_API_NODE ? this.control.host : this.machineIn(node)?.host;
   }
 
   addressOf(node: string): string {
-    return node === controlApiNode ? controlAddress : this.ledger.slots.get(node)!.addresses.listen.host;
+    return node === CONTROL_API_NODE ? CONTROL_ADDRESS : this.ledger.slots.get(node)!.addresses.listen.host;
   }
 
   /**

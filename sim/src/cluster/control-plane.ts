@@ -31,14 +31,14 @@ interface ControlComponents {
   readonly log: (line: string) => void;
 }
 
-export const controlAddress = '10.0.0.1';
-const adminAddress = '10.0.0.2';
-const secondAddress = '10.0.0.3';
-const port = 7700;
-const adminToken = 'admin-token-of-the-simulation';
-const adminHeaders = { authorization: `Bearer ${adminToken}` };
-const baseUrl = `http://${controlAddress}:${port}`;
-const startRetryMs = 500;
+export const CONTROL_ADDRESS = '10.0.0.1';
+const ADMIN_ADDRESS = '10.0.0.2';
+const SECOND_ADDRESS = '10.0.0.3';
+const PORT = 7700;
+const ADMIN_TOKEN = 'admin-token-of-the-simulation';
+const adminHeaders = { authorization: `Bearer ${ADMIN_TOKEN}` };
+const BASE_URL = `http://${CONTROL_ADDRESS}:${PORT}`;
+const START_RETRY_MS = 500;
 
 export class ControlPlane {
   /** The machine that the clients run on. Faults never affect it. */
@@ -53,8 +53,8 @@ export class ControlPlane {
   constructor(components: ControlComponents, options: ControlOptions = {}) {
     this.#components = components;
     this.#options = options;
-    this.#host = components.world.createHost({ address: controlAddress });
-    this.adminHost = components.world.createHost({ address: adminAddress });
+    this.#host = components.world.createHost({ address: CONTROL_ADDRESS });
+    this.adminHost = components.world.createHost({ address: ADMIN_ADDRESS });
   }
 
   get host(): SimHost {
@@ -62,24 +62,24 @@ export class ControlPlane {
   }
 
   get client(): ApiClient {
-    return this.#clientOf(controlAddress);
+    return this.#clientOf(CONTROL_ADDRESS);
   }
 
   /** A client of the second control API. Undefined unless that process is running. */
   get secondClient(): ApiClient | undefined {
-    return this.#second?.state === 'running' ? this.#clientOf(secondAddress) : undefined;
+    return this.#second?.state === 'running' ? this.#clientOf(SECOND_ADDRESS) : undefined;
   }
 
   /** Sends a request as the admin, over the simulated network. `body` is JSON. */
   fetch(path: string, { method, body }: { method: string; body?: string | undefined }): Promise<Response> {
     const headers = { ...adminHeaders, 'content-type': 'application/json' };
-    return this.adminHost.http.fetch(baseUrl + path, { method, headers, body });
+    return this.adminHost.http.fetch(BASE_URL + path, { method, headers, body });
   }
 
   /** Hands a GET request of the admin straight to the control API. It leaves no mark in the trace. */
   async inspect(path: string): Promise<Response> {
-    const request = new Request(baseUrl + path, { headers: adminHeaders });
-    return this.#handler!(request, { host: adminAddress, port });
+    const request = new Request(BASE_URL + path, { headers: adminHeaders });
+    return this.#handler!(request, { host: ADMIN_ADDRESS, port: PORT });
   }
 
   /** Whether a second control API has ever run. */
@@ -110,7 +110,7 @@ export class ControlPlane {
   runSecond(forMs: number): void {
     if (this.#second?.state === 'running') return;
     const { world } = this.#components;
-    const host = this.#second?.restart() ?? world.createHost({ address: secondAddress });
+    const host = this.#second?.restart() ?? world.createHost({ address: SECOND_ADDRESS });
     this.#second = host;
     void this.#supervise(host);
     world.at(world.nowMs + forMs, () => host.crash());
@@ -118,8 +118,8 @@ export class ControlPlane {
 
   #clientOf(address: string): ApiClient {
     return createApiClient({
-      baseUrl: `http://${address}:${port}`,
-      token: adminToken,
+      baseUrl: `http://${address}:${PORT}`,
+      token: ADMIN_TOKEN,
       fetch: (url, init) => this.adminHost.http.fetch(url, init),
     });
   }
@@ -133,7 +133,7 @@ export class ControlPlane {
         this.#components.log(
           `the control API could not start: ${error instanceof Error ? error.message : error}`,
         );
-        await sleep(host.clock, startRetryMs);
+        await sleep(host.clock, START_RETRY_MS);
       }
     }
   }
@@ -147,9 +147,9 @@ export class ControlPlane {
     const api = await createControlApi(
       { host, store, journal: store, launcher: hooks.launcher?.(launcher) ?? launcher },
       {
-        adminToken,
+        adminToken: ADMIN_TOKEN,
         version: 'simulated',
-        baseUrl: () => baseUrl,
+        baseUrl: () => BASE_URL,
         masterSecret: new Uint8Array(32).fill(7),
         onError: (message) => log(`control API: ${message}`),
       },
@@ -157,7 +157,7 @@ export class ControlPlane {
     await api.start();
     if (machine !== this.#second) this.#handler = api.handler;
     const handler = this.#delayed(host, hooks.layer?.(api.handler) ?? api.handler);
-    await host.http.serve({ host: machine.address, port }, observe(handler));
+    await host.http.serve({ host: machine.address, port: PORT }, observe(handler));
     log(machine === this.#second ? 'a second control API is listening' : 'the control API is listening');
   }
 

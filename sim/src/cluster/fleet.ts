@@ -94,8 +94,8 @@ type Entry = { -readonly [K in keyof FleetMachine]: FleetMachine[K] } & {
  */
 export type LauncherOutage = 'fail' | 'unknown' | 'late';
 
-const keptLogLines = 200;
-const spareNetwork = '10.200';
+const KEPT_LOG_LINES = 200;
+const SPARE_NETWORK = '10.200';
 
 export class Fleet {
   readonly #world: SimWorld;
@@ -270,7 +270,7 @@ export class Fleet {
   /** Returns the slot's address, or a spare one if another machine still uses it. */
   #addressFor(address: string): string {
     const taken = this.living().some((machine) => machine.address === address);
-    return taken ? `${spareNetwork}.${this.#count >> 8}.${this.#count & 255}` : address;
+    return taken ? `${SPARE_NETWORK}.${this.#count >> 8}.${this.#count & 255}` : address;
   }
 
   #boot(entry: Entry): void {
@@ -290,7 +290,7 @@ export class Fleet {
     };
     const log = createLog(host.clock, (line) => {
       entry.log.push(line);
-      if (entry.log.length > keptLogLines * 2) entry.log.splice(0, keptLogLines);
+      if (entry.log.length > KEPT_LOG_LINES * 2) entry.log.splice(0, KEPT_LOG_LINES);
     });
     const end = (evidence: string) => {
       // Ignore the exit of a process from before the last reboot.

@@ -7,7 +7,7 @@
  * Merge periods that are at most this far apart. In such a short gap the node may send nothing, so other
  * nodes see one long silence.
  */
-const mergeGapMs = 2_000;
+const MERGE_GAP_MS = 2_000;
 
 interface Period {
   readonly fromMs: number;
@@ -31,7 +31,7 @@ export class Impairments {
     const known = this.#periods.get(slot) ?? [];
     this.#periods.set(slot, known);
     const last = known.at(-1);
-    if (last === undefined || now - last.toMs > mergeGapMs) known.push({ fromMs: now, toMs: now });
+    if (last === undefined || now - last.toMs > MERGE_GAP_MS) known.push({ fromMs: now, toMs: now });
   }
 
   end(slot: string): void {

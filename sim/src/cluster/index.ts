@@ -12,7 +12,7 @@ export {
   fleetPresets,
 } from './fleet.ts';
 export type { WorldHooks } from './hooks.ts';
-export { type ClusterFault, type EnvironmentFault, leaderNode } from './injection.ts';
+export { type ClusterFault, type EnvironmentFault, LEADER_NODE } from './injection.ts';
 export { type Finding, type Invariant, safetyInvariants } from './invariants.ts';
 export { SimLauncher } from './launcher.ts';
 export type { Violation } from './monitor.ts';

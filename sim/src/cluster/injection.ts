@@ -4,7 +4,7 @@
  * partitions machines. ShapedHost applies `degrade`, `clock` and `disk`, with the same code as on real
  * machines.
  */
-import { type Conditions, combineConditions, controlApiNode, type Fault } from '@skep/contract';
+import { CONTROL_API_NODE, type Conditions, combineConditions, type Fault } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { SimHost } from '../host/index.ts';
@@ -13,7 +13,7 @@ import type { LauncherOutage } from './fleet.ts';
 import type { StoreOutage } from './store.ts';
 
 /** Use this instead of a slot name to target the node that holds the lease when the fault starts. */
-export const leaderNode = 'leader';
+export const LEADER_NODE = 'leader';
 
 export type EnvironmentFault =
   /** The control API's store cannot be reached. */
@@ -67,7 +67,7 @@ export class Injection {
       case 'restart':
         for (const node of this.#targets(fault.nodes)) {
           this.#crash(node, false);
-          if (fault.disk === 'lose' && node !== controlApiNode) {
+          if (fault.disk === 'lose' && node !== CONTROL_API_NODE) {
             cluster.fleet.eraseDisk(cluster.addressOf(node));
           }
         }
@@ -101,7 +101,7 @@ export class Injection {
       case 'stray': {
         const targets = this.#targets(fault.nodes);
         const { forMs } = fault;
-        this.#partition({ kind: 'partition', nodes: targets, from: [controlApiNode], way: 'both', forMs });
+        this.#partition({ kind: 'partition', nodes: targets, from: [CONTROL_API_NODE], way: 'both', forMs });
         for (const target of targets) this.#stray(target);
         break;
       }
@@ -132,19 +132,19 @@ export class Injection {
     return shaped;
   }
 
-  /** Resolves `leaderNode` and drops slots that do not exist now. The result may be empty. */
+  /** Resolves `LEADER_NODE` and drops slots that do not exist now. The result may be empty. */
   #targets(nodes: readonly string[]): string[] {
     const { leader, slots } = this.#cluster;
-    const named = new Set(nodes.map((node) => (node === leaderNode ? (leader ?? slots[0]) : node)));
-    return [...slots, controlApiNode].filter((target) => named.has(target));
+    const named = new Set(nodes.map((node) => (node === LEADER_NODE ? (leader ?? slots[0]) : node)));
+    return [...slots, CONTROL_API_NODE].filter((target) => named.has(target));
   }
 
   #others(targets: readonly string[]): string[] {
-    return [...this.#cluster.slots, controlApiNode].filter((target) => !targets.includes(target));
+    return [...this.#cluster.slots, CONTROL_API_NODE].filter((target) => !targets.includes(target));
   }
 
   #crash(target: string, power: boolean): void {
-    if (target === controlApiNode) this.#cluster.control.crash();
+    if (target === CONTROL_API_NODE) this.#cluster.control.crash();
     else this.#cluster.crash(target, power ? 'machine' : 'process');
   }
 

@@ -17,8 +17,8 @@ import { sleep } from '@skep/p2p-core/timing';
 import { drawMs } from './distribution.ts';
 import type { Fleet, FleetMachine } from './fleet.ts';
 
-const pollMs = 10;
-const skipStrayRate = 0.6;
+const POLL_MS = 10;
+const SKIP_STRAY_RATE = 0.6;
 const ports = { listen: 6881, ring: 6882, health: 6883 };
 
 export class SimLauncher implements Launcher {
@@ -49,7 +49,7 @@ export class SimLauncher implements Launcher {
       if (used.has(host)) continue;
       // A stray (see `Fleet.stray`) may still run at this address. Skip the address only sometimes, so that
       // reusing it is tested too.
-      if (this.#fleet.isRunningAt(host) && this.#fleet.random.chance(skipStrayRate)) continue;
+      if (this.#fleet.isRunningAt(host) && this.#fleet.random.chance(SKIP_STRAY_RATE)) continue;
       addresses.push({
         listen: { host, port: ports.listen },
         ringPort: ports.ring,
@@ -76,7 +76,7 @@ export class SimLauncher implements Launcher {
     }
     const isLost = roll < launchFailureRate + unknownOutcomeRate || this.#fleet.hasOutage('unknown');
     if (isLost) throw notLaunched(ref, 'the response was lost');
-    while (machine.state === 'booting') await sleep(this.#host.clock, pollMs);
+    while (machine.state === 'booting') await sleep(this.#host.clock, POLL_MS);
     if (machine.evidence === 'called off')
       throw new LaunchError('called-off', 'the launch was cancelled during boot');
     if (machine.state === 'exited') this.#reportExit(machine);
@@ -94,7 +94,7 @@ export class SimLauncher implements Launcher {
     const killAtMs = this.#host.clock.now() + graceMs;
     while (machine.state !== 'exited') {
       if (this.#host.clock.now() >= killAtMs) this.#fleet.crash(machine);
-      await sleep(this.#host.clock, pollMs);
+      await sleep(this.#host.clock, POLL_MS);
     }
   }
 
@@ -150,7 +150,7 @@ export class SimLauncher implements Launcher {
   #responseDelay(): Promise<void> {
     return sleep(
       this.#host.clock,
-      drawMs(this.#fleet.random, this.#fleet.options.responseMs ?? [pollMs, pollMs]),
+      drawMs(this.#fleet.random, this.#fleet.options.responseMs ?? [POLL_MS, POLL_MS]),
     );
   }
 }

@@ -106,7 +106,7 @@ export function leadersActWithinTheirLease(): Invariant {
  * Tolerance for relayed leases. Datagrams carry the remaining lease time, so each hop adds its latency to the
  * expiry that the receiver computes.
  */
-const relaySlackMs = 2_000;
+const RELAY_SLACK_MS = 2_000;
 
 /**
  * Nodes relay the leader's remaining lease time to each other, and start no election until it has passed. If
@@ -138,7 +138,7 @@ export function relayingNeverExtendsLeases(): Invariant {
       const endMs = endsMs.get(lease) ?? 0;
       if (from === holder) endsMs.set(lease, Math.max(endMs, world.nowMs + leaseMs));
       const overMs = world.nowMs + leaseMs - Math.max(endMs, heard.get(keyOf(machine, claim))?.endMs ?? 0);
-      if (from === holder || leaseMs <= 0 || overMs <= relaySlackMs) return undefined;
+      if (from === holder || leaseMs <= 0 || overMs <= RELAY_SLACK_MS) return undefined;
       return `${from} claims that the lease of ${holder} in term ${term} has ${leaseMs} ms left, ${Math.round(overMs)} ms too much`;
     },
   };

@@ -87,7 +87,7 @@ export function oneCredentialPerMachine(): Invariant {
   };
 }
 
-const budgetWindowMs = 60_000;
+const BUDGET_WINDOW_MS = 60_000;
 const defaultBudget = { perSlot: 4, perCluster: 20 };
 
 /** Uses the control API's wall clock. If that clock jumps ahead, earlier redeployments no longer count. */
@@ -104,7 +104,7 @@ export function budgetsAreKept(): Invariant {
       if (askedBy.kind === 'operator' || askedBy.kind === 'fault') return undefined;
       begun.push({ uid, slot, atMs: times.acceptedMs });
       const recent = begun
-        .filter((one) => one.uid === uid && one.atMs > times.acceptedMs - budgetWindowMs)
+        .filter((one) => one.uid === uid && one.atMs > times.acceptedMs - BUDGET_WINDOW_MS)
         .filter((one) => one.slot.startsWith('bootstrap-') === slot.startsWith('bootstrap-'));
       const ofSlot = recent.filter((one) => one.slot === slot).length;
       const {
@@ -165,9 +165,9 @@ export function oneMachinePerSlot(): Invariant {
 }
 
 /** An impairment can justify a replacement for this long after it ends. */
-const impairmentWindowMs = 60_000;
+const IMPAIRMENT_WINDOW_MS = 60_000;
 /** A machine can seem silent for longer than it was impaired, because of lost probes and latency. */
-const slackMs = 1_000;
+const SLACK_MS = 1_000;
 
 export function onlyTheDeadAreReplaced(): Invariant {
   return {
@@ -185,8 +185,8 @@ export function onlyTheDeadAreReplaced(): Invariant {
         .find(({ ref }) => ref.slot === slot && ref.generation === generation);
       // A machine that rebooted was really down, so replacing it is correct.
       if (machine === undefined || machine.rebootedAtMs !== undefined) return undefined;
-      const impairedMs = world.impairments.longestMs(slot, impairmentWindowMs, machine.launchedAtMs);
-      if (impairedMs >= world.spec.graceMs - slackMs) return undefined;
+      const impairedMs = world.impairments.longestMs(slot, IMPAIRMENT_WINDOW_MS, machine.launchedAtMs);
+      if (impairedMs >= world.spec.graceMs - SLACK_MS) return undefined;
       return `${slot}@${generation} was replaced while alive, but was impaired for only ${Math.round(impairedMs)} ms`;
     },
   };

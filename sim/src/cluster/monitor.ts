@@ -13,7 +13,7 @@ export interface Violation {
   readonly detail: string;
 }
 
-const assertEveryMs = 250;
+const ASSERT_EVERY_MS = 250;
 
 export class Monitor {
   readonly violations: Violation[] = [];
@@ -70,7 +70,7 @@ export class Monitor {
   }
 
   #poll(invariant: Invariant): void {
-    this.#world.in(assertEveryMs, () => {
+    this.#world.in(ASSERT_EVERY_MS, () => {
       this.record(invariant.id, invariant.assert?.(this.#world));
       this.#poll(invariant);
     });

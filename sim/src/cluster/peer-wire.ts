@@ -12,11 +12,11 @@ export interface PeerMessage {
   readonly kind: PeerMessageKind;
 }
 
-const handshakeBytes = 68;
-const protocolName = '\x13BitTorrent protocol';
+const HANDSHAKE_BYTES = 68;
+const PROTOCOL_NAME = '\x13BitTorrent protocol';
 const kindsById: readonly PeerMessageKind[] = ['choke', 'unchoke', 'interested', 'not-interested'];
-const pieceId = 7;
-const pieceHeaderBytes = 13;
+const PIECE_ID = 7;
+const PIECE_HEADER_BYTES = 13;
 
 /** Calls `listener` for messages in both directions. Ignores connections that use another protocol. */
 export function observePeerMessages(
@@ -29,9 +29,9 @@ export function observePeerMessages(
     const side = isOwn ? sides.own : sides.remote;
     let at = 0;
     if (side.infoHash === '') {
-      if (latin1(bytes, 0, protocolName.length) !== protocolName) return;
+      if (latin1(bytes, 0, PROTOCOL_NAME.length) !== PROTOCOL_NAME) return;
       side.infoHash = latin1(bytes, 28, 48);
-      at = handshakeBytes;
+      at = HANDSHAKE_BYTES;
     }
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     while (at + 4 < bytes.length) {
@@ -39,7 +39,7 @@ export function observePeerMessages(
       const kind = length === 1 ? kindsById[bytes[at + 4]!] : undefined;
       if (kind !== undefined) listener({ connection, infoHash: side.infoHash, isOwn, kind });
       // Block data bypasses this stream, so only the header of a piece message appears here.
-      at += length > 0 && bytes[at + 4] === pieceId ? pieceHeaderBytes : 4 + length;
+      at += length > 0 && bytes[at + 4] === PIECE_ID ? PIECE_HEADER_BYTES : 4 + length;
     }
   };
   const send = connection.send.bind(connection);

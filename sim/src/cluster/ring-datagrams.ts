@@ -3,9 +3,9 @@
  * in the codec cannot hide a violation.
  */
 
-export const keyNameBytes = 6;
-export const tagBytes = 16;
-export const headerBytes = keyNameBytes + tagBytes;
+export const KEY_NAME_BYTES = 6;
+export const TAG_BYTES = 16;
+export const HEADER_BYTES = KEY_NAME_BYTES + TAG_BYTES;
 
 /** The leader and remaining lease time that a datagram announces. */
 export interface LeaderClaim {
@@ -33,5 +33,5 @@ const ascii = new TextDecoder();
 
 /** Returns the ASCII body that follows the binary header. */
 export function textOf(datagram: Uint8Array): string {
-  return ascii.decode(datagram.subarray(headerBytes));
+  return ascii.decode(datagram.subarray(HEADER_BYTES));
 }

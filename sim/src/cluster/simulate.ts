@@ -33,7 +33,7 @@ export class SimulationFailure extends Error {
   readonly code = 'simulation-failed';
   readonly seed: number | string;
   constructor(seed: number | string, what: string, story: readonly string[]) {
-    const last = story.slice(-failureLogLines).map((line) => `  ${line}`);
+    const last = story.slice(-FAILURE_LOG_LINES).map((line) => `  ${line}`);
     super(`seed ${seed}: ${what}\nLast log lines (time in seconds):\n${last.join('\n')}`);
     this.seed = seed;
   }
@@ -54,10 +54,10 @@ export async function simulate(options: SimulationOptions): Promise<Simulation> 
   return world;
 }
 
-const defaultTimeoutMs = 300_000;
-const pollMs = 200;
-const failureLogLines = 25;
-const contentRoot = '/content';
+const DEFAULT_TIMEOUT_MS = 300_000;
+const POLL_MS = 200;
+const FAILURE_LOG_LINES = 25;
+const CONTENT_ROOT = '/content';
 
 export class Simulation {
   /** Low-level access to the fleet, the store and the control API. */
@@ -124,12 +124,15 @@ export class Simulation {
   /** Advances time and polls `condition` until it is true. On timeout, rejects with `what` in the message. */
   async until(
     condition: () => boolean,
-    { withinMs = defaultTimeoutMs, what = 'the condition was not met' }: WaitOptions & { what?: string } = {},
+    {
+      withinMs = DEFAULT_TIMEOUT_MS,
+      what = 'the condition was not met',
+    }: WaitOptions & { what?: string } = {},
   ): Promise<void> {
     const deadlineMs = this.nowMs + withinMs;
     while (!condition()) {
       if (this.nowMs >= deadlineMs) this.#fail(`${what} within ${withinMs} ms`);
-      await this.pass(pollMs);
+      await this.pass(POLL_MS);
     }
   }
 
@@ -140,11 +143,11 @@ export class Simulation {
       missing = this.cluster.unhealed();
       return missing === undefined;
     };
-    const { withinMs = defaultTimeoutMs } = options;
+    const { withinMs = DEFAULT_TIMEOUT_MS } = options;
     const deadlineMs = this.nowMs + withinMs;
     while (!isHealed()) {
       if (this.nowMs >= deadlineMs) this.#fail(`the cluster did not heal within ${withinMs} ms: ${missing}`);
-      await this.pass(pollMs);
+      await this.pass(POLL_MS);
     }
   }
 
@@ -166,15 +169,17 @@ export class Simulation {
       this.#fail(`there is no machine in ${seeds[0] ?? 'any peer slot'} to seed ${name}`);
     const seed = `${this.#options.seed}/${name}`;
     for (const host of hosts) {
-      host?.disk.putSynthetic(`${contentRoot}/${name}`, { seed, length: sizeBytes });
+      host?.disk.putSynthetic(`${CONTENT_ROOT}/${name}`, { seed, length: sizeBytes });
     }
-    const described = await cluster.world.complete(describeContent(first, { contentRoot, name }));
+    const described = await cluster.world.complete(
+      describeContent(first, { contentRoot: CONTENT_ROOT, name }),
+    );
     await cluster.world.complete(
       cluster.client.addTorrent({
         params: { cluster: cluster.spec.name },
         body: {
           metainfo: described.metainfo,
-          seeds: seeds.map((slot) => ({ slot, contentRoot })),
+          seeds: seeds.map((slot) => ({ slot, contentRoot: CONTENT_ROOT })),
           leeches: 'all',
         },
       }),

@@ -10,9 +10,9 @@ const uploadSlots = { limited: 3, unlimited: 9 };
  * The choker gives no slot to a peer that has read nothing for 10 s. This limit is lower, because the choker checks
  * only every 2 s and may count from an earlier moment.
  */
-const stalledAfterMs = 7_000;
+const STALLED_AFTER_MS = 7_000;
 /** The choker looks for free slots once per second, so it notices the end of a stall late. */
-const noticeMs = 1_500;
+const NOTICE_MS = 1_500;
 
 interface PeerState {
   readonly infoHash: string;
@@ -26,11 +26,11 @@ interface PeerState {
   stalledMs: number;
 }
 
-/** Records the size of the send queue. The peer is stalled if it has read nothing for `stalledAfterMs`. */
+/** Records the size of the send queue. The peer is stalled if it has read nothing for `STALLED_AFTER_MS`. */
 function trackReads(peer: PeerState, queuedBytes: number, nowMs: number): void {
   if (queuedBytes === 0 || queuedBytes < peer.queuedBytes) peer.readMs = nowMs;
   peer.queuedBytes = queuedBytes;
-  if (nowMs - peer.readMs >= stalledAfterMs) peer.stalledMs = nowMs;
+  if (nowMs - peer.readMs >= STALLED_AFTER_MS) peer.stalledMs = nowMs;
 }
 
 export function freeUploadSlotsAreGiven(): Invariant {
@@ -66,7 +66,7 @@ export function freeUploadSlotsAreGiven(): Invariant {
         const interested: PeerState[] = [];
         for (const [{ queuedBytes }, peer] of ofMachine) {
           trackReads(peer, queuedBytes, world.nowMs);
-          const mayWait = !peer.isServed && world.nowMs - peer.stalledMs <= noticeMs;
+          const mayWait = !peer.isServed && world.nowMs - peer.stalledMs <= NOTICE_MS;
           if (peer.isInterested && !mayWait) interested.push(peer);
         }
         for (const group of Map.groupBy(interested, ({ infoHash }) => infoHash).values()) {

@@ -61,7 +61,7 @@ export interface ProcessContext {
 
 /** Creates its components on first use, because most hosts in a large world need only a few of them. */
 export class SimHost implements Host {
-  readonly compute: Compute = COMPUTE;
+  readonly compute: Compute = compute;
   readonly #world: HostWorld;
   readonly #context: ProcessContext;
   #clock: Clock | undefined;
@@ -206,16 +206,16 @@ class SimClock implements Clock {
 
   setTimer(delayMs: number, callback: () => void): Timer {
     const { process } = this.#context;
-    return process.isDead ? NEVER : process.later(Math.max(delayMs || 0, 0), callback);
+    return process.isDead ? never : process.later(Math.max(delayMs || 0, 0), callback);
   }
 }
 
 /** Returned to dead processes. It never fires. */
-const NEVER: Timer = { cancel: () => undefined };
+const never: Timer = { cancel: () => undefined };
 
 const HMAC_BLOCK_BYTES = 64;
 
-const COMPUTE: Compute = {
+const compute: Compute = {
   parallelism: 1,
   hash: (algorithm, bytes) => new Uint8Array(hash(algorithm, bytes, 'buffer')),
   // Implements RFC 2104 directly. Node's Hmac creates a key object per call, which costs more than hashing.

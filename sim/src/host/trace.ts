@@ -23,7 +23,7 @@ export interface TraceEntry {
   readonly lengthBytes: number;
 }
 
-const KINDS: Record<TraceKind, number> = {
+const kinds: Record<TraceKind, number> = {
   udp: 1,
   'tcp-connect': 2,
   'tcp-accept': 3,
@@ -59,7 +59,7 @@ export class Trace {
     this.#time[0] = timeMs;
     this.#mix(this.#timeWords[0]!);
     this.#mix(this.#timeWords[1]!);
-    this.#mix(KINDS[kind]);
+    this.#mix(kinds[kind]);
     this.#mix(from.ordinal);
     this.#mix(to.ordinal);
     this.#mix(lengthBytes);

@@ -20,11 +20,11 @@ export interface PlaygroundSetup {
 }
 
 /** Time advances in steps, and changes happen only between them. A replay then stops at the same points. */
-const stepMs = 40;
-const pollMs = 200;
+const STEP_MS = 40;
+const POLL_MS = 200;
 /** The control API stops collecting pieces and transfers 15 s after the last call. */
-const renewWatchMs = 10_000;
-const contentRoot = '/content';
+const RENEW_WATCH_MS = 10_000;
+const CONTENT_ROOT = '/content';
 
 export class Playground {
   readonly #cluster: ClusterWorld;
@@ -97,7 +97,7 @@ export class Playground {
   }
 
   async #step(): Promise<void> {
-    const untilMs = stepMs * (Math.floor(this.nowMs / stepMs) + 1);
+    const untilMs = STEP_MS * (Math.floor(this.nowMs / STEP_MS) + 1);
     await this.#cluster.world.run({ untilMs });
   }
 
@@ -107,19 +107,26 @@ export class Playground {
   ): Promise<void> {
     const cluster = this.#cluster;
     const { adminHost } = cluster.control;
-    const seeds = Array.from({ length: seeders }, (_, index) => ({ slot: `peer-${index + 1}`, contentRoot }));
-    while (cluster.unhealed() !== undefined) await sleep(adminHost.clock, pollMs);
+    const seeds = Array.from({ length: seeders }, (_, index) => ({
+      slot: `peer-${index + 1}`,
+      contentRoot: CONTENT_ROOT,
+    }));
+    while (cluster.unhealed() !== undefined) await sleep(adminHost.clock, POLL_MS);
     const hosts = seeds.flatMap(({ slot }) => cluster.hostOf(slot) ?? []);
     // The person has already removed a seeder.
     if (hosts.length < seeders) return;
-    for (const { disk } of hosts) disk.putSynthetic(`${contentRoot}/${name}`, { seed, length: bytes });
-    const { metainfo, infoHash } = await describeContent(hosts[0]!, { contentRoot, name, pieceSize });
+    for (const { disk } of hosts) disk.putSynthetic(`${CONTENT_ROOT}/${name}`, { seed, length: bytes });
+    const { metainfo, infoHash } = await describeContent(hosts[0]!, {
+      contentRoot: CONTENT_ROOT,
+      name,
+      pieceSize,
+    });
     const params = { cluster: cluster.spec.name };
     await cluster.client.addTorrent({ params, body: { metainfo, seeds, leeches: 'all' } });
     // Nodes report their pieces only while somebody watches. Watch always, so that a page makes no difference.
     while (await cluster.client.listLinks({ params: { ...params, infoHash } }).catch(() => undefined)) {
       this.#isWatching = true;
-      await sleep(adminHost.clock, renewWatchMs);
+      await sleep(adminHost.clock, RENEW_WATCH_MS);
     }
   }
 }

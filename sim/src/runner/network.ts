@@ -4,18 +4,18 @@ import type { FleetOptions } from '../cluster/index.ts';
 import type { FabricOptions } from '../host/index.ts';
 
 /** Lower limit for all latencies. It equals the simulator's loopback latency. */
-const minLatencyMs = 0.05;
+const MIN_LATENCY_MS = 0.05;
 
 /** `nodeAt` returns the node at an address, or undefined for an address outside the cluster. */
 export function networkOptions(
   spec: NetworkSpec | undefined,
   nodeAt: (address: string) => FaultNode | undefined,
 ): FabricOptions {
-  if (spec === undefined) return { latencyMs: minLatencyMs };
+  if (spec === undefined) return { latencyMs: MIN_LATENCY_MS };
   const { latencyMs, jitterMs, lossRate } = spec;
   return {
     latencyMs:
-      typeof latencyMs === 'number' ? Math.max(minLatencyMs, latencyMs) : latencyByPair(spec, nodeAt),
+      typeof latencyMs === 'number' ? Math.max(MIN_LATENCY_MS, latencyMs) : latencyByPair(spec, nodeAt),
     ...(jitterMs === undefined ? {} : { jitterMs }),
     ...(lossRate === undefined ? {} : { lossRate }),
   };
@@ -32,8 +32,8 @@ function latencyByPair(
     if (latencyMs !== undefined) return latencyMs;
     const [one, other] = [nodeAt(from), nodeAt(to)];
     // Do not cache this result: the address may join the cluster later.
-    if (one === undefined || other === undefined) return minLatencyMs;
-    const ms = Math.max(minLatencyMs, latencyBetweenMs(spec, one, other));
+    if (one === undefined || other === undefined) return MIN_LATENCY_MS;
+    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, one, other));
     const row = known.get(from) ?? new Map<string, number>();
     known.set(from, row.set(to, ms));
     return ms;

@@ -27,13 +27,13 @@ async function run(scenario: object, seed = '1', signal = new AbortController().
 const cluster = { bootstrap: 3, peers: 3, grace: '3s', reportInterval: '250ms' };
 const content = [{ name: 'a.bin', bytes: '512 KiB' }];
 const downloads = { within: '60s' };
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 
 const runnerEvents = (events: readonly RunEvent[]) =>
   events.filter(({ source }) => source === 'run').map(({ kind, atMs }) => [kind, Math.round(atMs / 1_000)]);
 
 describe('a run in the simulator', () => {
-  it('restarts a live node without violating an invariant', { timeout: timeoutMs }, async () => {
+  it('restarts a live node without violating an invariant', { timeout: TIMEOUT_MS }, async () => {
     const timeline = [{ at: '1s', fault: { kind: 'restart', nodes: 'peer-2', disk: 'keep' } }];
     const { record } = await run({ cluster, timeline, expect: { healed: { within: '30s' } } });
     expect(record).toMatchObject({ verdict: 'passed', violations: [], metrics: { redeployments: 1 } });
@@ -61,7 +61,7 @@ describe('a run in the simulator', () => {
       const times = samples.map(({ atMs }) => atMs);
       expect(times).toEqual([...times].sort((one, other) => one - other));
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -80,7 +80,7 @@ describe('a run in the simulator', () => {
         healing: { faults: 1, redeployments: 1 },
       });
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -100,7 +100,7 @@ describe('a run in the simulator', () => {
       expect(lastMs).toBeGreaterThan(boundMs);
       expect(record.verdict).toBe('passed');
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -116,7 +116,7 @@ describe('a run in the simulator', () => {
       expect(runs[0]).toEqual(runs[1]);
       expect(new Set(runs.map(({ nodes }) => nodes)).size).toBeGreaterThan(1);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -130,7 +130,7 @@ describe('a run in the simulator', () => {
       });
       expect(record.durationMs).toBeLessThan(6_000);
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 
   it(
@@ -142,6 +142,6 @@ describe('a run in the simulator', () => {
         'enough',
       );
     },
-    timeoutMs,
+    TIMEOUT_MS,
   );
 });

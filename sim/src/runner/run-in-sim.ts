@@ -5,7 +5,7 @@
  */
 import {
   type ApiClient,
-  controlApiNode,
+  CONTROL_API_NODE,
   type Fault,
   type RunEvent,
   type RunRecord,
@@ -19,7 +19,7 @@ import {
   type ExperimentProgress,
   runExperiment,
 } from '@skep/experiments';
-import { controlAddress } from '../cluster/control-plane.ts';
+import { CONTROL_ADDRESS } from '../cluster/control-plane.ts';
 import { ClusterWorld, safetyInvariants } from '../cluster/index.ts';
 import type { TraceEntry } from '../host/index.ts';
 import { linkOptions, networkOptions } from './network.ts';
@@ -46,11 +46,11 @@ export interface SimProgress extends Partial<ExperimentProgress> {
 }
 
 /** Number of simulated events between callbacks. A batch takes a few tens of real milliseconds. */
-const eventsPerBatch = 20_000;
-const contentRoot = '/content';
-const clusterName = 'run';
+const EVENTS_PER_BATCH = 20_000;
+const CONTENT_ROOT = '/content';
+const CLUSTER_NAME = 'run';
 /** Extra time for which a node counts as impaired, because a fault reaches it with a delay. */
-const faultSlackMs = 5_000;
+const FAULT_SLACK_MS = 5_000;
 
 /**
  * Runs a scenario. Rejects if the signal aborts, or if simulated code throws an uncaught error or bypasses
@@ -75,7 +75,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
       seed: options.seed,
       runner: 'sim',
       version: options.version,
-      cluster: clusterName,
+      cluster: CLUSTER_NAME,
       ephemeral: false,
       signal: new AbortController().signal,
     },
@@ -88,7 +88,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
   let events = 0;
   while (!isSettled) {
     options.signal.throwIfAborted();
-    const batch = await world.run({ maxEvents: eventsPerBatch, until: () => isSettled });
+    const batch = await world.run({ maxEvents: EVENTS_PER_BATCH, until: () => isSettled });
     events += batch.events;
     outbox.deliver(world.nowMs, events);
     if (batch.reason === 'idle' && !isSettled) {
@@ -105,7 +105,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
 
 function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): Promise<ClusterWorld> {
   const { boot, launchFailureRate = 0 } = plan.sim ?? {};
-  const places = new Map<string, string>([[controlAddress, controlApiNode]]);
+  const places = new Map<string, string>([[CONTROL_ADDRESS, CONTROL_API_NODE]]);
   const opening: Promise<ClusterWorld> = ClusterWorld.open({
     seed: options.seed,
     spec: plan.cluster,
@@ -138,9 +138,9 @@ function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
       const [first] = hosts;
       if (first === undefined) throw new Error(`Cannot seed ${name}: ${seeders[0]} has no running machine.`);
       for (const host of hosts) {
-        host?.disk.putSynthetic(`${contentRoot}/${name}`, { seed: `${seed}/${name}`, length: bytes });
+        host?.disk.putSynthetic(`${CONTENT_ROOT}/${name}`, { seed: `${seed}/${name}`, length: bytes });
       }
-      return describeContent(first, { contentRoot, name, pieceSize });
+      return describeContent(first, { contentRoot: CONTENT_ROOT, name, pieceSize });
     },
   };
 }
@@ -149,9 +149,9 @@ function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
 function noteImpaired(cluster: ClusterWorld, fault: Fault): void {
   if (!('forMs' in fault)) return;
   const others = fault.kind === 'partition' ? fault.from : fault.kind === 'degrade' ? fault.with : [];
-  const concerned = new Set([...fault.nodes, ...(others ?? [...cluster.slots, controlApiNode])]);
+  const concerned = new Set([...fault.nodes, ...(others ?? [...cluster.slots, CONTROL_API_NODE])]);
   for (const place of concerned) cluster.impairments.begin(place);
-  cluster.world.at(cluster.nowMs + fault.forMs + faultSlackMs, () => {
+  cluster.world.at(cluster.nowMs + fault.forMs + FAULT_SLACK_MS, () => {
     for (const place of concerned) cluster.impairments.end(place);
   });
 }

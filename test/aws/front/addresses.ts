@@ -6,16 +6,16 @@ import { Ec2Error } from './query-protocol.ts';
 import type { Subnet } from './records.ts';
 
 /** AWS reserves the first four addresses and the last address of each subnet. */
-const reservedFirst = 4;
-const reservedLast = 1;
-const addressBits = 32;
+const RESERVED_FIRST = 4;
+const RESERVED_LAST = 1;
+const ADDRESS_BITS = 32;
 
 /** Throws if `wanted` is outside the subnet, reserved or in use, or if the subnet is full. */
 export function takeAddress({ cidr, subnetId }: Subnet, taken: ReadonlySet<string>, wanted?: string): string {
   const [network, prefixLength] = cidr.split('/');
-  const size = 2 ** (addressBits - Number(prefixLength));
-  const first = numberOf(network!) + reservedFirst;
-  const last = numberOf(network!) + size - 1 - reservedLast;
+  const size = 2 ** (ADDRESS_BITS - Number(prefixLength));
+  const first = numberOf(network!) + RESERVED_FIRST;
+  const last = numberOf(network!) + size - 1 - RESERVED_LAST;
   if (wanted !== undefined) {
     const number = numberOf(wanted);
     if (number < first || number > last) {

@@ -34,9 +34,9 @@ import { openSession } from '../session.ts';
 import type { BuildEnvironment } from './builds.ts';
 import { testTemplate } from './test-stack.ts';
 
-const stackName = 'Front';
-const startMs = 900_000;
-const testMs = 120_000;
+const STACK_NAME = 'Front';
+const START_MS = 900_000;
+const TEST_MS = 120_000;
 
 describe('the front proxy (needs a Docker engine and test/aws/install-emulators)', () => {
   let account: Account;
@@ -66,11 +66,11 @@ describe('the front proxy (needs a Docker engine and test/aws/install-emulators)
     };
     ec2 = new EC2Client(client);
     outputs = await createStack();
-  }, startMs);
+  }, START_MS);
 
   afterAll(async () => {
     expect(await account?.stop()).toEqual([]);
-  }, testMs);
+  }, TEST_MS);
 
   const described = async (instanceId: string): Promise<Instance> => {
     const { Reservations } = await ec2.send(new DescribeInstancesCommand({ InstanceIds: [instanceId] }));
@@ -146,7 +146,7 @@ runcmd:
       await terminate(InstanceId!);
       expect(await console(InstanceId!)).toContain('hello from cloud-init');
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -170,7 +170,7 @@ exec node -e '
       await printed(InstanceId!, 'role ');
       await terminate(InstanceId!);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -201,7 +201,7 @@ exec node -e '
       await printed(InstanceId!, 'none other');
       await terminate(InstanceId!);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -235,7 +235,7 @@ exec node -e '
         detail: { 'instance-id': InstanceId, state: 'terminated' },
       });
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -276,7 +276,7 @@ exec node -e '
       await inState(second.InstanceId!, 'terminated');
       expect(await members()).toEqual([]);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -294,7 +294,7 @@ exec node -e '
       }
       await terminate(InstanceId!);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -321,7 +321,7 @@ exec node -e '
       await until('the builds to finish', async () => (await status(good.id!)) !== 'IN_PROGRESS');
       expect([await status(good.id!), await status(bad.id!)]).toEqual(['SUCCEEDED', 'FAILED']);
     },
-    testMs,
+    TEST_MS,
   );
 
   it('supports security group rules, bucket tags and secrets without punctuation', async () => {
@@ -364,10 +364,10 @@ exec node -e '
         return Reservations.length;
       };
       await until('the group’s instance', async () => (await living()) === 1);
-      await cloudFormation.send(new DeleteStackCommand({ StackName: stackName }));
+      await cloudFormation.send(new DeleteStackCommand({ StackName: STACK_NAME }));
       await until('the instance to terminate', async () => (await living()) === 0);
     },
-    testMs,
+    TEST_MS,
   );
 
   async function receive(): Promise<{ detail: Record<string, string> }[]> {
@@ -381,12 +381,12 @@ exec node -e '
     const cloudFormation = new CloudFormationClient(client);
     await cloudFormation.send(
       new CreateStackCommand({
-        StackName: stackName,
+        StackName: STACK_NAME,
         TemplateBody: JSON.stringify(testTemplate(account)),
       }),
     );
     const stack = await until('the stack', async () => {
-      const { Stacks } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackName }));
+      const { Stacks } = await cloudFormation.send(new DescribeStacksCommand({ StackName: STACK_NAME }));
       const { StackStatus, StackStatusReason } = Stacks![0]!;
       if (StackStatus?.includes('ROLLBACK')) throw new Error(StackStatusReason);
       return StackStatus === 'CREATE_COMPLETE' && Stacks![0]!;

@@ -12,7 +12,7 @@ import type Docker from 'dockerode';
 import { type BuildEnvironment, Builds } from './builds.ts';
 import { Ec2 } from './ec2.ts';
 import { DockerGuests } from './guests.ts';
-import { Instances, serverError } from './instances.ts';
+import { Instances, SERVER_ERROR } from './instances.ts';
 import { LinkLocal } from './link-local.ts';
 import { Metadata } from './metadata.ts';
 import { PrivateNames } from './private-names.ts';
@@ -46,8 +46,8 @@ export interface Front {
   stop(): Promise<void>;
 }
 
-const loopback = '127.0.0.1';
-const reconcileIntervalMs = 250;
+const LOOPBACK = '127.0.0.1';
+const RECONCILE_INTERVAL_MS = 250;
 
 /** MiniStack must be running and the network must exist. */
 export async function startFront({ docker }: { docker: Docker }, options: FrontOptions): Promise<Front> {
@@ -70,7 +70,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     {
       onChange: (instance) => {
         changes.publish(instance);
-        if (instance.reason?.code === serverError && instance.state === 'terminated') {
+        if (instance.reason?.code === SERVER_ERROR && instance.state === 'terminated') {
           onError(`${instance.instanceId} did not boot: ${instance.reason.message}`);
         }
       },
@@ -98,7 +98,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     EMULATED_METADATA: `${gateway}:${metadataPort}`,
     EMULATED_RESOLVER: `${gateway}:${resolverPort}`,
   });
-  for (const host of [gateway, loopback]) await proxy.listen(host, port);
+  for (const host of [gateway, LOOPBACK]) await proxy.listen(host, port);
 
   const stopping = new AbortController();
   const reconciling = reconcileLoop(groups, stopping.signal, onError);
@@ -124,6 +124,6 @@ async function reconcileLoop(
     await groups
       .reconcile()
       .catch((error: Error) => onError(`could not reconcile scaling groups: ${error.message}`));
-    await sleep(reconcileIntervalMs, undefined, { signal }).catch(() => {});
+    await sleep(RECONCILE_INTERVAL_MS, undefined, { signal }).catch(() => {});
   }
 }

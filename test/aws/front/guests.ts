@@ -28,13 +28,13 @@ export interface DockerGuestsOptions {
 }
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-retrieval.html */
-const metadataAddress = '169.254.169.254';
+const METADATA_ADDRESS = '169.254.169.254';
 /** https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html */
-const resolverAddress = '169.254.169.253';
+const RESOLVER_ADDRESS = '169.254.169.253';
 
-const tailLines = 2_000;
-const notFound = 404;
-const removalInProgress = 409;
+const TAIL_LINES = 2_000;
+const NOT_FOUND = 404;
+const REMOVAL_IN_PROGRESS = 409;
 
 export class DockerGuests implements Guests {
   readonly #docker: Docker;
@@ -55,11 +55,11 @@ export class DockerGuests implements Guests {
       Tty: true,
       Env: Object.entries(environment).map(([key, value]) => `${key}=${value}`),
       Labels: { [label]: name },
-      HostConfig: { NetworkMode: network, Dns: [resolverAddress] },
+      HostConfig: { NetworkMode: network, Dns: [RESOLVER_ADDRESS] },
       NetworkingConfig: {
         EndpointsConfig: {
           [network]: {
-            IPAMConfig: { IPv4Address: address, LinkLocalIPs: [metadataAddress, resolverAddress] },
+            IPAMConfig: { IPv4Address: address, LinkLocalIPs: [METADATA_ADDRESS, RESOLVER_ADDRESS] },
           },
         },
       },
@@ -76,7 +76,7 @@ export class DockerGuests implements Guests {
         () => {},
       ),
       output: async (maxBytes) => {
-        const logs = await container.logs({ stdout: true, stderr: true, tail: tailLines });
+        const logs = await container.logs({ stdout: true, stderr: true, tail: TAIL_LINES });
         return logs.subarray(-maxBytes).toString('utf8');
       },
       end: async () => {
@@ -84,8 +84,8 @@ export class DockerGuests implements Guests {
           await container.remove({ force: true, v: true });
         } catch (error) {
           const { statusCode } = error as { statusCode?: number };
-          if (statusCode === removalInProgress) await container.wait({ condition: 'removed' });
-          else if (statusCode !== notFound) throw error;
+          if (statusCode === REMOVAL_IN_PROGRESS) await container.wait({ condition: 'removed' });
+          else if (statusCode !== NOT_FOUND) throw error;
         }
       },
     };

@@ -53,9 +53,9 @@ const instanceInitiated: StateReason = {
   message: 'Client.InstanceInitiatedShutdown: Instance initiated shutdown',
 };
 /** Reason code for an instance that failed to boot. */
-export const serverError = 'Server.InternalError';
+export const SERVER_ERROR = 'Server.InternalError';
 /** Max size of the console output. Real EC2 also keeps only the last 64 KiB. */
-const consoleBytes = 65_536;
+const CONSOLE_BYTES = 65_536;
 
 export class Instances {
   readonly #records: Records;
@@ -106,7 +106,7 @@ export class Instances {
 
   async consoleOutput(instanceId: string): Promise<string> {
     const { guest, console } = this.#get(instanceId);
-    return console ?? (await guest?.output(consoleBytes)) ?? '';
+    return console ?? (await guest?.output(CONSOLE_BYTES)) ?? '';
   }
 
   /** Terminates all instances and waits until their guests are removed. */
@@ -154,7 +154,7 @@ export class Instances {
     try {
       instance.guest = await this.#guests.start({ name: instanceId, image, address });
     } catch (error) {
-      instance.reason = { code: serverError, message: `${serverError}: ${(error as Error).message}` };
+      instance.reason = { code: SERVER_ERROR, message: `${SERVER_ERROR}: ${(error as Error).message}` };
       if (instance.state === 'pending') this.#setState(instance, 'shutting-down');
     }
     // Clean up if the instance was terminated during boot or failed to start.
@@ -183,7 +183,7 @@ export class Instances {
   }
 
   async #finish(instance: InstanceRecord): Promise<void> {
-    instance.console = await instance.guest?.output(consoleBytes).catch(() => '');
+    instance.console = await instance.guest?.output(CONSOLE_BYTES).catch(() => '');
     await instance.guest?.end();
     this.#setState(instance, 'terminated');
   }

@@ -25,7 +25,7 @@ export interface Launch {
 }
 
 /** EC2's default. */
-const defaultInstanceType = 'm1.small';
+const DEFAULT_INSTANCE_TYPE = 'm1.small';
 
 export function launchOf(request: RunInstances, template: ResponseLaunchTemplateData = {}): Launch {
   const requested = request.NetworkInterface?.[0];
@@ -45,7 +45,7 @@ export function launchOf(request: RunInstances, template: ResponseLaunchTemplate
   const behavior = request.InstanceInitiatedShutdownBehavior ?? template.InstanceInitiatedShutdownBehavior;
   return {
     imageId,
-    instanceType: request.InstanceType ?? template.InstanceType ?? defaultInstanceType,
+    instanceType: request.InstanceType ?? template.InstanceType ?? DEFAULT_INSTANCE_TYPE,
     subnetId,
     ...(address === undefined ? {} : { address }),
     securityGroupIds:

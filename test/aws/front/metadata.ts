@@ -24,11 +24,11 @@ export interface MetadataOptions {
   readonly nowMs: () => number;
 }
 
-const tokenHeader = 'x-aws-ec2-metadata-token';
-const ttlHeader = 'x-aws-ec2-metadata-token-ttl-seconds';
-const maxTtlSeconds = 21_600;
-const credentialsLifeMs = 6 * 3_600_000;
-const tokenBytes = 42;
+const TOKEN_HEADER = 'x-aws-ec2-metadata-token';
+const TTL_HEADER = 'x-aws-ec2-metadata-token-ttl-seconds';
+const MAX_TTL_SECONDS = 21_600;
+const CREDENTIALS_LIFE_MS = 6 * 3_600_000;
+const TOKEN_BYTES = 42;
 
 const badRequest: MetadataResponse = { status: 400, body: '' };
 const unauthorized: MetadataResponse = { status: 401, body: '' };
@@ -52,7 +52,7 @@ export class Metadata {
   answer(instance: Instance, { method, path, headers }: MetadataRequest): MetadataResponse {
     if (path === '/latest/api/token') return method === 'PUT' ? this.#begin(instance, headers) : notAllowed;
     if (method !== 'GET') return notAllowed;
-    const session = this.#sessions.get(String(headers[tokenHeader]));
+    const session = this.#sessions.get(String(headers[TOKEN_HEADER]));
     const isGood = session?.instanceId === instance.instanceId && this.#options.nowMs() < session.endsAtMs;
     if (!isGood) return unauthorized;
     const found = this.#categories(instance)[path.replace(/(?<=.)\/$/, '')];
@@ -62,9 +62,9 @@ export class Metadata {
   /** Issues a session token. Like EC2, rejects forwarded requests, which could come from an open proxy. */
   #begin(instance: Instance, headers: MetadataRequest['headers']): MetadataResponse {
     if (headers['x-forwarded-for'] !== undefined) return forbidden;
-    const ttlSeconds = Number(headers[ttlHeader]);
-    if (!(ttlSeconds >= 1 && ttlSeconds <= maxTtlSeconds)) return badRequest;
-    const token = randomBytes(tokenBytes).toString('base64url');
+    const ttlSeconds = Number(headers[TTL_HEADER]);
+    if (!(ttlSeconds >= 1 && ttlSeconds <= MAX_TTL_SECONDS)) return badRequest;
+    const token = randomBytes(TOKEN_BYTES).toString('base64url');
     const endsAtMs = this.#options.nowMs() + ttlSeconds * 1_000;
     this.#sessions.set(token, { instanceId: instance.instanceId, endsAtMs });
     return { status: 200, body: token };
@@ -111,7 +111,7 @@ export class Metadata {
       Code: 'Success',
       Type: 'AWS-HMAC',
       LastUpdated: new Date(nowMs).toISOString(),
-      Expiration: new Date(nowMs + credentialsLifeMs).toISOString(),
+      Expiration: new Date(nowMs + CREDENTIALS_LIFE_MS).toISOString(),
       AccessKeyId: 'ASIAEMULATEDINSTANCE',
       SecretAccessKey: 'of-the-instance',
       Token: 'of-the-instance',

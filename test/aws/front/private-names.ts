@@ -10,7 +10,7 @@ import {
 } from '@aws-sdk/client-route-53';
 import { AUTHORITATIVE_ANSWER, decode, encode, type Question } from 'dns-packet';
 
-const nxDomain = 3;
+const NX_DOMAIN = 3;
 
 export class PrivateNames {
   readonly #route53: Route53Client;
@@ -28,7 +28,7 @@ export class PrivateNames {
     return encode({
       type: 'response',
       id,
-      flags: AUTHORITATIVE_ANSWER | (records === undefined ? nxDomain : 0),
+      flags: AUTHORITATIVE_ANSWER | (records === undefined ? NX_DOMAIN : 0),
       questions,
       answers: (records ?? []).flatMap(({ ttl, addresses }) => answersTo(question, ttl, addresses)),
     });

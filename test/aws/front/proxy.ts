@@ -12,7 +12,7 @@ export interface ProxyOptions {
   readonly upstream: string;
 }
 
-const codeBuild = 'CodeBuild_20161006';
+const CODE_BUILD = 'CodeBuild_20161006';
 
 export class MiniStackProxy {
   readonly #ec2: Ec2;
@@ -62,12 +62,12 @@ export class MiniStackProxy {
       return this.#corrected(incoming, outgoing, (_, answer) => this.#groups.corrected(answer));
     }
     const target = incoming.headers['x-amz-target'];
-    if (target === `${codeBuild}.StartBuild`) {
+    if (target === `${CODE_BUILD}.StartBuild`) {
       return this.#corrected(incoming, outgoing, (requestBody, answer) =>
         JSON.stringify(this.#builds.startBuild(JSON.parse(requestBody), JSON.parse(answer))),
       );
     }
-    if (target === `${codeBuild}.BatchGetBuilds`) {
+    if (target === `${CODE_BUILD}.BatchGetBuilds`) {
       return this.#corrected(incoming, outgoing, (_, answer) =>
         JSON.stringify(this.#builds.patchBatchGet(JSON.parse(answer))),
       );

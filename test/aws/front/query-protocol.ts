@@ -14,7 +14,7 @@ export type Answer =
   | readonly Answer[]
   | { readonly [name: string]: Answer };
 
-const namespace = 'http://ec2.amazonaws.com/doc/2016-11-15/';
+const NAMESPACE = 'http://ec2.amazonaws.com/doc/2016-11-15/';
 
 /**
  * An EC2 error response. Codes: https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
@@ -63,7 +63,7 @@ function withLists(value: string | Branch): Parameters {
 
 export function writeResponse(action: string, content: { readonly [name: string]: Answer }): string {
   const requestId = element('requestId', randomUUID());
-  return `<?xml version="1.0" encoding="UTF-8"?><${action}Response xmlns="${namespace}">${requestId}${inside(content)}</${action}Response>`;
+  return `<?xml version="1.0" encoding="UTF-8"?><${action}Response xmlns="${NAMESPACE}">${requestId}${inside(content)}</${action}Response>`;
 }
 
 export function writeError({ code, message }: Ec2Error): string {

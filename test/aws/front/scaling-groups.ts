@@ -11,7 +11,7 @@ import type { Instance, Instances } from './instances.ts';
 import { RunInstances } from './requests.ts';
 
 /** https://docs.aws.amazon.com/autoscaling/ec2/userguide/ec2-auto-scaling-tagging.html */
-export const groupTag = 'aws:autoscaling:groupName';
+export const GROUP_TAG = 'aws:autoscaling:groupName';
 
 const instancesOfGroup =
   /(<AutoScalingGroupName>([^<]+)<\/AutoScalingGroupName>.*?)<Instances(?:\/>|>.*?<\/Instances>)/gs;
@@ -66,7 +66,7 @@ export class ScalingGroups {
     );
     await this.#instances.run(request, [
       ...propagated,
-      { Key: groupTag, Value: group.AutoScalingGroupName ?? '' },
+      { Key: GROUP_TAG, Value: group.AutoScalingGroupName ?? '' },
     ]);
   }
 
@@ -76,7 +76,7 @@ export class ScalingGroups {
 }
 
 function groupOf({ launch }: Instance): string | undefined {
-  return launch.instanceTags.find(({ Key }) => Key === groupTag)?.Value;
+  return launch.instanceTags.find(({ Key }) => Key === GROUP_TAG)?.Value;
 }
 
 /** https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_Instance.html */

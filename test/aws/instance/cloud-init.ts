@@ -19,7 +19,7 @@ interface CloudConfig {
   readonly runcmd?: readonly (string | readonly string[])[];
 }
 
-const tokenTtlSeconds = '300';
+const TOKEN_TTL_SECONDS = '300';
 
 export async function runUserData(metadata: string): Promise<void> {
   const userData = await fetchUserData(metadata);
@@ -34,7 +34,7 @@ export async function runUserData(metadata: string): Promise<void> {
 async function fetchUserData(metadata: string): Promise<string | undefined> {
   const token = await fetch(`${metadata}/latest/api/token`, {
     method: 'PUT',
-    headers: { 'x-aws-ec2-metadata-token-ttl-seconds': tokenTtlSeconds },
+    headers: { 'x-aws-ec2-metadata-token-ttl-seconds': TOKEN_TTL_SECONDS },
   });
   const answer = await fetch(`${metadata}/latest/user-data`, {
     headers: { 'x-aws-ec2-metadata-token': await token.text() },

@@ -21,8 +21,8 @@ interface ImageConfig {
   readonly Cmd: readonly string[];
 }
 
-const state = '/run/emulated-docker';
-const manifestType = 'application/vnd.docker.distribution.manifest.v2+json';
+const STATE = '/run/emulated-docker';
+const MANIFEST_TYPE = 'application/vnd.docker.distribution.manifest.v2+json';
 
 const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
@@ -43,7 +43,7 @@ async function pull(reference: string): Promise<void> {
   const fromRegistry = async (kind: string, of: string) => {
     const authorization = `Basic ${Buffer.from(`${login.Username}:${login.Secret}`).toString('base64')}`;
     const url = `${process.env.AWS_ENDPOINT_URL}/v2/${repository.join('/')}/${kind}/${of}`;
-    const answer = await fetch(url, { headers: { authorization, accept: manifestType } });
+    const answer = await fetch(url, { headers: { authorization, accept: MANIFEST_TYPE } });
     if (!answer.ok) return fail(`${reference}: the registry returned ${answer.status} for its ${kind}`);
     return answer.json() as Promise<unknown>;
   };
@@ -53,7 +53,7 @@ async function pull(reference: string): Promise<void> {
     fail(`${reference} is the image ${manifest.config.digest}, but this instance can run ${held} only`);
   }
   const { config } = (await fromRegistry('blobs', held)) as { config: ImageConfig };
-  mkdirSync(state, { recursive: true });
+  mkdirSync(STATE, { recursive: true });
   writeFileSync(imageFile(reference), JSON.stringify(config));
   console.log(reference);
 }
@@ -134,11 +134,11 @@ function remove(name: string): void {
 }
 
 function imageFile(reference: string): string {
-  return join(state, `${reference.split('@sha256:')[1]}.json`);
+  return join(STATE, `${reference.split('@sha256:')[1]}.json`);
 }
 
 function pidFile(name: string): string {
-  return join(state, `${name}.pid`);
+  return join(STATE, `${name}.pid`);
 }
 
 function fail(message: string): never {

@@ -5,13 +5,13 @@ import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../../chaos/waiting.ts';
-import { baseImage, productImage } from '../../containers/image.ts';
+import { BASE_IMAGE, productImage } from '../../containers/image.ts';
 import type { Emulator } from '../emulator.ts';
 import { startMiniStack } from '../ministack.ts';
 import { buildInstanceImage } from './image.ts';
 
-const startMs = 900_000;
-const testMs = 120_000;
+const START_MS = 900_000;
+const TEST_MS = 120_000;
 
 describe('an emulated instance (needs a Docker engine and test/aws/install-emulators)', () => {
   const name = `skep-instance-${randomBytes(4).toString('hex')}`;
@@ -26,14 +26,14 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
     const instanceImage = buildInstanceImage(image);
     ministack = await startMiniStack();
     product = await push(image, 'product');
-    other = await push(baseImage, 'other');
+    other = await push(BASE_IMAGE, 'other');
     // Skip main.ts to test the fakes in isolation.
     execFileSync('docker', [
       ...['run', '--detach', '--network', 'host', '--name', name],
       ...['--env', `AWS_ENDPOINT_URL=${ministack.url}`, '--env', 'AWS_REGION=eu-central-1'],
       ...['--entrypoint', 'tini', instanceImage, '--', 'sleep', 'infinity'],
     ]);
-  }, startMs);
+  }, START_MS);
 
   afterAll(async () => {
     spawnSync('docker', ['rm', '--force', '--volumes', name]);
@@ -78,7 +78,7 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
         stderr: expect.stringContaining('the registry returned 404'),
       });
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -99,7 +99,7 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
       expect(capabilities).toMatch(/CapBnd:\s+0+$/);
       expect(shell('cat /srv/data/file').stdout).toBe('kept\n');
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -115,7 +115,7 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
         stderr: 'there is no container long\n',
       });
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -131,7 +131,7 @@ printf '[Service]\\nExecStart=/usr/bin/often\\nRestart=always\\nRestartSec=0.1\\
       expect(console.toString()).toContain('output of the unit');
       expect(run('systemctl', 'isolate', 'rescue.target').status).toBe(1);
     },
-    testMs,
+    TEST_MS,
   );
 
   it(
@@ -146,6 +146,6 @@ printf '[Service]\\nExecStart=/usr/bin/often\\nRestart=always\\nRestartSec=0.1\\
         return !State.Running;
       });
     },
-    testMs,
+    TEST_MS,
   );
 });

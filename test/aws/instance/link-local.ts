@@ -8,7 +8,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-const responseTimeoutMs = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
 export async function forwardStreams(from: Endpoint, to: Endpoint): Promise<void> {
   const server = createServer((client) => {
@@ -26,7 +26,7 @@ export async function forwardDatagrams(from: Endpoint, to: Endpoint): Promise<vo
   const service = createSocket('udp4');
   service.on('message', (question, client) => {
     const front = createSocket('udp4');
-    const timer = setTimeout(() => front.close(), responseTimeoutMs);
+    const timer = setTimeout(() => front.close(), RESPONSE_TIMEOUT_MS);
     front.on('message', (answer) => {
       service.send(answer, client.port, client.address);
       clearTimeout(timer);

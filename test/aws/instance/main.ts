@@ -3,17 +3,17 @@ import { runUserData } from './cloud-init.ts';
 import { forwardDatagrams, forwardStreams } from './link-local.ts';
 import { startSessionAgent } from './session-agent.ts';
 
-const metadataAddress = '169.254.169.254';
-const resolverAddress = '169.254.169.253';
-const httpPort = 80;
-const dnsPort = 53;
+const METADATA_ADDRESS = '169.254.169.254';
+const RESOLVER_ADDRESS = '169.254.169.253';
+const HTTP_PORT = 80;
+const DNS_PORT = 53;
 
 process.on('SIGTERM', () => process.exit(0));
 
-await forwardStreams({ address: metadataAddress, port: httpPort }, endpointIn('EMULATED_METADATA'));
-await forwardDatagrams({ address: resolverAddress, port: dnsPort }, endpointIn('EMULATED_RESOLVER'));
+await forwardStreams({ address: METADATA_ADDRESS, port: HTTP_PORT }, endpointIn('EMULATED_METADATA'));
+await forwardDatagrams({ address: RESOLVER_ADDRESS, port: DNS_PORT }, endpointIn('EMULATED_RESOLVER'));
 await startSessionAgent();
-await runUserData(`http://${metadataAddress}`);
+await runUserData(`http://${METADATA_ADDRESS}`);
 
 function endpointIn(variable: string): { address: string; port: number } {
   const [address, port] = (process.env[variable] ?? '').split(':');

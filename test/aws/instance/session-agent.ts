@@ -6,21 +6,21 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 
-export const sessionAgentPort = 1022;
-const loopback = '127.0.0.1';
+export const SESSION_AGENT_PORT = 1022;
+const LOOPBACK = '127.0.0.1';
 
 export async function startSessionAgent(): Promise<void> {
   const server = createServer((client) => {
     client.on('error', () => client.destroy());
     client.once('data', (first) => {
       const end = first.indexOf('\n');
-      const service = connect(Number(first.subarray(0, end).toString()), loopback);
+      const service = connect(Number(first.subarray(0, end).toString()), LOOPBACK);
       service.on('error', () => client.destroy());
       client.on('error', () => service.destroy());
       service.write(first.subarray(end + 1));
       client.pipe(service).pipe(client);
     });
   });
-  server.listen(sessionAgentPort);
+  server.listen(SESSION_AGENT_PORT);
   await once(server, 'listening');
 }

@@ -19,12 +19,12 @@ interface Unit {
   readonly FailureAction?: string;
 }
 
-const console = '/proc/1/fd/1';
-const supervise = '--supervise';
+const CONSOLE = '/proc/1/fd/1';
+const SUPERVISE = '--supervise';
 
 const [verb, ...rest] = process.argv.slice(2);
 const names = rest.filter((word) => !word.startsWith('--'));
-if (verb === supervise) await run(readUnit(names[0]!));
+if (verb === SUPERVISE) await run(readUnit(names[0]!));
 else if (verb === 'cat') process.exit(names.every((name) => existsSync(fileOf(name))) ? 0 : 1);
 else if (verb === 'start') for (const name of names) start(name);
 else if (!['daemon-reload', 'enable', 'mask'].includes(verb ?? '')) {
@@ -34,8 +34,8 @@ else if (!['daemon-reload', 'enable', 'mask'].includes(verb ?? '')) {
 
 function start(name: string): void {
   if (!name.endsWith('.service') || !existsSync(fileOf(name))) return;
-  const output = openSync(console, 'a');
-  spawn(process.execPath, [import.meta.filename, supervise, name], {
+  const output = openSync(CONSOLE, 'a');
+  spawn(process.execPath, [import.meta.filename, SUPERVISE, name], {
     detached: true,
     stdio: ['ignore', output, output],
   }).unref();

@@ -8,10 +8,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { baseImage } from '../../containers/image.ts';
+import { BASE_IMAGE } from '../../containers/image.ts';
 
-const timeoutMs = 300_000;
-const pollMs = 500;
+const TIMEOUT_MS = 300_000;
+const POLL_MS = 500;
 
 /** Privileges for systemd and Docker. SYS_RESOURCE is dropped because the test host may not grant it. */
 const privileges = [
@@ -28,7 +28,7 @@ function machineImage(): string {
   const image = `skep-test-machine:${hash.digest('hex').slice(0, 16)}`;
   if (spawnSync('docker', ['image', 'inspect', image], { stdio: 'ignore' }).status !== 0) {
     docker(
-      ...['build', '--quiet', '--network', 'host', '--build-arg', `BASE_IMAGE=${baseImage}`],
+      ...['build', '--quiet', '--network', 'host', '--build-arg', `BASE_IMAGE=${BASE_IMAGE}`],
       ...['--tag', image, import.meta.dirname],
     );
   }
@@ -112,10 +112,10 @@ export async function until(
   condition: () => boolean | Promise<boolean>,
   timeoutMessage: () => string,
 ): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
+  const deadlineMs = performance.now() + TIMEOUT_MS;
   while (!(await condition())) {
     if (performance.now() > deadlineMs) throw new Error(timeoutMessage());
-    await sleep(pollMs);
+    await sleep(POLL_MS);
   }
 }
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { docker, until } from './machines.ts';
 
-const program = 'docker-registry';
+const PROGRAM = 'docker-registry';
 
 export class Registry {
   readonly #child: ChildProcess;
@@ -32,7 +32,7 @@ export class Registry {
     writeFileSync(join(directory, 'settings.yml'), JSON.stringify(settings));
     const child = spawn(
       'setpriv',
-      ['--pdeathsig', 'KILL', '--', program, 'serve', join(directory, 'settings.yml')],
+      ['--pdeathsig', 'KILL', '--', PROGRAM, 'serve', join(directory, 'settings.yml')],
       { stdio: 'ignore' },
     );
     const url = `http://127.0.0.1:${port}/v2/`;
@@ -40,7 +40,7 @@ export class Registry {
       fetch(url)
         .then((answer) => answer.ok)
         .catch(() => false);
-    await until(serves, () => `${program} did not start`);
+    await until(serves, () => `${PROGRAM} did not start`);
     return new Registry(child, directory, port);
   }
 

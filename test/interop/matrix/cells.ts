@@ -20,16 +20,16 @@ export interface Cell {
   readonly source: 'tracker' | 'magnet' | 'web-seed';
 }
 
-const CLIENTS = [libtorrent, qbittorrent, transmission, aria2, rtorrent];
-const DIRECTIONS = ['we-seed', 'we-leech'] as const;
-const LINKS = ['tcp', 'utp', 'encrypted'] as const;
-const FORMATS = ['v1', 'hybrid', 'v2'] as const;
-const SOURCES = ['tracker', 'magnet', 'web-seed'] as const;
+const clients = [libtorrent, qbittorrent, transmission, aria2, rtorrent];
+const directions = ['we-seed', 'we-leech'] as const;
+const links = ['tcp', 'utp', 'encrypted'] as const;
+const formats = ['v1', 'hybrid', 'v2'] as const;
+const sources = ['tracker', 'magnet', 'web-seed'] as const;
 
-export const CELLS: readonly Cell[] = CLIENTS.flatMap((client) =>
-  DIRECTIONS.flatMap((direction) =>
-    LINKS.flatMap((link) =>
-      FORMATS.flatMap((format) => SOURCES.map((source) => ({ client, direction, link, format, source }))),
+export const allCells: readonly Cell[] = clients.flatMap((client) =>
+  directions.flatMap((direction) =>
+    links.flatMap((link) =>
+      formats.flatMap((format) => sources.map((source) => ({ client, direction, link, format, source }))),
     ),
   ),
 );
@@ -58,7 +58,7 @@ export function coveringCells(): Cell[] {
     nameOf(cell)
       .split(' ')
       .map((value) => `${cell.client.name} ${value}`);
-  const possible = CELLS.filter((cell) => obstacleOf(cell) === undefined);
+  const possible = allCells.filter((cell) => obstacleOf(cell) === undefined);
   const missing = new Set(possible.flatMap(valuesOf));
   const gainOf = (cell: Cell) => valuesOf(cell).filter((value) => missing.has(value)).length;
   const chosen: Cell[] = [];

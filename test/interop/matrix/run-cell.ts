@@ -13,7 +13,7 @@ import type { TestNetwork } from '../clients/network.ts';
 import { type Cell, knowsV2 } from './cells.ts';
 
 /** Covers a short last piece, file boundaries inside pieces, a file of less than one piece and a single byte. */
-const FILES = { 'a.bin': 1_500_017, 'sub/b c.bin': 400_002, 'sub/d': 20_003, 'sub/deeper/e': 1 };
+const files = { 'a.bin': 1_500_017, 'sub/b c.bin': 400_002, 'sub/d': 20_003, 'sub/deeper/e': 1 };
 const NAME = 'content';
 export const CELL_TIMEOUT_MS = 120_000;
 
@@ -58,7 +58,7 @@ class CellRun {
       this.#path('copy'),
       this.#path('content.torrent'),
     ];
-    for (const [path, length] of Object.entries(FILES))
+    for (const [path, length] of Object.entries(files))
       write(join(original, NAME, path), randomBytes(length));
     const { urls } = JSON.parse(await this.#skep('torrent', 'tracker', '--host', host, '--port', '0').line());
     const [udp, http] = urls as [string, string];
@@ -95,7 +95,7 @@ class CellRun {
       source === 'magnet' ? magnet : file,
       copy,
     );
-    for (const path of Object.keys(FILES))
+    for (const path of Object.keys(files))
       if (!readFileSync(join(copy, NAME, path)).equals(readFileSync(join(original, NAME, path))))
         throw new Error(`${path} differs from the original`);
   }

@@ -34,7 +34,7 @@ interface World {
   readonly loss?: number;
 }
 
-const maxOutputBytes = 64 * 1024 * 1024;
+const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 
 export class Memberlist {
   readonly #directory: string;
@@ -86,7 +86,7 @@ export class Memberlist {
       this.#program,
       // biome-ignore format: keep each option next to its value
       ['-test.v', '-test.timeout', '0', '-members', `${members}`, '-rounds', `${rounds}`, '-loss', `${loss}`, ...args],
-      { encoding: 'utf8', maxBuffer: maxOutputBytes },
+      { encoding: 'utf8', maxBuffer: MAX_OUTPUT_BYTES },
     );
     if (status !== 0)
       throw new Error(`memberlist exited with ${status}: ${stderr.slice(0, 500)}\n${stdout.slice(-500)}`);

@@ -41,13 +41,13 @@ export interface CurvePoint {
 
 export const gracePeriodsMs = [1_000, 2_000, 3_000, 4_000, 5_000, 6_000, 8_000, 12_000];
 
-const minuteMs = 60_000;
-const hourMs = 3_600_000;
+const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
 const allConditions: readonly Conditions[] = [
   { name: '10 % loss', loss: 0.1 },
-  { name: '10 % loss, pauses of 2 s', loss: 0.1, pauses: { everyMs: minuteMs, forMs: 2_000 } },
-  { name: '30 % loss, pauses of 5 s', loss: 0.3, pauses: { everyMs: minuteMs, forMs: 5_000 } },
-  { name: '10 % loss, pauses of 10 s', loss: 0.1, pauses: { everyMs: minuteMs, forMs: 10_000 } },
+  { name: '10 % loss, pauses of 2 s', loss: 0.1, pauses: { everyMs: MINUTE_MS, forMs: 2_000 } },
+  { name: '30 % loss, pauses of 5 s', loss: 0.3, pauses: { everyMs: MINUTE_MS, forMs: 5_000 } },
+  { name: '10 % loss, pauses of 10 s', loss: 0.1, pauses: { everyMs: MINUTE_MS, forMs: 10_000 } },
 ];
 
 export async function curvePoint(graceMs: number, options: CurveOptions): Promise<CurvePoint> {
@@ -75,7 +75,7 @@ export async function curvePoint(graceMs: number, options: CurveOptions): Promis
       return {
         name,
         nodeHours: result.nodeHours,
-        pauses: Math.floor((result.nodeHours * hourMs) / members / everyMs),
+        pauses: Math.floor((result.nodeHours * HOUR_MS) / members / everyMs),
         verdicts: result.verdicts,
         replacements: result.replacements,
       };

@@ -34,23 +34,23 @@ export interface Round {
   readonly cpuMsPerSecond: number;
 }
 
-const settleMs = 5_000;
-const restMs = 10_000;
-const limitMs = 60_000;
-const pollMs = 500;
-const afterMs = 2_000;
+const SETTLE_MS = 5_000;
+const REST_MS = 10_000;
+const LIMIT_MS = 60_000;
+const POLL_MS = 500;
+const AFTER_MS = 2_000;
 /** Measure traffic for at least a second, so that per-second rates are meaningful. */
-const minWindowMs = 1_000;
+const MIN_WINDOW_MS = 1_000;
 
 export async function runRound(fault: FaultName, options: RingWorldOptions): Promise<Round> {
   const ring = await RingWorld.start(options);
   const random = new RandomStream(options.seed, 'benchmark');
   const cpu = process.cpuUsage();
   const cpuFromMs = ring.nowMs;
-  await ring.advance(settleMs);
+  await ring.advance(SETTLE_MS);
   const restFromMs = ring.nowMs;
   // The random delay keeps the fault from lining up with the probe interval.
-  await ring.advance(restMs + random.between(0, 1_000));
+  await ring.advance(REST_MS + random.between(0, 1_000));
   const faultMs = ring.nowMs;
   const atRest = ring.traffic.between(restFromMs, faultMs);
 
@@ -66,7 +66,7 @@ export async function runRound(fault: FaultName, options: RingWorldOptions): Pro
   else if (fault === 'transfer') ring.fleet.terminate(victim);
   else ring.fleet.crash(victim, 'process');
   const replacedMs = await replacement(ring, slot, fromMs);
-  await ring.advance(afterMs);
+  await ring.advance(AFTER_MS);
 
   const { user, system } = process.cpuUsage(cpu);
   const since = (atMs: number | undefined) => (atMs === undefined ? undefined : atMs - fromMs);
@@ -90,15 +90,15 @@ export async function runRound(fault: FaultName, options: RingWorldOptions): Pro
     replacedMs: since(replacedMs),
     falseReplacements: accepted.filter((event) => event.slot !== slot).length,
     atRest,
-    whileHealing: ring.traffic.between(fromMs, Math.max(replacedMs ?? ring.nowMs, fromMs + minWindowMs)),
+    whileHealing: ring.traffic.between(fromMs, Math.max(replacedMs ?? ring.nowMs, fromMs + MIN_WINDOW_MS)),
     cpuMsPerSecond: (user + system) / (ring.nowMs - cpuFromMs),
   };
 }
 
 /** Runs until the slot's next generation is serving. Returns that time, or undefined on timeout. */
 async function replacement(ring: RingWorld, slot: string, fromMs: number): Promise<number | undefined> {
-  while (ring.nowMs < fromMs + limitMs) {
-    await ring.advance(pollMs);
+  while (ring.nowMs < fromMs + LIMIT_MS) {
+    await ring.advance(POLL_MS);
     const serving = (await ring.events()).find(
       (event) => event.kind === 'node-serving' && event.slot === slot && event.virtualMs >= fromMs,
     );

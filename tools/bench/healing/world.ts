@@ -21,17 +21,17 @@ export interface LogEntry {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-const controlAddress = '10.0.0.1';
-const operatorAddress = '10.0.0.2';
-const controlPort = 7700;
+const CONTROL_ADDRESS = '10.0.0.1';
+const OPERATOR_ADDRESS = '10.0.0.2';
+const CONTROL_PORT = 7700;
 /** Must match the port that SimLauncher assigns. */
-const ringPort = 6882;
-const adminToken = 'admin-token-of-the-benchmark';
-const cluster = 'ring';
+const RING_PORT = 6882;
+const ADMIN_TOKEN = 'admin-token-of-the-benchmark';
+const CLUSTER = 'ring';
 const startWallTimeMs = Date.UTC(2026, 0, 1);
-const pollMs = 250;
-const startLimitMs = 180_000;
-const maxEvents = 100_000;
+const POLL_MS = 250;
+const START_LIMIT_MS = 180_000;
+const MAX_EVENTS = 100_000;
 
 export class RingWorld {
   readonly world: SimWorld;
@@ -44,16 +44,16 @@ export class RingWorld {
 
   private constructor({ seed, latencyMs }: RingWorldOptions) {
     this.world = new SimWorld({ seed, network: { latencyMs }, startWallTimeMs });
-    this.traffic = new Traffic(ringPort, () => this.world.nowMs);
+    this.traffic = new Traffic(RING_PORT, () => this.world.nowMs);
     this.fleet = new Fleet(
       { world: this.world, seed },
       { ...fleetPresets.process, hostFor: (host, { ref }) => this.traffic.watched(host, ref.slot) },
     );
-    this.#control = this.world.createHost({ address: controlAddress });
-    const operator = this.world.createHost({ address: operatorAddress });
+    this.#control = this.world.createHost({ address: CONTROL_ADDRESS });
+    const operator = this.world.createHost({ address: OPERATOR_ADDRESS });
     this.client = createApiClient({
-      baseUrl: `http://${controlAddress}:${controlPort}`,
-      token: adminToken,
+      baseUrl: `http://${CONTROL_ADDRESS}:${CONTROL_PORT}`,
+      token: ADMIN_TOKEN,
       fetch: (url, init) => operator.http.fetch(url, init),
     });
   }
@@ -64,7 +64,7 @@ export class RingWorld {
     await ring.world.complete(ring.#serve());
     const { members, graceMs } = options;
     const body = {
-      name: cluster,
+      name: CLUSTER,
       bootstrap: members,
       peers: 0,
       ...(graceMs === undefined ? {} : { graceMs }),
@@ -72,9 +72,9 @@ export class RingWorld {
     const { uid } = await ring.world.complete(ring.client.createCluster({ body }));
     ring.#uid = uid;
     while (!(await ring.#isUp())) {
-      if (ring.world.nowMs > startLimitMs)
-        throw new Error(`the ring did not start within ${startLimitMs} virtual ms`);
-      await ring.advance(pollMs);
+      if (ring.world.nowMs > START_LIMIT_MS)
+        throw new Error(`the ring did not start within ${START_LIMIT_MS} virtual ms`);
+      await ring.advance(POLL_MS);
     }
     return ring;
   }
@@ -89,7 +89,7 @@ export class RingWorld {
 
   /** The slot whose machine holds the lease. */
   async leader(): Promise<string> {
-    const { lease } = await this.world.complete(this.client.getCluster({ params: { cluster } }));
+    const { lease } = await this.world.complete(this.client.getCluster({ params: { cluster: CLUSTER } }));
     return parseMachineId(lease.holder)?.slot ?? '';
   }
 
@@ -106,7 +106,7 @@ export class RingWorld {
   /** Cuts a machine off from the ring and the control API until it exits. */
   cutOff(machine: FleetMachine): void {
     const others = this.machines().map(({ address }) => address);
-    const far = [controlAddress, ...others.filter((address) => address !== machine.address)];
+    const far = [CONTROL_ADDRESS, ...others.filter((address) => address !== machine.address)];
     const heal = this.world.partition([machine.address], far);
     this.fleet.onChange((changed, change) => {
       if (change === 'exited' && changed.name === machine.name) heal();
@@ -115,7 +115,7 @@ export class RingWorld {
 
   /** Returns all journal events in order. */
   async events(): Promise<readonly (ClusterEvent & { readonly virtualMs: number })[]> {
-    const events = await this.#store.read(this.#uid, 0, maxEvents);
+    const events = await this.#store.read(this.#uid, 0, MAX_EVENTS);
     return events.map((event) => ({ ...event, virtualMs: event.atMs - startWallTimeMs }));
   }
 
@@ -133,7 +133,7 @@ export class RingWorld {
   }
 
   async #isUp(): Promise<boolean> {
-    const params = { cluster };
+    const params = { cluster: CLUSTER };
     const { nodes, lease } = await this.world.complete(this.client.getCluster({ params }));
     return lease.held && nodes.every(({ state }) => state === 'serving');
   }
@@ -148,13 +148,13 @@ export class RingWorld {
         launcher: new SimLauncher({ fleet: this.fleet, host }),
       },
       {
-        adminToken,
+        adminToken: ADMIN_TOKEN,
         version: 'benchmark',
-        baseUrl: () => `http://${controlAddress}:${controlPort}`,
+        baseUrl: () => `http://${CONTROL_ADDRESS}:${CONTROL_PORT}`,
         masterSecret: new Uint8Array(32).fill(7),
       },
     );
     await api.start();
-    await host.http.serve({ host: controlAddress, port: controlPort }, api.handler);
+    await host.http.serve({ host: CONTROL_ADDRESS, port: CONTROL_PORT }, api.handler);
   }
 }

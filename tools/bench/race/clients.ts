@@ -9,7 +9,7 @@ import type { BenchTracker } from '../tracker.ts';
 
 export const HOST = '127.0.0.1';
 export const NAME = 'content';
-const python = '/usr/bin/python3';
+const PYTHON = '/usr/bin/python3';
 
 export interface Job {
   readonly torrent: string;
@@ -65,8 +65,8 @@ const aria2: Client = {
 const libtorrent: Client = {
   name: 'libtorrent',
   needsTracker: false,
-  version: () => outputOf(python, '-c', 'import libtorrent; print(libtorrent.__version__)'),
-  isInstalled: () => isRunnable(python, '-c', 'import libtorrent'),
+  version: () => outputOf(PYTHON, '-c', 'import libtorrent; print(libtorrent.__version__)'),
+  isInstalled: () => isRunnable(PYTHON, '-c', 'import libtorrent'),
   async seed(job) {
     const child = startLibtorrent(job, 0);
     await firstLine(child);
@@ -116,7 +116,7 @@ function startAria2({ torrent, directory, port }: Job, options: readonly string[
 
 function startLibtorrent({ torrent, directory, port }: Job, peerPort: number): ChildProcess {
   const script = join(import.meta.dirname, '../libtorrent_peer.py');
-  return spawn(python, [script, torrent, directory, String(port), String(peerPort)], {
+  return spawn(PYTHON, [script, torrent, directory, String(port), String(peerPort)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
 }

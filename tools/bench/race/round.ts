@@ -28,7 +28,7 @@ export interface Round {
   readonly memoryMegabytes: number;
 }
 
-const memoryPollMs = 50;
+const MEMORY_POLL_MS = 50;
 const isRunning = ({ exitCode, signalCode }: ChildProcess) => exitCode === null && signalCode === null;
 
 /** Rejects if a client fails, or if a copy differs from the source. */
@@ -56,7 +56,7 @@ export async function runRound(client: Client, work: Work): Promise<Round> {
       ...running.filter(isRunning).map(({ pid }) => peakMegabytesOf(pid!)),
     );
   };
-  const timer = setInterval(readMemory, memoryPollMs);
+  const timer = setInterval(readMemory, MEMORY_POLL_MS);
   try {
     let start = { ms: performance.now(), cpuSeconds: cpuSecondsOf('self', 'children') };
     const seed = await client.seed(seedJob, tracker);

@@ -29,7 +29,7 @@ const SEARCHES = 100;
 const SAMPLE_EVERY = 64;
 
 /** Maps source files to layers in the CPU profile. */
-const LAYERS: Readonly<Record<string, RegExp>> = {
+const layers: Readonly<Record<string, RegExp>> = {
   engine:
     /sim\/src\/host\/(event-queue|slot-heap|driver|sim-process|sim-host|sim-world|random-stream|trace)\.ts$/,
   'network model': /sim\/src\/host\//,
@@ -54,7 +54,7 @@ export async function benchmarkDht(options: DhtBenchmarkOptions = {}): Promise<v
   console.log(`memory    ${(scene.bytesPerNode() / 1_024).toFixed(1)} KiB per node`);
   const found = await scene.search();
   console.log(`lookups   ${found} of ${SEARCHES} announced keys found`);
-  const parts = await shares(LAYERS, () => scene.advance(PROFILED_MS));
+  const parts = await shares(layers, () => scene.advance(PROFILED_MS));
   console.log(
     `time      ${parts.map(([layer, share]) => `${layer} ${(share * 100).toFixed(0)} %`).join(', ')}`,
   );

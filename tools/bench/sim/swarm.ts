@@ -57,7 +57,7 @@ const BLOCK_BYTES = 16 * 1024;
 const STEP_MS = 10_000;
 const PROFILED_MS = 5_000;
 
-const LAYERS: Readonly<Record<string, RegExp>> = {
+const layers: Readonly<Record<string, RegExp>> = {
   engine:
     /sim\/src\/host\/(event-queue|driver|sim-process|sim-host|sim-world|random-stream|trace|slot-heap)\.ts$/,
   'network model': /sim\/src\/host\/(tcp|send-stream|receive-stream|links|fabric|paths|sockets|machine|nat)/,
@@ -233,7 +233,7 @@ class Scene {
   }
 
   async #profile(): Promise<SwarmResult['profile']> {
-    const parts = await shares(LAYERS, () => this.#advance(PROFILED_MS));
+    const parts = await shares(layers, () => this.#advance(PROFILED_MS));
     const ends = this.#torrents.reduce((sum, torrent) => sum + torrent.status().peers.connected, 0);
     return { shares: parts, bytesPerConnection: liveBytes() / ends };
   }

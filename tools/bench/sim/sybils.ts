@@ -22,7 +22,7 @@ import { decodeKrpc, encodeKrpc } from '../../../p2p-core/src/discovery/dht/krpc
  * - `spread`: evenly between the key and its nearest honest node, which is harder to notice.
  * - `informed`: 8 at the key, and 8 in each further region that the defence visits, the nearest regions first.
  */
-const PLACEMENTS = ['adjacent', 'spread', 'informed'] as const;
+const placements = ['adjacent', 'spread', 'informed'] as const;
 
 export interface SybilOptions {
   /** Number of nodes, including the random Sybils and excluding those at keys. */
@@ -58,7 +58,7 @@ interface Identity {
 
 const PORT = 6881;
 const PARALLEL_LOOKUPS = 20;
-const FALSE_PEER = encodeCompactAddress({ host: '192.0.2.1', port: 1 });
+const falsePeer = encodeCompactAddress({ host: '192.0.2.1', port: 1 });
 /** Honest neighbours to which each hostile node at a key introduces itself. */
 const INTRODUCTIONS = 32;
 /** With `variesLists`, a hostile node draws its list from this many accomplices nearest to the target. */
@@ -77,7 +77,7 @@ export async function runSybilAttack(options: SybilOptions): Promise<SybilResult
   const honest = Array.from({ length: options.nodes - sybilCount }, () => identities.anywhere());
   const sybils = Array.from({ length: sybilCount }, () => identities.anywhere());
   const honestIndex = new PlaceIndex(honest);
-  const attacked = PLACEMENTS.flatMap((placement) =>
+  const attacked = placements.flatMap((placement) =>
     Array.from({ length: options.keys }, () => {
       const key = random.bytes(20);
       const gap = (honestIndex.nearest(placeOf(key), 1)[0]!.place ^ placeOf(key)) >>> 0;
@@ -150,7 +150,7 @@ export async function runSybilAttack(options: SybilOptions): Promise<SybilResult
 
 /** The distances of hostile nodes from a key, in units of 2^-32. `gap` is the distance of the nearest honest node. */
 function offsetsOf(
-  placement: (typeof PLACEMENTS)[number],
+  placement: (typeof placements)[number],
   gap: number,
   { nodes, hostilePerKey }: SybilOptions,
 ): number[] {
@@ -264,7 +264,7 @@ function lying(host: Host, { id }: Identity, accomplices: PlaceIndex, { variesLi
         listed && concatBytes(listed.flatMap(({ id, address }) => [id, encodeCompactAddress(address)]));
       const { transactionId } = query;
       socket.send(
-        encodeKrpc({ kind: 'response', transactionId, id, nodes, token: id, values: [FALSE_PEER] }),
+        encodeKrpc({ kind: 'response', transactionId, id, nodes, token: id, values: [falsePeer] }),
         from,
       );
     });

@@ -13,10 +13,10 @@ import { openLab } from './lab.ts';
 import { type Client, runSwarm } from './peers.ts';
 import { simulateSwarm } from './simulated.ts';
 
-const lengthBytes = 64 * 2 ** 20;
-const upBytesPerSecond = 20e6 / 8;
-const downBytesPerSecond = 4 * upBytesPerSecond;
-const delayMs = 25;
+const LENGTH_BYTES = 64 * 2 ** 20;
+const UP_BYTES_PER_SECOND = 20e6 / 8;
+const DOWN_BYTES_PER_SECOND = 4 * UP_BYTES_PER_SECOND;
+const DELAY_MS = 25;
 
 const swarms: readonly { readonly seed: Client; readonly leech: Client; readonly leeches: number }[] = [
   { seed: 'skep', leech: 'skep', leeches: 1 },
@@ -31,12 +31,12 @@ const swarms: readonly { readonly seed: Client; readonly leech: Client; readonly
 
 /** Theoretical minimum time for all leeches to finish. */
 function boundSeconds(leeches: number): number {
-  const rates = { upBytesPerSecond, downBytesPerSecond };
+  const rates = { upBytesPerSecond: UP_BYTES_PER_SECOND, downBytesPerSecond: DOWN_BYTES_PER_SECOND };
   const swarm = {
-    seedUpBytesPerSecond: upBytesPerSecond,
+    seedUpBytesPerSecond: UP_BYTES_PER_SECOND,
     leeches: Array.from({ length: leeches }, () => rates),
   };
-  return minimumDistributionMs(lengthBytes, swarm)! / 1_000;
+  return minimumDistributionMs(LENGTH_BYTES, swarm)! / 1_000;
 }
 
 /** Prints one line per swarm, with the medians of all rounds. */
@@ -52,7 +52,7 @@ export async function compareWithKernel(rounds: number): Promise<void> {
 async function compare(directory: string, rounds: number): Promise<void> {
   mkdirSync(join(directory, 'content'));
   const contentPath = join(directory, 'content', 'content.bin');
-  writeRandomFile(contentPath, lengthBytes);
+  writeRandomFile(contentPath, LENGTH_BYTES);
   const host = createNodeHost();
   const metainfo = await createMetainfo(host, contentPath);
   await host.close();
@@ -76,9 +76,9 @@ async function compare(directory: string, rounds: number): Promise<void> {
         content,
         leeches,
         suggest: seed === 'skep',
-        upBytesPerSecond,
-        downBytesPerSecond,
-        delayMs,
+        upBytesPerSecond: UP_BYTES_PER_SECOND,
+        downBytesPerSecond: DOWN_BYTES_PER_SECOND,
+        delayMs: DELAY_MS,
       };
       simulated.push(await simulateSwarm(swarm));
     }
@@ -111,9 +111,9 @@ async function inLab(clients: readonly Client[], prepared: Prepared): Promise<nu
   writeFileSync(join(swarmDirectory, '0', 'content.bin'), readFileSync(contentPath));
   const lab = await openLab({
     machines: clients.length,
-    upBytesPerSecond: () => upBytesPerSecond,
-    downBytesPerSecond: () => downBytesPerSecond,
-    delayMs,
+    upBytesPerSecond: () => UP_BYTES_PER_SECOND,
+    downBytesPerSecond: () => DOWN_BYTES_PER_SECOND,
+    delayMs: DELAY_MS,
   });
   try {
     return await runSwarm(lab, { clients, directory: swarmDirectory, torrentPath });

@@ -22,8 +22,8 @@ export interface Lab {
 }
 
 /** Max queueing delay, similar to that of a home router. */
-const queueMs = 100;
-const delayed = 'delayed';
+const QUEUE_MS = 100;
+const DELAYED = 'delayed';
 
 export async function openLab(options: LabOptions): Promise<Lab> {
   const router = `skeplab-${process.pid}`;
@@ -51,14 +51,14 @@ export async function openLab(options: LabOptions): Promise<Lab> {
         router,
         'python3',
         join(import.meta.dirname, 'delay_relay.py'),
-        delayed,
+        DELAYED,
         String(options.delayMs),
       ],
       { stdio: ['pipe', 'pipe', 'inherit'] },
     );
     await once(relay.stdout!, 'data');
-    within('link', 'set', delayed, 'mtu', '1500', 'txqueuelen', '10000', 'up');
-    within('route', 'add', 'default', 'dev', delayed, 'table', '100');
+    within('link', 'set', DELAYED, 'mtu', '1500', 'txqueuelen', '10000', 'up');
+    within('route', 'add', 'default', 'dev', DELAYED, 'table', '100');
     for (let machine = 0; machine < options.machines; machine++) {
       const name = nameOf(machine);
       ip('netns', 'add', name);
@@ -100,7 +100,7 @@ function shape(namespace: string, device: string, bytesPerSecond: number): void 
     'burst',
     '16kb',
     'latency',
-    `${queueMs}ms`,
+    `${QUEUE_MS}ms`,
   ]);
 }
 

@@ -16,7 +16,7 @@ export interface SimulatedSwarm {
   readonly delayMs: number;
 }
 
-const port = 6881;
+const PORT = 6881;
 const addressOf = (machine: number) => `10.214.${machine}.2`;
 
 /** Returns each leech's download time in virtual seconds. */
@@ -25,7 +25,7 @@ export async function simulateSwarm(swarm: SimulatedSwarm): Promise<number[]> {
   const world = new SimWorld({ seed: swarm.seed, network: { latencyMs: swarm.delayMs } });
   const start = async (machine: number) => {
     const host = world.createHost({ address: addressOf(machine), upBytesPerSecond, downBytesPerSecond });
-    const listen = { host: addressOf(machine), port };
+    const listen = { host: addressOf(machine), port: PORT };
     return { host, node: await world.complete(createNode({ host }, { listen, dht: false })) };
   };
   const seed = await start(0);
@@ -38,7 +38,7 @@ export async function simulateSwarm(swarm: SimulatedSwarm): Promise<number[]> {
   for (let machine = 1; machine <= swarm.leeches; machine++) leeches.push(await start(machine));
   const begunMs = world.nowMs;
   const seconds = leeches.map(async ({ node }, index) => {
-    const peers = Array.from({ length: index + 1 }, (_, other) => ({ host: addressOf(other), port }));
+    const peers = Array.from({ length: index + 1 }, (_, other) => ({ host: addressOf(other), port: PORT }));
     const torrent = await node.add({ metainfo, contentRoot: '/content', mode: 'download', peers });
     await torrent.waitFor(({ state }) => state === 'seeding');
     return (world.nowMs - begunMs) / 1_000;

@@ -64,20 +64,20 @@ const burstable: Readonly<Record<string, { readonly cpus: number; readonly basel
 /** Price of one CPU hour above the baseline. */
 const creditPrices: Readonly<Record<string, number>> = { t3: 0.05, t3a: 0.05, t4g: 0.04 };
 
-const secrets = 2;
+const SECRETS = 2;
 /** The control API writes a heartbeat to its table every 10 s, and polls the table every 2 s. */
-const heartbeatsPerHour = 360;
-const pollsPerHour = 1_800;
-const renewalsPerLease = 3;
+const HEARTBEATS_PER_HOUR = 360;
+const POLLS_PER_HOUR = 1_800;
+const RENEWALS_PER_LEASE = 3;
 /**
  * The watchdog Lambda runs every minute. The reaper Lambda, which deletes expired resources, runs every five
  * minutes. An idle call takes about 0.5 s with 512 MB.
  */
-const callsPerHour = 60 + 12;
-const secondsPerCall = 0.5;
-const memoryGB = 0.5;
-const buildMinutes = 5;
-const bytesPerGB = 1e9;
+const CALLS_PER_HOUR = 60 + 12;
+const SECONDS_PER_CALL = 0.5;
+const MEMORY_GB = 0.5;
+const BUILD_MINUTES = 5;
+const BYTES_PER_GB = 1e9;
 
 /** Throws CliError for a region or instance type that the table does not have. */
 export function costOf(table: PriceTable, size: DeploymentSize): Cost {
@@ -105,7 +105,7 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
       (size.volumeGiB * prices.gp3PerGiBMonth) / monthHours,
     ),
     item('public IPv4 addresses', addresses, 'address', everywhere.publicIpv4PerHour),
-    item('secrets', secrets, 'secret', everywhere.secretPerMonth / monthHours),
+    item('secrets', SECRETS, 'secret', everywhere.secretPerMonth / monthHours),
     item('private hosted zone', 1, 'zone', everywhere.hostedZonePerMonth / monthHours),
     ...(size.loadBalancer ? [item('load balancer', 1, 'balancer', prices.loadBalancerPerHour)] : []),
     tableRequests(prices.dynamodbPerMillion, size.leaseMs),
@@ -114,8 +114,8 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   const once: OneOffCost[] = [
     {
       what: 'image build',
-      quantity: `${buildMinutes} min`,
-      amount: buildMinutes * everywhere.buildPerMinute,
+      quantity: `${BUILD_MINUTES} min`,
+      amount: BUILD_MINUTES * everywhere.buildPerMinute,
     },
     ...trafficBetweenZones(size, everywhere.betweenZonesPerGB),
   ];
@@ -141,8 +141,8 @@ function maxCredits(instanceType: string): number {
 }
 
 function tableRequests(perMillion: { writes: number; reads: number }, leaseMs: number): CostItem {
-  const writes = heartbeatsPerHour + (3_600_000 / leaseMs) * renewalsPerLease;
-  const reads = pollsPerHour;
+  const writes = HEARTBEATS_PER_HOUR + (3_600_000 / leaseMs) * RENEWALS_PER_LEASE;
+  const reads = POLLS_PER_HOUR;
   return {
     what: 'DynamoDB requests',
     quantity: `${Math.round(writes)} writes, ${reads} reads per hour`,
@@ -154,15 +154,16 @@ function functionCalls(everywhere: PriceTable['everywhere']): CostItem {
   const { lambdaPerMillionCalls, lambdaPerGBSecond } = everywhere;
   return {
     what: 'watchdog and reaper',
-    quantity: `${callsPerHour} calls per hour`,
-    perHour: callsPerHour * (lambdaPerMillionCalls / 1e6 + secondsPerCall * memoryGB * lambdaPerGBSecond),
+    quantity: `${CALLS_PER_HOUR} calls per hour`,
+    perHour:
+      CALLS_PER_HOUR * (lambdaPerMillionCalls / 1e6 + SECONDS_PER_CALL * MEMORY_GB * lambdaPerGBSecond),
   };
 }
 
 /** Peers ignore zones when they connect, so only 1 / `zones` of the traffic stays within a zone. */
 function trafficBetweenZones(size: DeploymentSize, perGB: number): OneOffCost[] {
   const leeches = Math.max(0, (size.nodes.find(({ role }) => role === 'peer')?.count ?? 0) - 1);
-  const crossingGB = (size.contentBytes / bytesPerGB) * leeches * (1 - 1 / size.zones);
+  const crossingGB = (size.contentBytes / BYTES_PER_GB) * leeches * (1 - 1 / size.zones);
   if (crossingGB === 0) return [];
   return [
     { what: 'content between zones', quantity: `${crossingGB.toFixed(1)} GB`, amount: crossingGB * perGB },

@@ -6,7 +6,7 @@ import { BuildLog } from '../../aws/build-log.ts';
 import { resolveDeployment } from '../../aws/deployment.ts';
 import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { printable } from '../../terminal/format.ts';
 import { within } from '../../timing.ts';
@@ -16,15 +16,15 @@ interface BuildFlags extends StackFlags {
   readonly timeout: number;
 }
 
-const everyMs = 2_000;
-const invocationMs = 60_000;
+const EVERY_MS = 2_000;
+const INVOCATION_MS = 60_000;
 
 export function buildCommand(perform: Perform): Command {
   return withStackOptions(new Command('build'))
     .description('Build the container image of an AWS deployment, unless it already exists')
     .option('--wait', 'follow the build log until the build finishes')
     .option('--timeout <seconds>', 'maximum time to wait for the build', parseInteger(1, 86_400), 1_800)
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: BuildFlags) => perform(flags, (context) => build(context, flags)));
 }
 
@@ -34,7 +34,7 @@ async function build(context: Context, flags: BuildFlags): Promise<undefined> {
   const { BuildFunction, SourceHash } = await account.outputs(stack);
   const ask = () => {
     const request: BuildRequest = { sourceHash: SourceHash, waitMs: 0 };
-    return account.invoke(BuildFunction, request, { answer: BuildAnswer, timeoutMs: invocationMs });
+    return account.invoke(BuildFunction, request, { answer: BuildAnswer, timeoutMs: INVOCATION_MS });
   };
   let answer = await ask();
   if (flags.wait && answer.state === 'building') {
@@ -54,7 +54,7 @@ async function build(context: Context, flags: BuildFlags): Promise<undefined> {
         }
         for (const line of (await log?.read()) ?? []) output.note(printable(line));
         if (latest.state !== 'building') return latest;
-        await sleep(host.clock, everyMs, signal);
+        await sleep(host.clock, EVERY_MS, signal);
       }
     });
   }

@@ -11,7 +11,7 @@ import { requireSessionManager } from '../../aws/session-manager.ts';
 import type { Context, Perform } from '../../context.ts';
 import { pageAddress, readOnlyAddress } from '../../daemon/connect.ts';
 import { shareApi, sharedTokenFile, unshareApi } from '../../daemon/shared-apis.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { stateDirectory } from '../../state-directory.ts';
 
 interface ConnectFlags extends StackFlags {
@@ -26,7 +26,7 @@ export function connectCommand(perform: Perform): Command {
     .option('--timeout <seconds>', 'maximum time to wait for the control API', parseInteger(1, 86_400), 120)
     .addHelpText(
       'after',
-      `\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.\n${exitCodeHelp}`,
+      `\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.\n${EXIT_CODE_HELP}`,
     )
     .action((flags: ConnectFlags) => perform(flags, (context) => runTunnel(context, flags)));
 }

@@ -6,7 +6,7 @@ import { deploymentSize } from '../../aws/cost/deployment-size.ts';
 import { priceTable } from '../../aws/cost/price-table.ts';
 import { priceRegion, type RegionFlags, withRegionOption } from '../../aws/flags.ts';
 import type { Perform } from '../../context.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { readSpec } from '../../spec-file.ts';
 
 interface CostFlags extends RegionFlags {
@@ -30,7 +30,7 @@ export function costCommand(perform: Perform): Command {
     .option('--load-balancer', 'include a load balancer for the control API')
     .addHelpText(
       'after',
-      `\nThe estimate uses a built-in price table and does not contact AWS.\n${exitCodeHelp}`,
+      `\nThe estimate uses a built-in price table and does not contact AWS.\n${EXIT_CODE_HELP}`,
     )
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {

@@ -10,7 +10,7 @@ import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
 import { deployStack } from '../../aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../aws/stack-outputs.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { readSpec } from '../../spec-file.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration } from '../../terminal/format.ts';
@@ -22,7 +22,7 @@ interface DeployFlags extends StackFlags {
   readonly yes?: boolean;
 }
 
-const hourMs = 3_600_000;
+const HOUR_MS = 3_600_000;
 
 export function deployCommand(perform: Perform): Command {
   return withStackOptions(new Command('deploy'))
@@ -36,7 +36,7 @@ export function deployCommand(perform: Perform): Command {
     .option('--control-instance-type <type>', 'EC2 instance type of the control API')
     .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
     .option('-y, --yes', 'do not ask for confirmation')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((specPath: string | undefined, flags: DeployFlags) =>
       perform(flags, (context) => deploy(context, specPath, flags)),
     );
@@ -70,7 +70,7 @@ async function deploy(
     yes: flags.yes === true,
   });
   const startedMs = host.clock.now();
-  const expiresAt = new Date(host.clock.wallTime() + flags.ttl * hourMs).toISOString();
+  const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
   const outputs = await deployStack(context, {
     deployment,
     account: identity.account,

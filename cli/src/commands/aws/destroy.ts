@@ -5,7 +5,7 @@ import { forgetDeployment } from '../../aws/deployments.ts';
 import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
 import { destroyStack } from '../../aws/stack-lifecycle.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { confirm } from '../../terminal/confirm.ts';
@@ -26,7 +26,7 @@ export function destroyCommand(perform: Perform): Command {
       parseInteger(1, 86_400),
       600,
     )
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: DestroyFlags) => perform(flags, (context) => destroy(context, flags)));
 }
 

@@ -2,7 +2,7 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { readTorrentSource } from '../torrent/torrent-source.ts';
 
@@ -16,7 +16,7 @@ export function blockCommand(perform: Perform): Command {
     .description('Hide a torrent from searches, or list the hidden torrents')
     .argument('[torrent]', 'infohash, magnet link or .torrent file')
     .option('--undo', 'let searches find the torrent again')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string | undefined, flags: BlockFlags) =>
       perform(flags, (context) => (text === undefined ? list(context, flags) : block(context, text, flags))),
     );

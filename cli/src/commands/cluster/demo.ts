@@ -9,7 +9,7 @@ import { pageAddress } from '../../daemon/connect.ts';
 import { requireContent } from '../../demo/content.ts';
 import { Demo } from '../../demo/demo.ts';
 import type { Staged, StageFlags } from '../../demo/stages.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { describeFailure } from '../../failure.ts';
 import { servePlayground } from '../../playground-server.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
@@ -43,11 +43,11 @@ export function demoCommand(perform: Perform): Command {
     )
     .option('-y, --yes', 'AWS only: accept the cost without confirmation')
     .option('--json', 'print the result as JSON; progress goes to standard error')
-    .addHelpText('after', awsHelp + exitCodeHelp)
+    .addHelpText('after', AWS_HELP + EXIT_CODE_HELP)
     .action((flags: DemoFlags) => perform(flags, (context) => demonstrate(context, flags)));
 }
 
-const awsHelp = `
+const AWS_HELP = `
 With --runner aws, the demo deploys a temporary stack and destroys it afterwards.
 Add --stack to run it as a separate cluster in an existing deployment.
 `;

@@ -6,7 +6,7 @@ import type { Perform } from '../../context.ts';
 import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../daemon/connect.ts';
 import { readDaemonRecord, stopDaemon } from '../../daemon/daemon.ts';
 import { deleteCluster } from '../../daemon/delete-cluster.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { stateDirectory } from '../../state-directory.ts';
 
 interface DownFlags extends ApiFlags {
@@ -19,7 +19,7 @@ export function downCommand(perform: Perform): Command {
     .description('Delete a cluster: stop its nodes and remove their data')
     .argument('[name]', 'cluster name; optional if there is only one cluster')
     .option('--timeout <seconds>', 'maximum time to wait for the deletion', parseInteger(1, 86_400), 120)
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((named: string | undefined, flags: DownFlags) =>
       perform(flags, async (context) => {
         const { host, interrupts, output, env } = context;

@@ -5,7 +5,7 @@ import { absolutePath, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
 import { followEvents } from '../../daemon/event-stream.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { printable } from '../../terminal/format.ts';
 import type { Output } from '../../terminal/output.ts';
 
@@ -17,8 +17,8 @@ interface EventsFlags extends ClusterFlags {
   readonly after?: number;
 }
 
-const pageSize = 1_000;
-const maxDrawn = 2_000;
+const PAGE_SIZE = 1_000;
+const MAX_DRAWN = 2_000;
 
 export function eventsCommand(perform: Perform): Command {
   return withClusterOptions(new Command('events'))
@@ -40,7 +40,7 @@ export function eventsCommand(perform: Perform): Command {
         .argParser(absolutePath)
         .conflicts('follow'),
     )
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: EventsFlags) => perform(flags, (context) => showEvents(context, flags)));
 }
 
@@ -82,10 +82,10 @@ function show(output: Output, event: ClusterEvent): void {
 
 async function* eventsAfter(api: ApiClient, cluster: string, first: number): AsyncGenerator<ClusterEvent> {
   for (let after = first; ; ) {
-    const events = await api.listEvents({ params: { cluster }, query: { after, limit: pageSize } });
+    const events = await api.listEvents({ params: { cluster }, query: { after, limit: PAGE_SIZE } });
     yield* events;
     const last = events.at(-1);
-    if (last === undefined || events.length < pageSize) return;
+    if (last === undefined || events.length < PAGE_SIZE) return;
     after = last.sequence;
   }
 }
@@ -96,7 +96,7 @@ async function drawEvents(
   after: number | undefined,
   file: string,
 ): Promise<void> {
-  const query = { limit: maxDrawn, ...(after === undefined ? {} : { after }) };
+  const query = { limit: MAX_DRAWN, ...(after === undefined ? {} : { after }) };
   const answer = await api.drawEvents({ params: { cluster }, query });
   writeFileSync(file, await answer.text());
 }

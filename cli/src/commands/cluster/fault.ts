@@ -5,15 +5,15 @@ import * as yaml from 'yaml';
 import { parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { readInputFile } from '../../input-file.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
-const maxFaultBytes = 1_000_000;
-const maxShownNodes = 4;
+const MAX_FAULT_BYTES = 1_000_000;
+const MAX_SHOWN_NODES = 4;
 
-const faultHelp = `
+const FAULT_HELP = `
 <fault> is inline YAML or JSON in braces, or a file name. "nodes" lists slot names or control-api. Examples:
   {kind: crash, nodes: [peer-1]}                             \`power: true\` cuts the power, if the runner supports it
   {kind: pause, nodes: [bootstrap-2], forMs: 5000}           freezes the node for 5 seconds
@@ -29,7 +29,7 @@ export function faultCommand(perform: Perform): Command {
   return withClusterOptions(new Command('fault'))
     .description('Inject a fault, such as a crash or a network partition, or list or cancel faults')
     .argument('<fault>', "for example '{kind: pause, nodes: [peer-1], forMs: 5000}'")
-    .addHelpText('after', faultHelp + exitCodeHelp)
+    .addHelpText('after', FAULT_HELP + EXIT_CODE_HELP)
     .enablePositionalOptions()
     .addCommand(listCommand(perform))
     .addCommand(cancelCommand(perform))
@@ -53,7 +53,7 @@ export function faultCommand(perform: Perform): Command {
 function listCommand(perform: Perform): Command {
   return withClusterOptions(new Command('list'))
     .description('List the faults of a cluster, newest first')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const { output, host } = context;
@@ -77,7 +77,7 @@ function cancelCommand(perform: Perform): Command {
   return withClusterOptions(new Command('cancel'))
     .description('End a fault early')
     .argument('<id>', 'the id that `skep fault list` shows', parseInteger(1, 999_999_999))
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((id: number, flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const connection = await connect(context, flags);
@@ -100,13 +100,13 @@ function rowOf(view: FaultView, nowMs: number): string[] {
 
 /** Formats a fault, for example `pause of peer-1, peer-2`. */
 function describe({ fault: { kind, nodes } }: FaultView): string {
-  const more = nodes.length > maxShownNodes ? ` and ${nodes.length - maxShownNodes} more` : '';
-  return printable(`${kind} of ${nodes.slice(0, maxShownNodes).join(', ')}${more}`);
+  const more = nodes.length > MAX_SHOWN_NODES ? ` and ${nodes.length - MAX_SHOWN_NODES} more` : '';
+  return printable(`${kind} of ${nodes.slice(0, MAX_SHOWN_NODES).join(', ')}${more}`);
 }
 
 async function readFault({ host }: Context, text: string): Promise<Fault> {
   const inline = text.trimStart().startsWith('{');
-  const source = inline ? text : new TextDecoder().decode(await readInputFile(host, text, maxFaultBytes));
+  const source = inline ? text : new TextDecoder().decode(await readInputFile(host, text, MAX_FAULT_BYTES));
   const fault = Fault.safeParse(parseYaml(source));
   if (fault.success) return fault.data;
   const [issue] = fault.error.issues;

@@ -2,7 +2,7 @@ import { Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { printable } from '../../terminal/format.ts';
 
 interface LogsFlags extends ClusterFlags {
@@ -11,7 +11,7 @@ interface LogsFlags extends ClusterFlags {
   readonly generation?: number;
 }
 
-const maxTailBytes = 4_194_304;
+const MAX_TAIL_BYTES = 4_194_304;
 
 export function logsCommand(perform: Perform): Command {
   return withClusterOptions(new Command('logs'))
@@ -19,7 +19,7 @@ export function logsCommand(perform: Perform): Command {
     .argument('<node>', 'node name, such as peer-1')
     .addOption(
       new Option('--tail <bytes>', 'number of bytes to show')
-        .argParser((text) => parseInteger(1, maxTailBytes)(String(parseSize(text))))
+        .argParser((text) => parseInteger(1, MAX_TAIL_BYTES)(String(parseSize(text))))
         .default(65_536, '64K'),
     )
     .option(
@@ -27,7 +27,7 @@ export function logsCommand(perform: Perform): Command {
       'show the log of an earlier generation of this node',
       parseInteger(1, 1_000_000_000),
     )
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((slot: string, flags: LogsFlags) =>
       perform(flags, async (context) => {
         const connection = await connect(context, flags);

@@ -3,7 +3,7 @@ import { formatAddress } from '@skep/p2p-core/host';
 import { Command } from 'commander';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../terminal/format.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';
@@ -13,7 +13,7 @@ export function nodesCommand(perform: Perform): Command {
   return (
     withClusterOptions(new Command('nodes'))
       .description('List, inspect, add, remove or redeploy the nodes of a cluster')
-      .addHelpText('after', exitCodeHelp)
+      .addHelpText('after', EXIT_CODE_HELP)
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))

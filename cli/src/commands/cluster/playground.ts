@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { absolutePath, parsePort } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { playgroundFiles, servePlayground } from '../../playground-server.ts';
 import { printable } from '../../terminal/format.ts';
 import { aborted } from '../../timing.ts';
@@ -15,7 +15,7 @@ export function playgroundCommand(perform: Perform): Command {
     .option('--build <dir>', 'write the static site to this folder instead of serving it', absolutePath)
     .option('--port <port>', 'local port to serve it on; 0 picks a free one', parsePort, 0)
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: { build?: string; port: number; json?: boolean }) =>
       perform(flags, async ({ host, output, interrupts }) => {
         if (flags.build === undefined) {

@@ -3,7 +3,7 @@ import type { RedeploymentTimes, RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
 type Flags = ClusterFlags & { json?: boolean };
@@ -12,7 +12,7 @@ export function redeploymentsCommand(perform: Perform): Command {
   return (
     withClusterOptions(new Command('redeployments'))
       .description('List machine replacements, newest first, or cancel one')
-      .addHelpText('after', exitCodeHelp)
+      .addHelpText('after', EXIT_CODE_HELP)
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(cancelCommand(perform))
@@ -38,7 +38,7 @@ function cancelCommand(perform: Perform): Command {
   return withClusterOptions(new Command('cancel'))
     .description('Cancel an unfinished redeployment and leave the slot empty')
     .argument('<id>', 'redeployment id, such as bootstrap-2@3')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((redeployment: string, flags: Flags) =>
       perform(flags, async (context) => {
         const connection = await connect(context, flags);
@@ -59,7 +59,7 @@ export function redeployNodeCommand(perform: Perform): Command {
   return withClusterOptions(new Command('redeploy'))
     .description("Replace a node's machine, stopping it first if it is running")
     .argument('<node>', 'node name, such as bootstrap-2')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((slot: string, flags: Flags) =>
       perform(flags, async (context) => {
         const connection = await connect(context, flags);

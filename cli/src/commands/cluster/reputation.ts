@@ -2,14 +2,14 @@ import type { ReputationView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { countOf, formatBytes, formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
 export function reputationCommand(perform: Perform): Command {
   return withClusterOptions(new Command('reputation'))
     .description('Show which peers a node trusts or has banned, and why')
     .argument('<node>', 'node name, such as peer-1')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((slot: string, flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const connection = await connect(context, flags);

@@ -2,7 +2,7 @@ import { Command, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { printable } from '../../terminal/format.ts';
 import type { DhtSearchFlags } from './search-dht.ts';
 import { printResults } from './search-results.ts';
@@ -37,7 +37,7 @@ export function searchCommand(perform: Perform): Command {
         .implies({ dht: true }),
     )
     .option('--timeout <seconds>', 'with --dht, stop searching after this time', parseInteger(1, 86_400), 30)
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((words: string[], flags: SearchFlags) =>
       perform(flags, async (context) => {
         const search = flags.dht ? (await import('./search-dht.ts')).searchDht : searchCluster;

@@ -9,17 +9,17 @@ import {
   readOnlyAddress,
   withApiOptions,
 } from '../../daemon/connect.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { countOf, formatBytes } from '../../terminal/format.ts';
 
-const minFreeBytes = 16 * 2 ** 20;
+const MIN_FREE_BYTES = 16 * 2 ** 20;
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
     .description('Show the leader and the node states of each cluster')
     .argument('[name]', 'show only this cluster')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((name: string | undefined, flags: ApiFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         if (flags.api === undefined) warnIfDiskIsFull(context);
@@ -50,7 +50,7 @@ function warnIfDiskIsFull({ env, output }: Context): void {
   const directory = stateDirectory(env);
   if (!existsSync(directory)) return;
   const { bavail, bsize } = statfsSync(directory);
-  if (bavail * bsize >= minFreeBytes) return;
+  if (bavail * bsize >= MIN_FREE_BYTES) return;
   output.note(
     `skep: The disk of ${directory} has only ${formatBytes(bavail * bsize)} free. ` +
       'Free some space, because a cluster cannot heal on a full disk.',

@@ -6,7 +6,7 @@ import { exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
-export const scriptHelp = `
+export const SCRIPT_HELP = `
 A script passes if it exits with 0 within its time limit. The test is inconclusive if a node does not report
 or lacks the interpreter (bash or python3). Scripts can read SKEP_CLUSTER, SKEP_SLOT, SKEP_ROLE,
 SKEP_GENERATION, SKEP_DATA, SKEP_ADDRESS, SKEP_PORT and SKEP_HEALTH_URL.

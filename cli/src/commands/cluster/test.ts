@@ -21,12 +21,12 @@ import {
   connect,
   withClusterOptions,
 } from '../../daemon/connect.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { isTransient } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
 import { until } from '../../timing.ts';
-import { readScript, scriptHelp, scriptLines } from './test-script.ts';
+import { readScript, SCRIPT_HELP, scriptLines } from './test-script.ts';
 
 interface TestFlags extends ClusterFlags, AwsFlags {
   /** Runs the tests through this AWS stack's Lambda function, without `skep aws connect`. */
@@ -56,7 +56,7 @@ export function testCommand(perform: Perform): Command {
       parseInteger(1, 86_400),
       120,
     )
-    .addHelpText('after', checkHelp + scriptHelp + exitCodeHelp)
+    .addHelpText('after', CHECK_HELP + SCRIPT_HELP + EXIT_CODE_HELP)
     .action((flags: TestFlags) =>
       perform(flags, async (context) => {
         const { output } = context;
@@ -79,7 +79,7 @@ export function testCommand(perform: Perform): Command {
     );
 }
 
-const checkHelp = `
+const CHECK_HELP = `
 Each node checks that:
   ring      the bootstrap nodes respond (over the ring for its members, over the DHT for other nodes)
   dht       it can announce itself to other nodes and find the announcement again

@@ -20,17 +20,17 @@ import {
 } from '../../daemon/connect.ts';
 import { ensureDaemon, stopDaemon } from '../../daemon/daemon.ts';
 import { deleteCluster } from '../../daemon/delete-cluster.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
-import { defaultClusterName, readSpec } from '../../spec-file.ts';
+import { DEFAULT_CLUSTER_NAME, readSpec } from '../../spec-file.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';
 import { countOf } from '../../terminal/format.ts';
 import { until } from '../../timing.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
-const removalMs = 30_000;
+const REMOVAL_MS = 30_000;
 
 interface UpFlags extends ApiFlags, RunnerFlags {
   readonly content?: readonly string[];
@@ -48,7 +48,7 @@ export function upCommand(perform: Perform): Command {
   return withRunnerOptions(withApiOptions(new Command('up')), 'up')
     .description('Create a cluster, and start a local control API if needed')
     .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
-    .option('--name <name>', `name of the cluster (default: "${defaultClusterName}")`)
+    .option('--name <name>', `name of the cluster (default: "${DEFAULT_CLUSTER_NAME}")`)
     .option('--bootstrap <n>', 'number of bootstrap nodes (default: 3)', parseInteger(1, 100))
     .option('--index <n>', 'number of index nodes (default: 0)', parseInteger(0, 100))
     .option('--peers <n>', 'number of peers (default: 5)', parseInteger(0, 10_000))
@@ -65,7 +65,7 @@ export function upCommand(perform: Perform): Command {
       parseInteger(1, 86_400),
       120,
     )
-    .addHelpText('after', `\nOptions override the values in the spec file.\n${exitCodeHelp}`)
+    .addHelpText('after', `\nOptions override the values in the spec file.\n${EXIT_CODE_HELP}`)
     .action((specPath: string | undefined, flags: UpFlags) =>
       perform(flags, async (context) => {
         const spec = await readSpec(context.host, specPath, overridesOf(flags));
@@ -111,7 +111,7 @@ async function create(
     if (interrupts.signal.aborted && isRequested) {
       output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
       const { clock } = host;
-      const limits = { clock, signal: interrupts.hurry, timeoutMs: removalMs };
+      const limits = { clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
       await deleteCluster(cleanupApi, spec.name, limits).catch((failure) => {
         // Ignore a 404: the request to create the cluster may never have arrived.
         if (failure instanceof ApiError && failure.status === 404) return;

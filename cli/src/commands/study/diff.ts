@@ -4,7 +4,7 @@ import { bundleFiles } from '@skep/contract';
 import { Command } from 'commander';
 import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { type Comparison, compareLines, type Difference } from '../../run/line-diff.ts';
 import { printable } from '../../terminal/format.ts';
@@ -25,7 +25,10 @@ export function diffCommand(perform: Perform): Command {
     .argument('<a>', 'trace file from `skep run --trace`, or bundle folder', absolutePath)
     .argument('<b>', 'trace or bundle to compare it with', absolutePath)
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', `\nThe exit status is 0 if they are identical, 1 if they differ.\n${exitCodeHelp}`)
+    .addHelpText(
+      'after',
+      `\nThe exit status is 0 if they are identical, 1 if they differ.\n${EXIT_CODE_HELP}`,
+    )
     .action((a: string, b: string, flags: DiffFlags) => perform(flags, (context) => diff(context, a, b)));
 }
 

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path';
-import { bundleFiles, maxRepeats } from '@skep/contract';
+import { bundleFiles, MAX_REPEATS } from '@skep/contract';
 import {
   analyse,
   metricsTable,
@@ -41,7 +41,7 @@ export function fidelityCommand(perform: Perform): Command {
         .argParser(parseRunners)
         .default(['sim', 'process'], 'sim,process'),
     )
-    .option('--repeats <n>', 'runs on each runner', parseInteger(1, maxRepeats), 5)
+    .option('--repeats <n>', 'runs on each runner', parseInteger(1, MAX_REPEATS), 5)
     .option('--variant <name>', 'the variant to run (default: the first)')
     .option('--image <name>', 'container image for the docker runner')
     .option('--out <dir>', 'folder for the results (default: runs)', absolutePath)

@@ -5,7 +5,7 @@ import { StudyFolder } from '@skep/experiments/node';
 import { Command, Option } from 'commander';
 import { absolutePath, collected } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { studyName } from '../../study/assignment.ts';
 import { concludeStudy, saving } from '../../study/conclusion.ts';
 
@@ -25,7 +25,7 @@ export function mergeCommand(perform: Perform): Command {
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      `\nExits with 0 if the study passed, 1 if it failed, and 9 if runs are missing or inconclusive.\n${exitCodeHelp}`,
+      `\nExits with 0 if the study passed, 1 if it failed, and 9 if runs are missing or inconclusive.\n${EXIT_CODE_HELP}`,
     )
     .action((paths: string[], flags: { out: string; json?: boolean }) =>
       perform(flags, async ({ output }) => {

@@ -1,9 +1,9 @@
-import { maxRepeats } from '@skep/contract';
+import { MAX_REPEATS } from '@skep/contract';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../arguments.ts';
 import { withOptionalStack } from '../../aws/flags.ts';
 import type { Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 import { assign, type RunFlags } from '../../study/assignment.ts';
 import { printPlan } from '../../study/dry-run.ts';
@@ -12,7 +12,7 @@ import { runStudy } from '../../study/run-study.ts';
 import { parseShard } from '../../study/shard.ts';
 import { parseVary } from '../../study/vary-option.ts';
 
-const help = `
+const HELP = `
 One run leaves the bundle NAME-SEED-RUNNER. Several runs are a study, in NAME-study-RUNNER.
 Start a study again to continue it, to retry its inconclusive runs or to add repeats.
 With --runner aws, a deployment performs the runs (default stack: Skep). Ctrl-C cancels them.
@@ -34,7 +34,7 @@ export function runCommand(perform: Perform): Command {
     )
     .option('--out <dir>', 'folder for the results (default: runs)', absolutePath)
     .option('--vary <field=values>', 'compare values, as in content.0.seeders=1,2,4 (repeatable)', parseVary)
-    .option('--repeats <n>', 'runs of each variant, each with the next seed', parseInteger(1, maxRepeats))
+    .option('--repeats <n>', 'runs of each variant, each with the next seed', parseInteger(1, MAX_REPEATS))
     .option('--variant <name>', 'run only this variant, such as seeders=2 (repeatable)', collected(String))
     .option(
       '--shard <n/m>',
@@ -54,7 +54,7 @@ export function runCommand(perform: Perform): Command {
       absolutePath,
     )
     .option('--json', 'print the result as JSON; progress goes to standard error')
-    .addHelpText('after', `${help}\n${exitCodeHelp}`)
+    .addHelpText('after', `${HELP}\n${EXIT_CODE_HELP}`)
     .action((source: string, flags: RunFlags) =>
       perform(flags, async (context) => {
         const assignment = await assign(context, source, flags);

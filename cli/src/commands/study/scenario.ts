@@ -4,7 +4,7 @@ import { HostError } from '@skep/p2p-core/host';
 import { Command, Option } from 'commander';
 import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { planFile, runnerIssues } from '../../run/scenario-file.ts';
 import { chosenRunner, type RunnerFlags, runnersFor } from '../../runners/registry.ts';
 import { countOf, printable } from '../../terminal/format.ts';
@@ -17,7 +17,7 @@ export function scenarioCommand(perform: Perform): Command {
     .addOption(new Option('--runner <name>', 'also check that this runner can run them').choices(runners))
     .option('--image <name>', 'with --runner docker, the image that must contain the clients')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', `\nExits with 0 if all files are valid, and 1 if any is not.\n${exitCodeHelp}`)
+    .addHelpText('after', `\nExits with 0 if all files are valid, and 1 if any is not.\n${EXIT_CODE_HELP}`)
     .action((paths: string[], flags: RunnerFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const files = [];

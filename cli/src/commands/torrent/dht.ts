@@ -11,7 +11,7 @@ import {
   parseInteger,
 } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { countOf } from '../../terminal/format.ts';
 import { aborted } from '../../timing.ts';
@@ -75,7 +75,7 @@ export function dhtCommand(perform: Perform): Command {
       .option('--timeout <seconds>', 'stop after this time', parseInteger(1, 86_400), 30);
   const dht = new Command('dht').description('Query the DHT');
   for (const command of [lookup, get, put, ping])
-    dht.addCommand(command.option('--json', 'print the result as JSON').addHelpText('after', exitCodeHelp));
+    dht.addCommand(command.option('--json', 'print the result as JSON').addHelpText('after', EXIT_CODE_HELP));
   return dht;
 }
 

@@ -8,7 +8,7 @@ import { Command } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { realPath } from '../../exact-names.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError, describeFailure } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type Board, type BoardRow, createBoard } from '../../terminal/board.ts';
@@ -42,7 +42,7 @@ interface GetFlags extends NodeFlags {
   readonly timeout?: number;
 }
 
-const everyMs = 100;
+const EVERY_MS = 100;
 
 export function getCommand(perform: Perform): Command {
   return withNodeOptions(new Command('get'))
@@ -57,7 +57,7 @@ export function getCommand(perform: Perform): Command {
     .option('--overwrite', 'replace existing files that differ; parts that match are kept')
     .option('--seed', 'keep seeding after the download, until Ctrl-C')
     .option('--timeout <seconds>', 'fail if the download takes longer than this', parseInteger(1, 31_536_000))
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((texts: string[], flags: GetFlags) =>
       perform(flags, (context) => get(watchDisk(context), texts, flags)),
     );
@@ -300,7 +300,7 @@ async function waitForContent(session: Session, download: Download): Promise<Tor
     if (status.state === 'error') throw torrentFailure(status);
     if (host.clock.now() > giveUpAt)
       throw timeoutError(status, problems.describe(status), flags.timeout ?? 0);
-    await Promise.race([end, sleep(host.clock, everyMs, interrupts.signal)]);
+    await Promise.race([end, sleep(host.clock, EVERY_MS, interrupts.signal)]);
   }
 }
 

@@ -7,7 +7,7 @@ import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { countOf, formatBytes, formatRate, printable } from '../../terminal/format.ts';
@@ -22,14 +22,14 @@ interface SeedFlags extends NodeFlags {
   readonly torrent?: string;
 }
 
-const everyMs = 500;
+const EVERY_MS = 500;
 
 export function seedCommand(perform: Perform): Command {
   return withNodeOptions(new Command('seed'))
     .description('Share a file or folder until you press Ctrl-C')
     .argument('<path>', 'file or folder', absolutePath)
     .option('--torrent <file>', 'use this .torrent file instead of creating a new torrent', absolutePath)
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((path: string, flags: SeedFlags) =>
       perform(flags, (context) => seed(watchDisk(context), path, flags)),
     );
@@ -173,7 +173,7 @@ export async function showUntilEnd(
       };
     });
     if (isLive) board.show(rows);
-    await sleep(host.clock, everyMs, signal).catch(() => undefined);
+    await sleep(host.clock, EVERY_MS, signal).catch(() => undefined);
   }
   board.settle();
   // Stopping checks the files once more, which can reveal a new error.

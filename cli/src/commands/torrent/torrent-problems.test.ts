@@ -37,12 +37,12 @@ const udp = (name: string): TrackerStatus => ({
 });
 
 const free = { isOffline: false, isPrivate: false };
-const noPeers = 'No peer was found yet. Add one with --peer, or a tracker with --tracker.';
+const NO_PEERS = 'No peer was found yet. Add one with --peer, or a tracker with --tracker.';
 const unreachable = (reasons: string) =>
   `No peer is connected: ${reasons}. Check that they are running, or add another with --peer.`;
 
 test.each<[string, TorrentStatus, string[]]>([
-  ['no peer is known', statusOf('metadata', {}), [noPeers]],
+  ['no peer is known', statusOf('metadata', {}), [NO_PEERS]],
   [
     'the download is complete',
     { ...statusOf('downloading', { known: 1, failed: { closed: 1 } }), progress: 1 },
@@ -97,7 +97,7 @@ test.each<[string, TorrentStatus, string[]]>([
   [
     'a tracker is silent',
     statusOf('metadata', {}, [{ url: 'http://d', state: 'waiting' }]),
-    ['http://d: No response yet.', noPeers],
+    ['http://d: No response yet.', NO_PEERS],
   ],
   [
     "the tracker's peers do not resolve",
@@ -156,7 +156,7 @@ test('prints each problem once: tracker messages immediately, others after 4 s w
   expect(at(9_000, refused(2))).toEqual([]);
   expect(at(9_100, { ...statusOf('downloading', {}), downloadedBytesThisRun: 1 })).toEqual([]);
   expect(at(13_100, { ...statusOf('downloading', {}), downloadedBytesThisRun: 1 })).toEqual([
-    `skep: ${noPeers}`,
+    `skep: ${NO_PEERS}`,
   ]);
 });
 
@@ -282,6 +282,6 @@ test.each(['checking', 'downloading'] as const)('reports a long wait for the fil
 test('does not complain about the first blocks after a long wait', () => {
   const status = statusOf('downloading', {});
   expect(linesOf((second) => ({ ...status, downloadedBytesThisRun: Math.max(0, second - 110) }))).toEqual([
-    `skep: ${noPeers}`,
+    `skep: ${NO_PEERS}`,
   ]);
 });

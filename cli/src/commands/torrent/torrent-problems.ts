@@ -12,7 +12,7 @@ export interface Problem {
 
 const MAX_TRACKER_PROBLEMS = 4;
 /** Refusals come first, so that warnings cannot push them off the list. */
-const TRACKER_RANK = { refused: 0, working: 1, failed: 2, unsupported: 2, waiting: 2 } as const;
+const trackerRank = { refused: 0, working: 1, failed: 2, unsupported: 2, waiting: 2 } as const;
 const QUIET_MS = 4_000;
 /** Time without progress after which a download counts as stalled. It allows for verifying received data. */
 const STALLED_MS = 10_000;
@@ -99,7 +99,7 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
   const isAnswered = trackers.some(({ state }) => state === 'working');
   const silence = isAnswered ? '' : 'No response yet.';
   const byMessage = Map.groupBy(
-    trackers.toSorted((a, b) => TRACKER_RANK[a.state] - TRACKER_RANK[b.state]),
+    trackers.toSorted((a, b) => trackerRank[a.state] - trackerRank[b.state]),
     ({ state, message }) => message ?? (state === 'waiting' ? silence : ''),
   );
   byMessage.delete('');

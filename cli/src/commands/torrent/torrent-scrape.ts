@@ -4,7 +4,7 @@ import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/d
 import { Command } from 'commander';
 import { collected, parseInteger, parseTracker } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';
@@ -23,7 +23,7 @@ export function scrapeCommand(perform: Perform): Command {
     .option('--tracker <url>', 'also ask this tracker; repeatable', collected(parseTracker))
     .option('--timeout <seconds>', 'time to wait for each tracker', parseInteger(1, 600), 10)
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string, flags: ScrapeFlags) =>
       perform(flags, (context) => scrapeAll(context, text, flags)),
     );

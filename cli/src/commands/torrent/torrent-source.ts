@@ -29,7 +29,7 @@ export function noteWarnings(output: Output, warnings: readonly string[]): void 
   for (const warning of warnings) output.note(`skep: ${printable(warning)}`);
 }
 
-const maxTorrentBytes = 20_000_000;
+const MAX_TORRENT_BYTES = 20_000_000;
 
 /** Whether the text is a magnet link with a public key (BEP 46) and no infohash. */
 export const isMutableLink = (text: string): boolean =>
@@ -65,7 +65,7 @@ export async function readTorrentSource(
 export async function readTorrentFile(host: Host, path: string): Promise<Metainfo> {
   let bytes: Uint8Array;
   try {
-    bytes = await readInputFile(host, path, maxTorrentBytes);
+    bytes = await readInputFile(host, path, MAX_TORRENT_BYTES);
   } catch (error) {
     if (error instanceof HostError && error.code === 'not-found') {
       throw new CliError('not-found', exitCodes.notFound, `There is no torrent file '${path}'.`, {

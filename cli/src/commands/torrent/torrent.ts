@@ -16,7 +16,7 @@ import { Command, Option } from 'commander';
 import { absolutePath, collected, parseHttpUrl, parsePieceLength, parseTracker } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { realPath } from '../../exact-names.ts';
-import { exitCodeHelp, exitCodes } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { formatBytes, printable } from '../../terminal/format.ts';
@@ -71,7 +71,7 @@ export function torrentCommand(perform: Perform): Command {
     .option('--comment <text>', 'comment to include')
     .option('--force', 'overwrite an existing output file')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((path: string, flags: CreateFlags) =>
       perform(flags, (context) => createTorrent(watchDisk(context), path, flags)),
     );
@@ -79,7 +79,7 @@ export function torrentCommand(perform: Perform): Command {
     .description('Show the details of a .torrent file or magnet link')
     .argument('<torrent>', '.torrent file, its URL, or a magnet link')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string, flags: { json?: boolean }) =>
       perform(flags, (context) => showTorrent(context, text)),
     );

@@ -5,7 +5,7 @@ import { formatAddress } from '@skep/p2p-core/host';
 import { Command } from 'commander';
 import { collected, parseInteger, parsePort } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { countOf } from '../../terminal/format.ts';
 import { aborted } from '../../timing.ts';
 import { parseIpLiteral } from './torrent-options.ts';
@@ -31,7 +31,7 @@ export function trackerCommand(perform: Perform): Command {
       collected(String),
     )
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: TrackerFlags) => perform(flags, (context) => serve(context, flags)));
 }
 

@@ -7,7 +7,7 @@ import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { apiClient, pageAddress, readOnlyAddress } from '../../daemon/connect.ts';
 import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../../daemon/daemon.ts';
-import { exitCodeHelp } from '../../exit-codes.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import type { RunnerChoice } from '../../runners/choice.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { printable } from '../../terminal/format.ts';
@@ -52,7 +52,7 @@ export function uiCommand(perform: Perform): Command {
     );
   withLimitOptions(ui).optionsGroup('Network options, which last until --stop:');
   return withNetworkOptions(ui)
-    .addHelpText('after', exitCodeHelp)
+    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: UiFlags, command: Command) =>
       perform(flags, async (context) => {
         const directory = join(stateDirectory(context.env), 'ui');

@@ -6,7 +6,7 @@ import {
   networkContext,
   reportOf,
   serving,
-  t0,
+  T0,
 } from '../../testing/serving-cluster.ts';
 import { commandsFor } from '../commands.ts';
 import { currentMachine, type Decision } from '../decision.ts';
@@ -52,7 +52,7 @@ describe('a request to replace a silent machine', () => {
       false,
     ],
   ] as const)('%s', (_, observed, isDelayed) => {
-    const decision = decideRedeployment(serving(), { ...ask, ...observed }, t0);
+    const decision = decideRedeployment(serving(), { ...ask, ...observed }, T0);
     expect('refusal' in decision ? decision.refusal.code : 'accepted').toBe(
       isDelayed ? 'still-reporting' : 'accepted',
     );
@@ -61,27 +61,27 @@ describe('a request to replace a silent machine', () => {
   it('is accepted with cause "evidence" if the launcher saw the exit', () => {
     const state = serving();
     const exited = { slot: 'bootstrap-3', generation: 1, attempt: 1 };
-    apply(state, decideExit(state, exited, 'exit code 1', 0, t0));
-    const decision = decideRedeployment(state, { ...ask, silentMs: 6_000, heardAgoMs: 0 }, t0);
+    apply(state, decideExit(state, exited, 'exit code 1', 0, T0));
+    const decision = decideRedeployment(state, { ...ask, silentMs: 6_000, heardAgoMs: 0 }, T0);
     expect(decision).toMatchObject({ answer: { cause: 'evidence' } });
   });
 
   it('keeps the time of the first request only while retries continue', () => {
     const state = serving({ leaseMs: 600_000 });
     const holder = { slot: 'bootstrap-1', generation: 1 };
-    apply(state, decideLease(state, { action: 'renew', holder, term: 5 }, t0));
+    apply(state, decideLease(state, { action: 'renew', holder, term: 5 }, T0));
     const heard = { ...ask, silentMs: 6_000, heardAgoMs: 0 };
     const requestAt = (atMs: number) => {
       const decision = decideRedeployment(state, heard, atMs);
       for (const change of decision.changes ?? []) state.apply(change);
     };
-    requestAt(t0);
-    requestAt(t0 + 30_000);
-    expect(decideRedeployment(state, ask, t0 + 60_000)).toMatchObject({
-      answer: { times: { askedMs: t0, acceptedMs: t0 + 60_000 } },
+    requestAt(T0);
+    requestAt(T0 + 30_000);
+    expect(decideRedeployment(state, ask, T0 + 60_000)).toMatchObject({
+      answer: { times: { askedMs: T0, acceptedMs: T0 + 60_000 } },
     });
-    expect(decideRedeployment(state, ask, t0 + 60_001)).toMatchObject({
-      answer: { times: { askedMs: t0 + 60_001 } },
+    expect(decideRedeployment(state, ask, T0 + 60_001)).toMatchObject({
+      answer: { times: { askedMs: T0 + 60_001 } },
     });
   });
 });
@@ -99,7 +99,7 @@ describe('a redeployment', () => {
     [...state.effects.values()].find((effect) => effect.kind === kind)!;
   function begun(): ClusterRecord {
     const state = serving();
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0 + 1));
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, T0 + 1));
     return state;
   }
   const row = (state: ClusterRecord) => state.redeployments.get('peer-1@2')!;
@@ -111,12 +111,12 @@ describe('a redeployment', () => {
       apply(state, decision);
       seen.push(row(state).state);
     };
-    step(decideStopped(state, effectOf(state, 'stop'), t0 + 2));
-    step(decideLaunched(state, effectOf(state, 'launch'), 'm', t0 + 3));
-    step(decideJoin(state, join(1, 1.4), true, t0 + 5));
-    step(decideReport(state, report('serving'), t0 + 6));
+    step(decideStopped(state, effectOf(state, 'stop'), T0 + 2));
+    step(decideLaunched(state, effectOf(state, 'launch'), 'm', T0 + 3));
+    step(decideJoin(state, join(1, 1.4), true, T0 + 5));
+    step(decideReport(state, report('serving'), T0 + 6));
     expect(seen).toEqual(['stopping', 'launching', 'booting', 'joining', 'complete']);
-    const at = (ms: number) => t0 + ms;
+    const at = (ms: number) => T0 + ms;
     expect(row(state).times).toEqual({
       askedMs: at(1),
       acceptedMs: at(1),
@@ -132,57 +132,57 @@ describe('a redeployment', () => {
 
   it('never dates the boot before the redeployment was accepted', () => {
     const state = begun();
-    apply(state, decideJoin(state, join(1, 1e300), true, t0 + 5));
-    expect(row(state).times.bootedMs).toBe(t0 + 1);
+    apply(state, decideJoin(state, join(1, 1e300), true, T0 + 5));
+    expect(row(state).times.bootedMs).toBe(T0 + 1);
   });
 
   it('completes only when the new machine is serving and the old one is confirmed gone', () => {
     const state = begun();
-    apply(state, decideJoin(state, join(), true, t0 + 3));
-    const served = decideReport(state, report('serving'), t0 + 4);
+    apply(state, decideJoin(state, join(), true, T0 + 3));
+    const served = decideReport(state, report('serving'), T0 + 4);
     expect(served.events).toMatchObject([{ kind: 'node-serving' }]);
     apply(state, served);
     expect(row(state)).toMatchObject({ state: 'serving' });
-    const gone = decideStopped(state, effectOf(state, 'stop'), t0 + 5);
+    const gone = decideStopped(state, effectOf(state, 'stop'), T0 + 5);
     expect(gone.events).toMatchObject([{ kind: 'generation-gone' }, { kind: 'redeployment-complete' }]);
     apply(state, gone);
-    expect(row(state)).toMatchObject({ state: 'complete', times: { servingMs: t0 + 4, completeMs: t0 + 5 } });
+    expect(row(state)).toMatchObject({ state: 'complete', times: { servingMs: T0 + 4, completeMs: T0 + 5 } });
   });
 
   it('discards the milestones of a failed attempt', () => {
     const state = begun();
-    apply(state, decideStopped(state, effectOf(state, 'stop'), t0 + 2));
-    apply(state, decideLaunched(state, effectOf(state, 'launch'), 'm', t0 + 3));
+    apply(state, decideStopped(state, effectOf(state, 'stop'), T0 + 2));
+    apply(state, decideLaunched(state, effectOf(state, 'launch'), 'm', T0 + 3));
     const first = { slot: 'peer-1', generation: 2, attempt: 1 };
-    apply(state, decideExit(state, first, 'exit code 1', 100, t0 + 4));
+    apply(state, decideExit(state, first, 'exit code 1', 100, T0 + 4));
     expect(row(state)).toMatchObject({ state: 'launching', attempts: 2 });
-    apply(state, decideStopped(state, effectOf(state, 'stop'), t0 + 5));
+    apply(state, decideStopped(state, effectOf(state, 'stop'), T0 + 5));
     expect(row(state).times).toEqual({
-      askedMs: t0 + 1,
-      acceptedMs: t0 + 1,
-      goneMs: t0 + 2,
-      launchingMs: t0 + 104,
+      askedMs: T0 + 1,
+      acceptedMs: T0 + 1,
+      goneMs: T0 + 2,
+      launchingMs: T0 + 104,
     });
   });
 
   it('is cancelled when its cluster is deleted', () => {
     const state = begun();
-    apply(state, decideDelete(state, t0 + 2));
-    expect(row(state)).toMatchObject({ state: 'cancelled', times: { cancelledMs: t0 + 2 } });
+    apply(state, decideDelete(state, T0 + 2));
+    expect(row(state)).toMatchObject({ state: 'cancelled', times: { cancelledMs: T0 + 2 } });
   });
 
   it('is cancelled when its machine is replaced before serving', () => {
     const state = begun();
-    apply(state, decideStopped(state, effectOf(state, 'stop'), t0 + 2));
-    apply(state, decideJoin(state, join(), true, t0 + 3));
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1', generation: 2 }, t0 + 4));
-    expect(row(state)).toMatchObject({ state: 'cancelled', times: { cancelledMs: t0 + 4 } });
+    apply(state, decideStopped(state, effectOf(state, 'stop'), T0 + 2));
+    apply(state, decideJoin(state, join(), true, T0 + 3));
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1', generation: 2 }, T0 + 4));
+    expect(row(state)).toMatchObject({ state: 'cancelled', times: { cancelledMs: T0 + 4 } });
   });
 
   describe('that is cancelled', () => {
     function cancelled(): ClusterRecord {
       const state = begun();
-      apply(state, decideCancelRedeployment(state, 'peer-1@2', t0 + 2));
+      apply(state, decideCancelRedeployment(state, 'peer-1@2', T0 + 2));
       return state;
     }
 
@@ -197,14 +197,14 @@ describe('a redeployment', () => {
     it('stays cancelled after a late exit, launch or join', () => {
       const state = cancelled();
       const machine = { slot: 'peer-1', generation: 2, attempt: 1 };
-      expect(decideExit(state, machine, 'x', 0, t0 + 3)).toEqual({ answer: undefined });
-      expect(decideGivenUp(state, machine, 'late', 0, t0 + 3)).toEqual({ answer: undefined });
-      expect(decideJoin(state, join(), true, t0 + 3)).toMatchObject({ refusal: { code: 'generation-over' } });
+      expect(decideExit(state, machine, 'x', 0, T0 + 3)).toEqual({ answer: undefined });
+      expect(decideGivenUp(state, machine, 'late', 0, T0 + 3)).toEqual({ answer: undefined });
+      expect(decideJoin(state, join(), true, T0 + 3)).toMatchObject({ refusal: { code: 'generation-over' } });
       expect(
-        decideLaunched(state, { ...machine, kind: 'launch', notBeforeMs: 0 }, 'm', t0 + 3),
+        decideLaunched(state, { ...machine, kind: 'launch', notBeforeMs: 0 }, 'm', T0 + 3),
       ).not.toHaveProperty('changes');
-      for (const stop of [...state.effects.values()]) apply(state, decideStopped(state, stop, t0 + 4));
-      expect(decideJoin(state, join(), true, t0 + 5)).toMatchObject({ refusal: { code: 'generation-over' } });
+      for (const stop of [...state.effects.values()]) apply(state, decideStopped(state, stop, T0 + 4));
+      expect(decideJoin(state, join(), true, T0 + 5)).toMatchObject({ refusal: { code: 'generation-over' } });
       expect(row(state)).toMatchObject({ state: 'cancelled' });
       expect(currentMachine(state, state.slots.get('peer-1')!)).toMatchObject({
         state: 'stopped',
@@ -215,11 +215,11 @@ describe('a redeployment', () => {
 
     it('keeps the slot empty until an operator requests the next generation', () => {
       const state = cancelled();
-      const again = decideRedeployment(state, { ...ask, slot: 'peer-1', generation: 2 }, t0 + 3);
+      const again = decideRedeployment(state, { ...ask, slot: 'peer-1', generation: 2 }, T0 + 3);
       expect(again).toMatchObject({ refusal: { code: 'held' } });
       expect(again).not.toHaveProperty('events');
       const wanted = { slot: 'peer-1', heard: false, drainMs: 0, reportedTerm: 0 };
-      apply(state, decideRedeployNode(state, wanted, t0 + 4));
+      apply(state, decideRedeployNode(state, wanted, T0 + 4));
       expect(state.slots.get('peer-1')).toMatchObject({ generation: 3 });
       expect(state.slots.get('peer-1')).not.toHaveProperty('held');
       expect(row(state)).toMatchObject({ state: 'cancelled' });
@@ -227,27 +227,27 @@ describe('a redeployment', () => {
 
     it('sends a stop command to a machine that had already joined', () => {
       const state = begun();
-      apply(state, decideJoin(state, join(), true, t0 + 2));
-      apply(state, decideCancelRedeployment(state, 'peer-1@2', t0 + 3));
+      apply(state, decideJoin(state, join(), true, T0 + 2));
+      apply(state, decideCancelRedeployment(state, 'peer-1@2', T0 + 3));
       const machine = currentMachine(state, state.slots.get('peer-1')!);
-      expect(commandsFor(state, machine, networkContext, t0)).toEqual([{ kind: 'stop', reason: 'drained' }]);
+      expect(commandsFor(state, machine, networkContext, T0)).toEqual([{ kind: 'stop', reason: 'drained' }]);
     });
 
     it('is not restarted by the watchdog', () => {
       const state = serving();
       const machine = { ...ask, slot: 'bootstrap-2' };
-      apply(state, decideRedeployment(state, machine, t0));
+      apply(state, decideRedeployment(state, machine, T0));
       const joining = { ...join(), machine: { slot: 'bootstrap-2' as const, generation: 2 } };
-      apply(state, decideJoin(state, joining, true, t0 + 1));
-      apply(state, decideCancelRedeployment(state, 'bootstrap-2@2', t0 + 2));
+      apply(state, decideJoin(state, joining, true, T0 + 1));
+      apply(state, decideCancelRedeployment(state, 'bootstrap-2@2', T0 + 2));
       const silent = new Set(['bootstrap-1', 'bootstrap-2', 'bootstrap-3']);
-      const { answer } = decideWatchdog(state, silent, t0, t0 + 3_600_000);
+      const { answer } = decideWatchdog(state, silent, T0, T0 + 3_600_000);
       expect(answer?.victims.map(({ slot }) => slot)).toEqual(['bootstrap-1', 'bootstrap-3']);
     });
 
     it('does not change when cancelled again', () => {
       const state = cancelled();
-      const again = decideCancelRedeployment(state, 'peer-1@2', t0 + 9);
+      const again = decideCancelRedeployment(state, 'peer-1@2', T0 + 9);
       expect(again).toEqual({ answer: row(state) });
     });
   });
@@ -255,11 +255,11 @@ describe('a redeployment', () => {
   it('requested by an operator uses no budget and is idempotent during the launch', () => {
     const state = serving({ redeploymentsPerCluster: 1, redeploymentsPerSlot: 1 });
     const wanted = { slot: 'peer-1', heard: true, drainMs: 5_000, reportedTerm: 0 };
-    const first = apply(state, decideRedeployNode(state, wanted, t0));
+    const first = apply(state, decideRedeployNode(state, wanted, T0));
     expect(first).toMatchObject({ askedBy: { kind: 'operator' }, cause: 'operator', state: 'stopping' });
-    expect(effectOf(state, 'stop').notBeforeMs).toBe(t0 + 5_000);
-    expect(decideRedeployNode(state, wanted, t0 + 1)).toEqual({ answer: first });
-    expect(decideRedeployment(state, ask, t0 + 1)).toHaveProperty('answer');
+    expect(effectOf(state, 'stop').notBeforeMs).toBe(T0 + 5_000);
+    expect(decideRedeployNode(state, wanted, T0 + 1)).toEqual({ answer: first });
+    expect(decideRedeployment(state, ask, T0 + 1)).toHaveProperty('answer');
   });
 });
 
@@ -297,17 +297,17 @@ describe('placement', () => {
     const state = serving({ placement, heal: ['peer'] });
     const of = (key: string) => state.machines.get(key)!.placement;
     expect([of('peer-1@1'), of('peer-2@1')].map((one) => one?.zone)).toEqual(['a', 'b']);
-    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-2' }, t0));
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-2' }, T0));
     expect(of('peer-2@2')).toEqual({ instanceType: 'large', zone: 'b' });
     const machine = state.machines.get('peer-2@2')!;
-    apply(state, decideGivenUp(state, machine, 'no room', 0, t0));
+    apply(state, decideGivenUp(state, machine, 'no room', 0, T0));
     expect(of('peer-2@2')).toEqual({ instanceType: 'small', zone: 'b' });
   });
 });
 
 it('rejects a request from a replaced leader whose lease has not expired', () => {
   const state = serving();
-  const own = decideRedeployment(state, { ...ask, slot: 'bootstrap-1' }, t0);
+  const own = decideRedeployment(state, { ...ask, slot: 'bootstrap-1' }, T0);
   for (const change of own.changes ?? []) state.apply(change);
-  expect(decideRedeployment(state, ask, t0)).toMatchObject({ refusal: { code: 'generation-over' } });
+  expect(decideRedeployment(state, ask, T0)).toMatchObject({ refusal: { code: 'generation-over' } });
 });

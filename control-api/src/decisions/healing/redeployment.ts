@@ -58,16 +58,16 @@ export interface RedeploymentInput {
   readonly reportedTerm: number;
 }
 
-const budgetWindowMs = 60_000;
+const BUDGET_WINDOW_MS = 60_000;
 /** A request within this time of the previous one counts as a retry. Leaders retry every few seconds. */
-const retryWindowMs = 30_000;
+const RETRY_WINDOW_MS = 30_000;
 /** Margin for the start of a silence: detection takes a probe or two, and the last report may arrive late. */
-const silenceMarginMs = 1_000;
+const SILENCE_MARGIN_MS = 1_000;
 /** Number of finished redeployments to keep, and of old generations per slot. */
-const rememberedRedeployments = 200;
-const rememberedGenerations = 8;
+const REMEMBERED_REDEPLOYMENTS = 200;
+const REMEMBERED_GENERATIONS = 8;
 /** Max old redeployments removed per commit, to stay within the commit limit. */
-const maxPruned = 8;
+const MAX_PRUNED = 8;
 
 export function decideRedeployment(
   state: ClusterState,
@@ -140,7 +140,7 @@ export function decideRedeployment(
   const isBootstrap = (name: string) => state.slots.get(name)?.role === 'bootstrap';
   const recent = [...state.redeployments.values()].filter(
     ({ askedBy, times, slot: other }) =>
-      times.acceptedMs > now - budgetWindowMs &&
+      times.acceptedMs > now - BUDGET_WINDOW_MS &&
       askedBy.kind !== 'operator' &&
       askedBy.kind !== 'fault' &&
       isBootstrap(other) === isBootstrap(input.slot),
@@ -182,12 +182,12 @@ function isStillReporting(
   if (cause !== 'silence' || machine.state === 'dead') return false;
   if (silentMs === undefined || heardAgoMs === undefined) return false;
   const mayWait = silentMs < 2 * graceMs || isAliveToOthers === true;
-  return mayWait && heardAgoMs < silentMs - silenceMarginMs - reportIntervalMs;
+  return mayWait && heardAgoMs < silentMs - SILENCE_MARGIN_MS - reportIntervalMs;
 }
 
 /** The time of the first request in the current series of retries. */
 function askedSinceMs({ asked }: MachineRow, now: number): number {
-  return asked !== undefined && now - asked.lastMs <= retryWindowMs ? asked.sinceMs : now;
+  return asked !== undefined && now - asked.lastMs <= RETRY_WINDOW_MS ? asked.sinceMs : now;
 }
 
 /** The parameters of an accepted replacement, from any kind of requester. */
@@ -298,12 +298,12 @@ function cancelPrevious(state: ClusterState, slot: string, generation: number, n
 }
 
 function pruneHistory(state: ClusterState, slot: string, generation: number, now: number): Change[] {
-  const machine = state.machines.get(machineKey(slot, generation - rememberedGenerations));
+  const machine = state.machines.get(machineKey(slot, generation - REMEMBERED_GENERATIONS));
   const finished = [...state.redeployments.values()]
-    .filter((row) => isFinished(row) && row.times.acceptedMs < now - budgetWindowMs)
+    .filter((row) => isFinished(row) && row.times.acceptedMs < now - BUDGET_WINDOW_MS)
     .sort((one, other) => other.times.acceptedMs - one.times.acceptedMs)
-    .slice(rememberedRedeployments)
-    .slice(0, maxPruned);
+    .slice(REMEMBERED_REDEPLOYMENTS)
+    .slice(0, MAX_PRUNED);
   return [
     ...(machine?.gone ? [remove('machines', machineKey(machine.slot, machine.generation))] : []),
     ...finished.map(({ id }) => remove('redeployments', id)),

@@ -8,7 +8,7 @@
 import type { RingConfiguration } from '@skep/contract';
 import { expect, it } from 'vitest';
 import type { ClusterRecord } from '../../clusters/cluster-record.ts';
-import { apply, serving, t0 } from '../../testing/serving-cluster.ts';
+import { apply, serving, T0 } from '../../testing/serving-cluster.ts';
 import { currentMachine } from '../decision.ts';
 import { decideStopped } from '../machine-life.ts';
 import { decideAddNode, decideRemoveNode, decideRingStep, type RingReports } from './ring-change.ts';
@@ -23,7 +23,7 @@ interface Voter {
   readonly votes: Map<number, string>;
 }
 
-const maxTerm = 6;
+const MAX_TERM = 6;
 
 class Trial {
   readonly #planted: Planted | undefined;
@@ -56,15 +56,15 @@ class Trial {
     else if (roll < 0.5) {
       this.#reports.set(voter.name, { configurationVersion: voter.ring.version, term: voter.term });
     } else if (roll < 0.75) this.#campaign(voter);
-    else if (roll < 0.95) this.#control(() => decideRingStep(state, this.#asReported, 0, t0));
+    else if (roll < 0.95) this.#control(() => decideRingStep(state, this.#asReported, 0, T0));
     else if (this.#random() < (state.ring.members.length > 4 ? 0.3 : 0.6)) {
       this.#ordinal += 1;
       const host = `127.88.0.${this.#ordinal}`;
       const addresses = { listen: { host, port: 100 }, ringPort: 101, healthPort: 102 };
-      this.#control(() => decideAddNode(state, { role: 'bootstrap' }, addresses, t0));
+      this.#control(() => decideAddNode(state, { role: 'bootstrap' }, addresses, T0));
     } else {
       const { slot } = this.#one(state.ring.members);
-      this.#control(() => decideRemoveNode(state, slot, this.#asReported, 0, t0));
+      this.#control(() => decideRemoveNode(state, slot, this.#asReported, 0, T0));
     }
     this.sizes.add(state.ring.members.filter((member) => member.voter).length);
   }
@@ -79,7 +79,7 @@ class Trial {
     const decision = decide();
     if (!('refusal' in decision)) apply(this.#state, decision);
     for (const effect of [...this.#state.effects.values()]) {
-      if (effect.kind === 'stop') apply(this.#state, decideStopped(this.#state, effect, t0));
+      if (effect.kind === 'stop') apply(this.#state, decideStopped(this.#state, effect, T0));
     }
   }
 
@@ -100,7 +100,7 @@ class Trial {
 
   #campaign(candidate: Voter): void {
     const term = candidate.term + 1;
-    if (term > maxTerm || !mayVote(candidate, candidate, term)) return;
+    if (term > MAX_TERM || !mayVote(candidate, candidate, term)) return;
     const voters = candidate.ring.members.filter((member) => member.voter);
     let votes = 0;
     for (const { slot } of voters) {
@@ -141,12 +141,12 @@ function mayVote(voter: Voter, candidate: Voter, term: number): boolean {
   return (voter.votes.get(term) ?? candidate.name) === candidate.name;
 }
 
-const steps = 150;
+const STEPS = 150;
 
 it('elects at most one leader per term while the ring grows and shrinks', () => {
   const sizes = new Set<number>();
   for (let seed = 1; seed <= 3_000; seed++) {
-    const trial = new Trial(seed, undefined).run(steps);
+    const trial = new Trial(seed, undefined).run(STEPS);
     expect(trial.violation, `seed ${seed}`).toBeUndefined();
     for (const size of trial.sizes) sizes.add(size);
   }
@@ -158,7 +158,7 @@ it.each(['steps do not wait for reports', 'members vote in old terms'] as const)
   'finds a violation if %s',
   (planted) => {
     const seeds = Array.from({ length: 20_000 }, (_, index) => index + 1);
-    expect(seeds.find((seed) => new Trial(seed, planted).run(steps).violation !== undefined)).toBeDefined();
+    expect(seeds.find((seed) => new Trial(seed, planted).run(STEPS).violation !== undefined)).toBeDefined();
   },
   60_000,
 );

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../../clusters/cluster-record.ts';
-import { apply, serving, t0 } from '../../testing/serving-cluster.ts';
+import { apply, serving, T0 } from '../../testing/serving-cluster.ts';
 import { machineActor } from '../actor.ts';
 import { commandsFor } from '../commands.ts';
 import { currentMachine, type Decision } from '../decision.ts';
@@ -17,23 +17,23 @@ import {
 } from './ring-change.ts';
 import { decideWatchdog } from './watchdog.ts';
 
-const drainMs = 5_000;
+const DRAIN_MS = 5_000;
 const addressesOf = (ordinal: number) => ({
   listen: { host: `127.88.0.${ordinal}`, port: 100 },
   ringPort: 101,
   healthPort: 102,
 });
 const add = (state: ClusterRecord, ordinal = 9) =>
-  decideAddNode(state, { role: 'bootstrap' }, addressesOf(ordinal), t0);
+  decideAddNode(state, { role: 'bootstrap' }, addressesOf(ordinal), T0);
 /** Every member except those in `silent` has reported this version. */
 const all =
   (configurationVersion: number, ...silent: string[]): RingReports =>
   ({ slot }) =>
     silent.includes(slot) ? undefined : { configurationVersion, term: 5 };
 const remove = (state: ClusterRecord, slot: string, reports = all(state.ring.version)) =>
-  decideRemoveNode(state, slot, reports, drainMs, t0);
+  decideRemoveNode(state, slot, reports, DRAIN_MS, T0);
 const step = (state: ClusterRecord, reports = all(state.ring.version)) =>
-  decideRingStep(state, reports, drainMs, t0);
+  decideRingStep(state, reports, DRAIN_MS, T0);
 const serve = (state: ClusterRecord, slot: string) => {
   const machine = {
     ...currentMachine(state, state.slots.get(slot)!),
@@ -46,7 +46,7 @@ const execute = (state: ClusterRecord) => {
   for (const effect of [...state.effects.values()]) {
     apply(
       state,
-      effect.kind === 'stop' ? decideStopped(state, effect, t0) : decideLaunched(state, effect, 'm', t0),
+      effect.kind === 'stop' ? decideStopped(state, effect, T0) : decideLaunched(state, effect, 'm', T0),
     );
   }
 };
@@ -67,7 +67,7 @@ describe('a bootstrap slot that is added', () => {
     expect([...state.effects.values()]).toMatchObject([{ kind: 'launch', slot: 'bootstrap-4' }]);
     expect(codeOf(add(state, 10))).toBe('ring-changing');
     expect(codeOf(remove(state, 'bootstrap-1'))).toBe('ring-changing');
-    expect(codeOf(decideAddNode(state, { role: 'peer' }, addressesOf(10), t0))).toBe('done');
+    expect(codeOf(decideAddNode(state, { role: 'peer' }, addressesOf(10), T0))).toBe('done');
   });
 
   it.each([
@@ -88,7 +88,7 @@ describe('a bootstrap slot that is added', () => {
     serve(state, 'bootstrap-4');
     const machine = currentMachine(state, state.slots.get('bootstrap-4')!);
     state.apply({ table: 'machines', id: 'bootstrap-4@1', value: { ...machine, state: at } });
-    const { events } = decideRingStep(state, reports, drainMs, t0);
+    const { events } = decideRingStep(state, reports, DRAIN_MS, T0);
     expect(events?.find((event) => event.kind === 'ring-changed')?.data.change).toBe(change);
   });
 
@@ -131,7 +131,7 @@ describe('a bootstrap slot that is removed', () => {
   it('loses its vote, leaves the ring, stops, and is then deleted', () => {
     const state = serving();
     const leaving = () => state.machines.get('bootstrap-2@1')!;
-    const commands = () => commandsFor(state, leaving(), { controlApiHosts: [], modelsNetwork: false }, t0);
+    const commands = () => commandsFor(state, leaving(), { controlApiHosts: [], modelsNetwork: false }, T0);
     apply(state, remove(state, 'bootstrap-2'));
     expect(shapeOf(state)).toBe('1 2? 3');
     expect(apply(state, remove(state, 'bootstrap-2'))).toMatchObject({ leaving: true });
@@ -141,7 +141,7 @@ describe('a bootstrap slot that is removed', () => {
     apply(state, step(state));
     expect(shapeOf(state)).toBe('1 3');
     expect(commands()).toEqual([{ kind: 'stop', reason: 'drained' }]);
-    expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', notBeforeMs: t0 + drainMs }]);
+    expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', notBeforeMs: T0 + DRAIN_MS }]);
     expect(step(state)).toEqual({ answer: undefined });
     execute(state);
     const last = step(state);
@@ -173,7 +173,7 @@ describe('a bootstrap slot that is removed', () => {
   it('cannot acquire the lease, or renew it after leaving the ring', () => {
     const state = serving();
     const ask = (action: 'acquire' | 'renew', term: number) =>
-      decideLease(state, { action, holder: { slot: 'bootstrap-1', generation: 1 }, term }, t0);
+      decideLease(state, { action, holder: { slot: 'bootstrap-1', generation: 1 }, term }, T0);
     apply(state, remove(state, 'bootstrap-1'));
     expect(ask('renew', 5)).toMatchObject({ answer: { granted: true } });
     expect(ask('acquire', 6)).toMatchObject({ answer: { granted: false } });
@@ -184,7 +184,7 @@ describe('a bootstrap slot that is removed', () => {
   it('cannot be redeployed by the leader, an operator or the watchdog', () => {
     const state = serving();
     apply(state, remove(state, 'bootstrap-3'));
-    const observed = { heard: false, drainMs, reportedTerm: 5 };
+    const observed = { heard: false, drainMs: DRAIN_MS, reportedTerm: 5 };
     const leader = {
       term: 5,
       by: machineActor({ slot: 'bootstrap-1', generation: 1 }),
@@ -192,12 +192,12 @@ describe('a bootstrap slot that is removed', () => {
       cause: 'evidence' as const,
     };
     const asked = { slot: 'bootstrap-3', generation: 1, ...leader, ...observed };
-    expect(codeOf(decideRedeployment(state, asked, t0))).toBe('held');
-    expect(codeOf(decideRedeployNode(state, { slot: 'bootstrap-3', ...observed }, t0))).toBe('held');
+    expect(codeOf(decideRedeployment(state, asked, T0))).toBe('held');
+    expect(codeOf(decideRedeployNode(state, { slot: 'bootstrap-3', ...observed }, T0))).toBe('held');
     const exited = { slot: 'bootstrap-3', generation: 1, attempt: 1 };
-    expect(decideExit(state, exited, 'exit code 1', 0, t0)).toEqual({ answer: undefined });
-    const leaderless = t0 + 60_000;
-    expect(decideWatchdog(state, new Set(['bootstrap-3']), t0, leaderless)).toEqual({ answer: undefined });
+    expect(decideExit(state, exited, 'exit code 1', 0, T0)).toEqual({ answer: undefined });
+    const leaderless = T0 + 60_000;
+    expect(decideWatchdog(state, new Set(['bootstrap-3']), T0, leaderless)).toEqual({ answer: undefined });
   });
 });
 
@@ -217,9 +217,9 @@ describe('a peer slot that is removed', () => {
 
   it('is stopped even if its launch was still pending', () => {
     const state = serving();
-    apply(state, decideAddNode(state, { role: 'peer' }, addressesOf(9), t0));
+    apply(state, decideAddNode(state, { role: 'peer' }, addressesOf(9), T0));
     apply(state, remove(state, 'peer-3'));
-    expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', slot: 'peer-3', notBeforeMs: t0 }]);
+    expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', slot: 'peer-3', notBeforeMs: T0 }]);
     expect(step(state)).toEqual({ answer: undefined });
     execute(state);
     apply(state, step(state));

@@ -17,8 +17,8 @@
 import {
   type ClusterSpec,
   formatMachineId,
+  MAX_BOOTSTRAP,
   type MachineId,
-  maxBootstrap,
   type NewNode,
   type Report,
   type RingConfiguration,
@@ -34,7 +34,7 @@ import {
   type Decided,
   type DecidedEvent,
   type Decision,
-  maxChanges,
+  MAX_CHANGES,
   pendingLaunches,
   put,
   type Refused,
@@ -86,7 +86,7 @@ export function decideAddNode(
   }
   const inProgress = changing(state);
   if (inProgress !== undefined) return inProgress;
-  if (ring.members.length >= maxBootstrap) {
+  if (ring.members.length >= MAX_BOOTSTRAP) {
     return refuse(
       'ring-size',
       `${about.name} already has the maximum of ${ring.members.length} bootstrap slots`,
@@ -285,8 +285,8 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
 
 function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
-  if (machines.length >= maxChanges) {
-    const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, maxChanges);
+  if (machines.length >= MAX_CHANGES) {
+    const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, MAX_CHANGES);
     return { answer: undefined, changes: old.map(([key]) => remove('machines', key)) };
   }
   return {

@@ -20,14 +20,14 @@ const StateChange = z.object({
 });
 
 const exitStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
-const maxPollSeconds = 20;
-const maxMessages = 10;
+const MAX_POLL_SECONDS = 20;
+const MAX_MESSAGES = 10;
 /**
  * How long SQS hides a received message. The time is short, so that SQS soon redelivers a message whose
  * receiver has died. Duplicates are harmless.
  */
-const visibilitySeconds = 5;
-const retryMs = 5_000;
+const VISIBILITY_SECONDS = 5;
+const RETRY_MS = 5_000;
 
 /** Returns the instance ID if the message reports that an instance is shutting down or has shut down. */
 export function exitedInstanceId(body: string): string | undefined {
@@ -83,7 +83,7 @@ export class InstanceEvents {
           const { name, message } = error as Error;
           this.#options.onError(`cannot process EC2 instance events (${name}: ${message}); retrying`);
         }
-        await sleep(this.#components.clock, retryMs, this.#closing.signal).catch(() => undefined);
+        await sleep(this.#components.clock, RETRY_MS, this.#closing.signal).catch(() => undefined);
       }
     }
   }
@@ -94,9 +94,9 @@ export class InstanceEvents {
     const { Messages = [] } = await sqs.send(
       new ReceiveMessageCommand({
         QueueUrl: queueUrl,
-        WaitTimeSeconds: maxPollSeconds,
-        MaxNumberOfMessages: maxMessages,
-        VisibilityTimeout: visibilitySeconds,
+        WaitTimeSeconds: MAX_POLL_SECONDS,
+        MaxNumberOfMessages: MAX_MESSAGES,
+        VisibilityTimeout: VISIBILITY_SECONDS,
       }),
       { abortSignal: this.#closing.signal },
     );

@@ -59,28 +59,28 @@ interface Known {
   readonly sinceMs: number;
 }
 
-const batchDelayMs = 5;
+const BATCH_DELAY_MS = 5;
 /** Max launches per Lambda call. Further launches go into parallel calls. */
-const maxLaunchBatch = 25;
+const MAX_LAUNCH_BATCH = 25;
 /**
  * EC2 allows two RunInstances calls per second:
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  */
-const launchEveryMs = 500;
-const maxStopBatch = 100;
+const LAUNCH_EVERY_MS = 500;
+const MAX_STOP_BATCH = 100;
 /** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
-const stopWaitMs = 8_000;
-const forgetWaitMs = 60_000;
+const STOP_WAIT_MS = 8_000;
+const FORGET_WAIT_MS = 60_000;
 /** EC2's instance list can lag behind its events, so each event is checked up to this many times. */
-const maxChecks = 5;
-const recheckMs = 1_000;
+const MAX_CHECKS = 5;
+const RECHECK_MS = 1_000;
 /** Interval between checks of all watched instances, in case an event is lost. */
-const sweepMs = 60_000;
+const SWEEP_MS = 60_000;
 /** Max events to keep for unknown instances. An event can arrive before the launch returns. */
-const maxUnknownExits = 1_000;
-const maxListed = 200;
+const MAX_UNKNOWN_EXITS = 1_000;
+const MAX_LISTED = 200;
 /** EC2 keeps only this much console output. */
-const maxConsoleBytes = 65_536;
+const MAX_CONSOLE_BYTES = 65_536;
 
 export class AwsLauncher implements Launcher {
   /**
@@ -111,11 +111,11 @@ export class AwsLauncher implements Launcher {
     this.#addresses = new AwsAddresses({ clock }, options);
     this.#launches = new Batcher(
       { clock, keyOf: ({ machine }) => machine.token, runBatch: (requests) => this.#launchAll(requests) },
-      { batchDelayMs, maxBatchSize: maxLaunchBatch, everyMs: launchEveryMs },
+      { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_LAUNCH_BATCH, everyMs: LAUNCH_EVERY_MS },
     );
     this.#stops = new Batcher(
       { clock, keyOf: ({ token }) => token, runBatch: (machines) => this.#stopAll(machines) },
-      { batchDelayMs, maxBatchSize: maxStopBatch },
+      { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_STOP_BATCH },
     );
     this.#events = new InstanceEvents(
       { clock, sqs, onExits: (instanceIds) => this.#onExits(instanceIds) },
@@ -194,14 +194,14 @@ export class AwsLauncher implements Launcher {
 
   /** Returns the tail of the console output, which EC2 updates every few minutes. */
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
-    const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, maxConsoleBytes) } as const;
+    const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, MAX_CONSOLE_BYTES) } as const;
     const { text } = await this.#deploy(asked, ConsoleAnswer);
     return text;
   }
 
   async forget(clusterUid: string): Promise<void> {
     for (;;) {
-      const { state } = await this.#tearDown({ scope: 'cluster', clusterUid, waitMs: forgetWaitMs });
+      const { state } = await this.#tearDown({ scope: 'cluster', clusterUid, waitMs: FORGET_WAIT_MS });
       if (state === 'gone') return;
       if (this.#closed) throw new Error('the launcher was closed while the cluster was still shutting down');
     }
@@ -222,7 +222,7 @@ export class AwsLauncher implements Launcher {
     const { gone, left } = await this.#tearDown({
       scope: 'machines',
       machines: [...machines],
-      waitMs: stopWaitMs,
+      waitMs: STOP_WAIT_MS,
     });
     for (const each of left.filter((message) => /could not be terminated/.test(message)))
       this.#reportErrorOnce(each);
@@ -245,7 +245,7 @@ export class AwsLauncher implements Launcher {
     for (const instanceId of instanceIds) {
       if (this.#tokens.has(instanceId)) continue;
       this.#unknownExits.add(instanceId);
-      if (this.#unknownExits.size > maxUnknownExits) this.#unknownExits.delete([...this.#unknownExits][0]!);
+      if (this.#unknownExits.size > MAX_UNKNOWN_EXITS) this.#unknownExits.delete([...this.#unknownExits][0]!);
     }
     await this.#check(instanceIds.filter((instanceId) => this.#tokens.has(instanceId)));
   }
@@ -262,9 +262,9 @@ export class AwsLauncher implements Launcher {
     for (let check = 1; open.length > 0 && !this.#closed; check++) {
       const alive = await this.#reportExits(open);
       open = open.filter((instanceId) => alive.has(instanceId));
-      if (check === maxChecks) return;
+      if (check === MAX_CHECKS) return;
       if (open.length > 0) {
-        await sleep(this.#clock, recheckMs);
+        await sleep(this.#clock, RECHECK_MS);
       }
     }
   }
@@ -283,7 +283,7 @@ export class AwsLauncher implements Launcher {
   }
 
   #sweepLater(): void {
-    this.#sweepTimer = this.#clock.setTimer(sweepMs, async () => {
+    this.#sweepTimer = this.#clock.setTimer(SWEEP_MS, async () => {
       try {
         await this.#sweep();
       } catch (error) {
@@ -295,10 +295,12 @@ export class AwsLauncher implements Launcher {
 
   async #sweep(): Promise<void> {
     // Skip new instances, which EC2 may not list yet.
-    const settled = [...this.#known.values()].filter(({ sinceMs }) => this.#clock.now() - sinceMs >= sweepMs);
+    const settled = [...this.#known.values()].filter(
+      ({ sinceMs }) => this.#clock.now() - sinceMs >= SWEEP_MS,
+    );
     const instanceIds = settled.map(({ instanceId }) => instanceId);
-    for (let start = 0; start < instanceIds.length; start += maxListed) {
-      await this.#reportExits(instanceIds.slice(start, start + maxListed));
+    for (let start = 0; start < instanceIds.length; start += MAX_LISTED) {
+      await this.#reportExits(instanceIds.slice(start, start + MAX_LISTED));
     }
   }
 

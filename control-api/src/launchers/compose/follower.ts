@@ -26,10 +26,10 @@ export interface ComposeFollowerOptions {
   readonly onError: (message: string) => void;
 }
 
-const pollMs = 1_000;
+const POLL_MS = 1_000;
 /** The cluster is created after this many consecutive polls with the same container counts. */
-const minStablePolls = 4;
-const seedSlot = 'peer-1';
+const MIN_STABLE_POLLS = 4;
+const SEED_SLOT = 'peer-1';
 
 export class ComposeFollower {
   readonly #components: ComposeFollowerComponents;
@@ -58,7 +58,7 @@ export class ComposeFollower {
 
   #schedule(): void {
     if (this.#stopped) return;
-    this.#timer = this.#components.host.clock.setTimer(pollMs, () => {
+    this.#timer = this.#components.host.clock.setTimer(POLL_MS, () => {
       this.#poll()
         .catch((error) => this.#reportError(error instanceof Error ? error.message : String(error)))
         .finally(() => this.#schedule());
@@ -77,7 +77,7 @@ export class ComposeFollower {
     if (cluster === undefined) return this.#create(counts);
     if (cluster.state !== 'active') return;
     await this.#follow(cluster, counts);
-    if (!this.#seeds && cluster.nodes.some((node) => node.slot === seedSlot && node.state === 'serving'))
+    if (!this.#seeds && cluster.nodes.some((node) => node.slot === SEED_SLOT && node.state === 'serving'))
       await this.#seed();
   }
 
@@ -99,7 +99,7 @@ export class ComposeFollower {
     const isSame = Role.options.every((role) => counts[role] === this.#seen?.[role]);
     this.#stablePolls = isSame ? this.#stablePolls + 1 : 1;
     this.#seen = counts;
-    if (counts.bootstrap === 0 || this.#stablePolls < minStablePolls) return;
+    if (counts.bootstrap === 0 || this.#stablePolls < MIN_STABLE_POLLS) return;
     const { bootstrap, index, peer } = counts;
     await this.#components.client.createCluster({
       body: { name: this.#options.cluster, bootstrap, index, peers: peer },
@@ -128,7 +128,7 @@ export class ComposeFollower {
           params: { cluster },
           body: {
             metainfo: toBase64(encodeMetainfo(metainfo)),
-            seeds: [{ slot: seedSlot, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' }],
+            seeds: [{ slot: SEED_SLOT, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' }],
             leeches: 'all',
           },
         });

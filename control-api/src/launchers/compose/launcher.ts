@@ -41,9 +41,9 @@ const composeLabels = {
   seeds: 'skep.seeds',
 } as const;
 
-const seedSlot = 'peer-1';
+const SEED_SLOT = 'peer-1';
 /** Name of the nodes' network in compose.yaml. */
-const networkKey = 'cluster';
+const NETWORK_KEY = 'cluster';
 /**
  * Copies stdin to the configuration file. The file is on a tmpfs, so it disappears when the container stops.
  */
@@ -54,15 +54,15 @@ const writeConfigCommand = [
 ];
 /** Succeeds while the container is waiting for a configuration. */
 const isWaitingCommand = ['test', '-e', '/config/waiting'];
-const shownIdLength = 12;
+const SHOWN_ID_LENGTH = 12;
 /** All launches and stops use this key in the `KeyedQueue`, so they run one at a time. */
-const queueKey = 'containers';
-const readyPollMs = 100;
-const readyMs = 30_000;
+const QUEUE_KEY = 'containers';
+const READY_POLL_MS = 100;
+const READY_MS = 30_000;
 /** Exit codes after SIGTERM: 0 from an agent, 143 from a waiting container. */
 const cleanExitCodes: ReadonlySet<number> = new Set([0, 143]);
 /** How long to avoid a container that another program has stopped. Compose needs less time to remove it. */
-const removalWindowMs = 15_000;
+const REMOVAL_WINDOW_MS = 15_000;
 
 export class ComposeLauncher implements Launcher {
   readonly #host: Host;
@@ -128,7 +128,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    return this.#queue.run(queueKey, () => asLaunch(() => this.#launch(request)));
+    return this.#queue.run(QUEUE_KEY, () => asLaunch(() => this.#launch(request)));
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -173,7 +173,7 @@ export class ComposeLauncher implements Launcher {
    */
   async #choose({ machine, config }: LaunchRequest): Promise<ContainerDetails> {
     const used = new Set((await this.#livingRecords()).map(({ containerId }) => containerId));
-    const unfit = String(machine.slot !== seedSlot);
+    const unfit = String(machine.slot !== SEED_SLOT);
     // Skip containers in state `created`: Compose is about to connect and start them. Doing the same
     // concurrently would make `compose up` fail.
     const isUsable = (state: EngineContainer['state']) => state !== 'paused' && state !== 'created';
@@ -194,14 +194,14 @@ export class ComposeLauncher implements Launcher {
     }
     await this.#readdress(best, config.listen.host);
     await this.#engine.start(best.id);
-    const deadline = this.#host.clock.now() + readyMs;
+    const deadline = this.#host.clock.now() + READY_MS;
     for (;;) {
       const found = await this.#engine.find(best.id);
       if (found?.state === 'running' && (await this.#isWaiting(found))) return found;
       if (this.#host.clock.now() > deadline) {
         throw new LaunchError('not-launched', `timed out waiting for container ${best.name} to become ready`);
       }
-      await sleep(this.#host.clock, readyPollMs);
+      await sleep(this.#host.clock, READY_POLL_MS);
     }
   }
 
@@ -212,10 +212,10 @@ export class ComposeLauncher implements Launcher {
     if (this.#stoppedByUs.get(id) === startedAt) return false;
     const now = this.#host.clock.wallTime();
     const sigtermAtMs = this.#sigtermAtMs.get(id) ?? Number.NEGATIVE_INFINITY;
-    if (sigtermAtMs >= Date.parse(startedAt)) return now - sigtermAtMs < removalWindowMs;
+    if (sigtermAtMs >= Date.parse(startedAt)) return now - sigtermAtMs < REMOVAL_WINDOW_MS;
     // The SIGTERM may predate the event stream, so also check for a recent clean exit.
     const isCleanExit = state === 'exited' && cleanExitCodes.has(exitCode);
-    return isCleanExit && now - Date.parse(finishedAt) < removalWindowMs;
+    return isCleanExit && now - Date.parse(finishedAt) < REMOVAL_WINDOW_MS;
   }
 
   async #isWaiting({ id }: ContainerDetails): Promise<boolean> {
@@ -241,12 +241,12 @@ export class ComposeLauncher implements Launcher {
     const before = (await this.#records.launched(machine.clusterUid))
       .filter((record) => record.machine.slot === machine.slot)
       .sort((a, b) => order(b) - order(a));
-    const own = `${machine.clusterUid.slice(0, shownIdLength)}/${machine.slot}-${machine.generation}.${machine.attempt}`;
+    const own = `${machine.clusterUid.slice(0, SHOWN_ID_LENGTH)}/${machine.slot}-${machine.generation}.${machine.attempt}`;
     return emptyDisk ? own : (before[0]?.disk ?? own);
   }
 
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#queue.run(queueKey, async () => {
+    return this.#queue.run(QUEUE_KEY, async () => {
       for (;;) {
         const known = await this.#records.find(machine);
         if (known?.kind === 'called-off') return;
@@ -330,7 +330,7 @@ export class ComposeLauncher implements Launcher {
     const { machine, containerId } = record;
     this.#watched.set(machine.token, record);
     void this.#reportIfExited(record);
-    return { machine, name: containerId.slice(0, shownIdLength) };
+    return { machine, name: containerId.slice(0, SHOWN_ID_LENGTH) };
   }
 
   async #onDeath(containerId: string): Promise<void> {
@@ -362,11 +362,11 @@ export class ComposeLauncher implements Launcher {
   }
 
   async #network() {
-    const withLabels = { ...this.#projectLabels(), 'com.docker.compose.network': networkKey };
+    const withLabels = { ...this.#projectLabels(), 'com.docker.compose.network': NETWORK_KEY };
     const [network] = await this.#engine.networks(withLabels);
     if (network === undefined) {
       throw new EngineError(
-        `the Compose project ${this.#options.project} has no network named ${networkKey}: use the compose.yaml that comes with Skep`,
+        `the Compose project ${this.#options.project} has no network named ${NETWORK_KEY}: use the compose.yaml that comes with Skep`,
         404,
       );
     }

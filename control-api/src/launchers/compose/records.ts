@@ -30,7 +30,7 @@ const MachineRecord = z.discriminatedUnion('kind', [
 export type MachineRecord = z.infer<typeof MachineRecord>;
 export type LaunchedRecord = Extract<MachineRecord, { kind: 'launched' }>;
 
-const maxRecordBytes = 10_000;
+const MAX_RECORD_BYTES = 10_000;
 
 export class ComposeRecords {
   readonly #files: Files;
@@ -91,7 +91,7 @@ export class ComposeRecords {
   /** Treats a partly written record as missing: no container received a configuration for it. */
   async #read(path: string): Promise<MachineRecord | undefined> {
     try {
-      const text = new TextDecoder().decode(await this.#files.read(path, maxRecordBytes));
+      const text = new TextDecoder().decode(await this.#files.read(path, MAX_RECORD_BYTES));
       const record = MachineRecord.safeParse(JSON.parse(text));
       return record.success ? record.data : undefined;
     } catch (error) {

@@ -17,9 +17,9 @@ export interface SizeChanges {
 
 type SizedNode = Pick<NodeView, 'slot' | 'role' | 'state' | 'moving'>;
 
-const addAfterMs = 3_000;
+const ADD_AFTER_MS = 3_000;
 /** Longer than Compose needs to recreate a project's containers, so that recreating them removes no nodes. */
-const removeAfterMs = 20_000;
+const REMOVE_AFTER_MS = 20_000;
 
 export function differencesOf(
   before: Differences,
@@ -49,9 +49,9 @@ export function sizeChanges(
     const difference = differences[role];
     if (difference === undefined) continue;
     const { by, sinceMs } = difference;
-    if (by > 0 && now - sinceMs >= addAfterMs) add.push(...Array.from({ length: by }, () => role));
+    if (by > 0 && now - sinceMs >= ADD_AFTER_MS) add.push(...Array.from({ length: by }, () => role));
     // Remove no nodes if the count is zero: the project is then shutting down or has not started yet.
-    if (by < 0 && now - sinceMs >= removeAfterMs && counts[role] > 0) {
+    if (by < 0 && now - sinceMs >= REMOVE_AFTER_MS && counts[role] > 0) {
       remove.push(
         ...removalOrder(nodes.filter((node) => node.role === role && isStaying(node))).slice(0, -by),
       );

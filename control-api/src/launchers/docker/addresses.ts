@@ -9,14 +9,14 @@ import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
 import { OwnAddresses } from '../own-addresses.ts';
 
 /** A /22 has 1,024 addresses, which is the max number of ports on a Linux bridge. */
-const prefixLength = 22;
-const subnetSize = 2 ** (32 - prefixLength);
+const PREFIX_LENGTH = 22;
+const SUBNET_SIZE = 2 ** (32 - PREFIX_LENGTH);
 /** The last /26 of a subnet is left for Docker to assign to other containers. */
-const dynamicPrefixLength = 26;
-const dynamicSize = 2 ** (32 - dynamicPrefixLength);
+const DYNAMIC_PREFIX_LENGTH = 26;
+const DYNAMIC_SIZE = 2 ** (32 - DYNAMIC_PREFIX_LENGTH);
 /** Offset 0 is the network address and offset 1 is the gateway. */
-const firstSlot = 2;
-const slotsPerSubnet = subnetSize - dynamicSize - firstSlot;
+const FIRST_SLOT = 2;
+const SLOTS_PER_SUBNET = SUBNET_SIZE - DYNAMIC_SIZE - FIRST_SLOT;
 const CLUSTER_RANGE = '10.64.0.0/10';
 
 export interface Subnet {
@@ -28,11 +28,11 @@ export interface Subnet {
 
 /** Returns the subnet that contains a slot's address. */
 export function subnetOf(address: string): Subnet {
-  const base = Math.floor(ipv4Number(address) / subnetSize) * subnetSize;
+  const base = Math.floor(ipv4Number(address) / SUBNET_SIZE) * SUBNET_SIZE;
   return {
-    cidr: `${ipv4Text(base)}/${prefixLength}`,
+    cidr: `${ipv4Text(base)}/${PREFIX_LENGTH}`,
     gateway: ipv4Text(base + 1),
-    dynamicRange: `${ipv4Text(base + subnetSize - dynamicSize)}/${dynamicPrefixLength}`,
+    dynamicRange: `${ipv4Text(base + SUBNET_SIZE - DYNAMIC_SIZE)}/${DYNAMIC_PREFIX_LENGTH}`,
   };
 }
 
@@ -72,14 +72,14 @@ export class DockerAddresses {
     const { first } = ipv4Range(await this.#subnet(clusterUid, takenHosts));
     return this.#own.reserve(taken, (unavailable) => {
       const hosts: string[] = [];
-      for (let index = firstSlot; index < firstSlot + slotsPerSubnet && hosts.length < count; index++) {
+      for (let index = FIRST_SLOT; index < FIRST_SLOT + SLOTS_PER_SUBNET && hosts.length < count; index++) {
         const host = ipv4Text(first + index);
         if (!unavailable.has(host)) hosts.push(host);
       }
       if (hosts.length === count) return hosts;
       throw new LaunchError(
         'no-free-address',
-        `a Docker network has room for at most ${slotsPerSubnet} nodes: make the cluster smaller`,
+        `a Docker network has room for at most ${SLOTS_PER_SUBNET} nodes: make the cluster smaller`,
       );
     });
   }
@@ -99,15 +99,15 @@ export class DockerAddresses {
   #pickSubnet(inUse: readonly string[], takenHosts: ReadonlySet<string>): string {
     const used = [...inUse, ...[...takenHosts].map((host) => `${host}/32`)];
     const range = ipv4Range(CLUSTER_RANGE);
-    const count = Math.floor((range.last - range.first + 1) / subnetSize);
+    const count = Math.floor((range.last - range.first + 1) / SUBNET_SIZE);
     const start = count === 0 ? 0 : randomInt(this.#random, count);
     for (let index = 0; index < count; index++) {
-      const { cidr } = subnetOf(ipv4Text(range.first + ((start + index) % count) * subnetSize));
+      const { cidr } = subnetOf(ipv4Text(range.first + ((start + index) % count) * SUBNET_SIZE));
       if (!used.some((other) => overlap(cidr, other))) return cidr;
     }
     throw new LaunchError(
       'no-free-address',
-      `there is no free /${prefixLength} subnet in ${CLUSTER_RANGE}: remove Docker networks that are not needed`,
+      `there is no free /${PREFIX_LENGTH} subnet in ${CLUSTER_RANGE}: remove Docker networks that are not needed`,
     );
   }
 }

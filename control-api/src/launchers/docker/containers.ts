@@ -14,14 +14,14 @@ export interface ContainerLimits {
 }
 
 /** The user that the image runs as. */
-const userId = 10001;
+const USER_ID = 10001;
 /** Mount point of the slot's volume, which holds the slot's data and one directory per machine. */
-export const diskDirectory = '/data';
-const dataDirectory = `${diskDirectory}/slot`;
-const defaultCpus = 1;
-const maxProcesses = 256;
-const maxLogBytes = '8m';
-const ownerOnly = 0o700;
+export const DISK_DIRECTORY = '/data';
+const DATA_DIRECTORY = `${DISK_DIRECTORY}/slot`;
+const DEFAULT_CPUS = 1;
+const MAX_PROCESSES = 256;
+const MAX_LOG_BYTES = '8m';
+const OWNER_ONLY = 0o700;
 
 const folderOf = ({ generation, attempt }: MachineRef) => `${generation}.${attempt}`;
 
@@ -51,14 +51,14 @@ export function containerOf(
       [labels.clusterName]: config.cluster,
       [labels.disk]: disk,
     },
-    Env: [`SKEP_CONFIG=${diskDirectory}/${folderOf(machine)}/agent.json`, ...environment],
+    Env: [`SKEP_CONFIG=${DISK_DIRECTORY}/${folderOf(machine)}/agent.json`, ...environment],
     NetworkingConfig: {
       EndpointsConfig: { [network]: { IPAMConfig: { IPv4Address: config.listen.host } } },
     },
     HostConfig: {
       NetworkMode: network,
       Mounts: [
-        { Type: 'volume', Source: disk, Target: diskDirectory },
+        { Type: 'volume', Source: disk, Target: DISK_DIRECTORY },
         ...content.map((path) => ({ Type: 'bind' as const, Source: path, Target: path, ReadOnly: true })),
       ],
       ReadonlyRootfs: true,
@@ -68,9 +68,9 @@ export function containerOf(
       Memory: memoryBytes,
       // Disable swap, so that a machine that exceeds its memory limit fails immediately.
       MemorySwap: memoryBytes,
-      NanoCpus: Math.round((limits.cpus ?? defaultCpus) * 1e9),
-      PidsLimit: maxProcesses,
-      LogConfig: { Type: 'json-file', Config: { 'max-size': maxLogBytes, 'max-file': '2' } },
+      NanoCpus: Math.round((limits.cpus ?? DEFAULT_CPUS) * 1e9),
+      PidsLimit: MAX_PROCESSES,
+      LogConfig: { Type: 'json-file', Config: { 'max-size': MAX_LOG_BYTES, 'max-file': '2' } },
       RestartPolicy: { Name: 'no' },
     },
   };
@@ -95,11 +95,11 @@ export function tombstoneOf(
 export function cleanerOf(image: string, disk: string, withLabels: Labels): ContainerCreateOptions {
   return {
     Image: image,
-    Cmd: ['sh', '-c', `chmod -R u+rwx ${diskDirectory}; find ${diskDirectory} -mindepth 1 -delete`],
+    Cmd: ['sh', '-c', `chmod -R u+rwx ${DISK_DIRECTORY}; find ${DISK_DIRECTORY} -mindepth 1 -delete`],
     Labels: { ...withLabels },
     HostConfig: {
       NetworkMode: 'none',
-      Mounts: [{ Type: 'volume', Source: disk, Target: diskDirectory }],
+      Mounts: [{ Type: 'volume', Source: disk, Target: DISK_DIRECTORY }],
       ReadonlyRootfs: true,
       CapDrop: ['ALL'],
     },
@@ -116,15 +116,15 @@ export function configFiles(
 ): ArchiveEntry[] {
   const fullConfig: AgentConfig = {
     ...config,
-    dataDirectory,
+    dataDirectory: DATA_DIRECTORY,
     memoryBytes,
-    ...(ephemeral ? { ephemeralDirectory: dataDirectory } : {}),
+    ...(ephemeral ? { ephemeralDirectory: DATA_DIRECTORY } : {}),
   };
   const folder = folderOf(machine);
   return [
-    { path: 'slot/', mode: ownerOnly, userId },
-    { path: `${folder}/`, mode: ownerOnly, userId },
-    { path: `${folder}/agent.json`, mode: 0o600, userId, text: JSON.stringify(fullConfig) },
+    { path: 'slot/', mode: OWNER_ONLY, userId: USER_ID },
+    { path: `${folder}/`, mode: OWNER_ONLY, userId: USER_ID },
+    { path: `${folder}/agent.json`, mode: 0o600, userId: USER_ID, text: JSON.stringify(fullConfig) },
   ];
 }
 
@@ -137,7 +137,7 @@ export function composeConfig(
   disk: string,
   memoryBytes: number,
 ): AgentConfig {
-  return { ...config, memoryBytes: memoryBytes || undefined, dataDirectory: `${diskDirectory}/${disk}` };
+  return { ...config, memoryBytes: memoryBytes || undefined, dataDirectory: `${DISK_DIRECTORY}/${disk}` };
 }
 
 /** Describes why a container exited. */

@@ -13,9 +13,9 @@ export interface DeathWatchOptions {
   readonly onConnected: () => void;
 }
 
-const RETRY: Backoff = { firstMs: 100, maxMs: 5_000 };
+const retry: Backoff = { firstMs: 100, maxMs: 5_000 };
 /** Also request events from the recent past, to cover the time that it takes to connect. */
-const overlapMs = 2_000;
+const OVERLAP_MS = 2_000;
 
 export class DeathWatch {
   readonly #clock: Clock;
@@ -48,7 +48,7 @@ export class DeathWatch {
   async #follow(): Promise<void> {
     const { withLabels, onDeath, onSigterm, onConnected } = this.#options;
     try {
-      const since = this.#clock.wallTime() - overlapMs;
+      const since = this.#clock.wallTime() - OVERLAP_MS;
       const onEvent = (event: ContainerEvent) =>
         event.kind === 'died' ? onDeath(event) : onSigterm?.(event);
       const end = await this.#engine.watchEvents(withLabels, since, onEvent, () => this.#reconnect());
@@ -63,7 +63,7 @@ export class DeathWatch {
 
   #reconnect(): void {
     if (!this.#following) return;
-    const delayMs = backoffMs(RETRY, this.#failures);
+    const delayMs = backoffMs(retry, this.#failures);
     this.#failures += 1;
     this.#timer = this.#clock.setTimer(delayMs, () => void this.#follow());
   }

@@ -336,11 +336,11 @@ interface EngineEvent {
   readonly timeNano: number;
 }
 
-const sigterm = '15';
+const SIGTERM = '15';
 
 /** Returns undefined for `kill` events with a signal other than SIGTERM. */
 function parseEvent({ id, Action, Actor, timeNano }: EngineEvent): ContainerEvent | undefined {
-  if (Action === 'kill' && Actor.Attributes.signal !== sigterm) return undefined;
+  if (Action === 'kill' && Actor.Attributes.signal !== SIGTERM) return undefined;
   const kind = Action === 'kill' ? 'sigterm' : 'died';
   return { kind, id, labels: Actor.Attributes, atMs: timeNano / 1e6 };
 }
@@ -378,16 +378,16 @@ function engineError(error: unknown): EngineError {
   });
 }
 
-const frameHeaderBytes = 8;
+const FRAME_HEADER_BYTES = 8;
 
 /** Docker sends logs in frames. Each frame's header holds the stream type and the payload length. */
 function tailOf(frames: Uint8Array, tailBytes: number): string {
   const view = new DataView(frames.buffer, frames.byteOffset, frames.byteLength);
   const parts: Uint8Array[] = [];
-  for (let at = 0; at + frameHeaderBytes <= frames.length; ) {
+  for (let at = 0; at + FRAME_HEADER_BYTES <= frames.length; ) {
     const length = view.getUint32(at + 4);
-    parts.push(frames.subarray(at + frameHeaderBytes, at + frameHeaderBytes + length));
-    at += frameHeaderBytes + length;
+    parts.push(frames.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + length));
+    at += FRAME_HEADER_BYTES + length;
   }
   const output = Buffer.concat(parts);
   return new TextDecoder().decode(output.subarray(Math.max(0, output.length - tailBytes)));

@@ -26,7 +26,7 @@ import {
   cleanerOf,
   configFiles,
   containerOf,
-  diskDirectory,
+  DISK_DIRECTORY,
   evidenceOf,
   tombstoneOf,
 } from './containers.ts';
@@ -60,7 +60,7 @@ export interface ServedAt {
   close(): Promise<void>;
 }
 
-const shownIdLength = 12;
+const SHOWN_ID_LENGTH = 12;
 
 export class DockerLauncher implements Launcher {
   readonly #host: Host;
@@ -163,7 +163,11 @@ export class DockerLauncher implements Launcher {
       const id = found?.id ?? (await this.#create(request));
       if (id === undefined) continue;
       const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
-      await this.#engine.putFiles(id, diskDirectory, configFiles({ ...request, config }, this.#parts.limits));
+      await this.#engine.putFiles(
+        id,
+        DISK_DIRECTORY,
+        configFiles({ ...request, config }, this.#parts.limits),
+      );
       await this.#engine.start(id).catch(async (error: unknown) => {
         if (!String(error).includes('Address already in use')) throw error;
         await this.#engine.freeLeakedAddresses(networkName(machine.clusterUid));
@@ -264,7 +268,7 @@ export class DockerLauncher implements Launcher {
   #adopt(machine: MachineRef, { id, state }: Pick<ContainerDetails, 'id' | 'state'>): LaunchedMachine {
     this.#watched.set(machine.token, machine);
     if (!isAlive(state)) void this.#reportIfExited(machine);
-    return { machine, name: id.slice(0, shownIdLength) };
+    return { machine, name: id.slice(0, SHOWN_ID_LENGTH) };
   }
 
   async #onDeath(found: Labels): Promise<void> {

@@ -23,10 +23,10 @@ export const labels = {
 export type Labels = Readonly<Record<string, string>>;
 
 /** Long enough to distinguish clusters, and short enough to read. */
-const shownUidLength = 12;
+const SHOWN_UID_LENGTH = 12;
 
 export function networkName(clusterUid: string): string {
-  return `skep-${clusterUid.slice(0, shownUidLength)}`;
+  return `skep-${clusterUid.slice(0, SHOWN_UID_LENGTH)}`;
 }
 
 /** `skep-0123456789ab-peer-1-2.1`: cluster, slot, generation, attempt. */

@@ -11,7 +11,7 @@ import type { KernelLink } from '../../ports/launcher.ts';
 const run = promisify(execFile);
 
 /** Max queueing delay, similar to that of a home router. */
-const queueMs = 100;
+const QUEUE_MS = 100;
 
 /** Finds out what the kernel can shape for this user, by trying it in a temporary network namespace. */
 export function probeKernel(): ClientSupport['kernel'] {
@@ -61,7 +61,7 @@ function rateLimit(bytesPerSecond: number | undefined): string[] {
   if (bytesPerSecond === undefined) return [];
   // The bucket must last for one tick of the kernel's timer, which is at most 10 ms.
   const burstBytes = Math.max(16_384, Math.round(bytesPerSecond / 100));
-  return [`tbf rate ${Math.round(bytesPerSecond * 8)}bit burst ${burstBytes} latency ${queueMs}ms`];
+  return [`tbf rate ${Math.round(bytesPerSecond * 8)}bit burst ${burstBytes} latency ${QUEUE_MS}ms`];
 }
 
 function impairments({ delayMs = 0, jitterMs = 0, lossRate = 0 }: KernelLink): string[] {

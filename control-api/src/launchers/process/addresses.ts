@@ -7,11 +7,11 @@ import { type Address, type Clock, type Random, randomInt } from '@skep/p2p-core
 import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
 import { findFreePorts, isPortFree } from './ports.ts';
 
-const portsPerSlot = 3;
-const ownNetwork = '127.77';
-const maxOwnHosts = 250 * 250;
+const PORTS_PER_SLOT = 3;
+const OWN_NETWORK = '127.77';
+const MAX_OWN_HOSTS = 250 * 250;
 /** New addresses are reserved for this long, because the caller needs time to record them as taken. */
-const reservationMs = 60_000;
+const RESERVATION_MS = 60_000;
 
 interface Reservation {
   readonly ports: readonly number[];
@@ -20,7 +20,7 @@ interface Reservation {
 }
 
 /** The ring and health ports lie this far and twice this far above, so one firewall rule covers the public ports. */
-const fixedSlots = 100;
+const FIXED_SLOTS = 100;
 
 /** Returns the lowest addresses from `first` on that no slot has. Rejects if a program uses one of their ports. */
 export async function fixedAddresses(
@@ -29,15 +29,15 @@ export async function fixedAddresses(
   taken: readonly SlotAddresses[],
 ): Promise<SlotAddresses[]> {
   const { host } = first;
-  const ports = Array.from({ length: fixedSlots }, (_, at) => first.port + at)
+  const ports = Array.from({ length: FIXED_SLOTS }, (_, at) => first.port + at)
     .filter((port) => !taken.some(({ listen }) => listen.port === port))
     .slice(0, count);
   if (ports.length < count)
-    throw new LaunchError('no-free-address', `fixed ports allow only ${fixedSlots} nodes: use fewer nodes`);
+    throw new LaunchError('no-free-address', `fixed ports allow only ${FIXED_SLOTS} nodes: use fewer nodes`);
   const slots = ports.map((port) => ({
     listen: { host, port },
-    ringPort: port + fixedSlots,
-    healthPort: port + 2 * fixedSlots,
+    ringPort: port + FIXED_SLOTS,
+    healthPort: port + 2 * FIXED_SLOTS,
   }));
   for (const port of slots.flatMap(({ listen, ringPort, healthPort }) => [
     listen.port,
@@ -74,7 +74,7 @@ export class ProcessAddresses {
   ): Promise<readonly SlotAddresses[]> {
     this.#dropExpired();
     const hosts = ownHosts ? this.#ownHosts(count, taken) : [];
-    const reservation = { hosts, ports: [] as number[], untilMs: this.#clock.now() + reservationMs };
+    const reservation = { hosts, ports: [] as number[], untilMs: this.#clock.now() + RESERVATION_MS };
     // Reserve the hosts before the await, so that concurrent calls get different ones.
     this.#reservations.push(reservation);
     const takenPorts = new Set(
@@ -85,7 +85,7 @@ export class ProcessAddresses {
     const ports = await findFreePorts(
       this.#random,
       host,
-      count * portsPerSlot,
+      count * PORTS_PER_SLOT,
       this.#reservedPorts,
       takenPorts,
     );
@@ -93,13 +93,13 @@ export class ProcessAddresses {
       throw new LaunchError(
         'no-free-address',
         ownHosts
-          ? `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports. On systems other than Linux, which have only 127.0.0.1, create the cluster without network conditions`
-          : `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports`,
+          ? `cannot find ${count * PORTS_PER_SLOT} free ports on ${host}: stop programs that use many ports. On systems other than Linux, which have only 127.0.0.1, create the cluster without network conditions`
+          : `cannot find ${count * PORTS_PER_SLOT} free ports on ${host}: stop programs that use many ports`,
       );
     }
     reservation.ports.push(...ports);
     return Array.from({ length: count }, (_, index) => {
-      const [listen, ring, health] = ports.slice(index * portsPerSlot);
+      const [listen, ring, health] = ports.slice(index * PORTS_PER_SLOT);
       return {
         listen: { host: hosts[index] ?? this.#host, port: listen! },
         ringPort: ring!,
@@ -116,16 +116,16 @@ export class ProcessAddresses {
       ...taken.map(({ listen }) => listen.host),
       ...this.#reservations.flatMap(({ hosts }) => hosts),
     ]);
-    if (used.size + count > maxOwnHosts / 2) {
+    if (used.size + count > MAX_OWN_HOSTS / 2) {
       throw new LaunchError(
         'no-free-address',
-        `cannot find ${count} free addresses in ${ownNetwork}.0.0/16: make the cluster smaller`,
+        `cannot find ${count} free addresses in ${OWN_NETWORK}.0.0/16: make the cluster smaller`,
       );
     }
     const hosts: string[] = [];
     while (hosts.length < count) {
-      const index = randomInt(this.#random, maxOwnHosts);
-      const host = `${ownNetwork}.${Math.floor(index / 250) + 1}.${(index % 250) + 1}`;
+      const index = randomInt(this.#random, MAX_OWN_HOSTS);
+      const host = `${OWN_NETWORK}.${Math.floor(index / 250) + 1}.${(index % 250) + 1}`;
       if (used.has(host)) continue;
       used.add(host);
       hosts.push(host);

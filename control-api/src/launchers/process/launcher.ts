@@ -65,13 +65,13 @@ interface Watched {
   evidence?: string;
 }
 
-const pollMs = 150;
-const claimPollMs = 5;
-const EXIT_POLL: Backoff = { firstMs: 2, maxMs: 50 };
+const POLL_MS = 150;
+const CLAIM_POLL_MS = 5;
+const exitPoll: Backoff = { firstMs: 2, maxMs: 50 };
 /** How long a launch waits for the agent to claim its token. */
-const claimTimeoutMs = 15_000;
-const logCheckEveryPolls = 40;
-const ownerOnly = 0o600;
+const CLAIM_TIMEOUT_MS = 15_000;
+const LOG_CHECK_EVERY_POLLS = 40;
+const OWNER_ONLY = 0o600;
 /** V8 would let its space for new objects grow to dozens of MB in each agent. */
 const agentFlags = ['--max-semi-space-size=2'];
 
@@ -213,7 +213,7 @@ export class ProcessLauncher implements Launcher {
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
     const fullConfig = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
     // Write and rename, so that an agent that is already starting never reads a partial file.
-    await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: ownerOnly });
+    await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: OWNER_ONLY });
     await rename(`${path}.new`, path);
   }
 
@@ -225,7 +225,7 @@ export class ProcessLauncher implements Launcher {
 
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn(machine: MachineRef): Promise<ProcessIdentity> {
-    const log = openSync(this.#directories.log(machine), 'a', ownerOnly);
+    const log = openSync(this.#directories.log(machine), 'a', OWNER_ONLY);
     const child = spawn(process.execPath, [...agentFlags, this.#options.agentProgram], {
       cwd: this.#directories.machine(machine),
       detached: true,
@@ -251,7 +251,7 @@ export class ProcessLauncher implements Launcher {
       onEnd(signal === null ? `exit code ${code}` : `killed by ${signal}`),
     );
 
-    const deadline = this.#host.clock.now() + claimTimeoutMs;
+    const deadline = this.#host.clock.now() + CLAIM_TIMEOUT_MS;
     for (;;) {
       // Read `ended` before the claim. In the other order, a child could claim and exit between the two
       // reads.
@@ -269,9 +269,9 @@ export class ProcessLauncher implements Launcher {
         );
       }
       if (this.#host.clock.now() > deadline) {
-        throw new LaunchError('not-launched', `the agent did not start within ${claimTimeoutMs} ms`);
+        throw new LaunchError('not-launched', `the agent did not start within ${CLAIM_TIMEOUT_MS} ms`);
       }
-      await sleep(this.#host.clock, claimPollMs);
+      await sleep(this.#host.clock, CLAIM_POLL_MS);
     }
   }
 
@@ -285,7 +285,7 @@ export class ProcessLauncher implements Launcher {
         try {
           writeFileSync(this.#directories.claim(machine), '{"calledOff":true}', {
             flag: 'wx',
-            mode: ownerOnly,
+            mode: OWNER_ONLY,
           });
           return 'called-off';
         } catch (error) {
@@ -294,7 +294,7 @@ export class ProcessLauncher implements Launcher {
       }
       // The claim file is incomplete. Its writer is either still writing or has died.
       if (claim === 'unreadable' && !this.#hasProcess(machine)) return 'called-off';
-      await sleep(this.#host.clock, claimPollMs);
+      await sleep(this.#host.clock, CLAIM_POLL_MS);
     }
   }
 
@@ -333,13 +333,13 @@ export class ProcessLauncher implements Launcher {
     }
     for (let polls = 0; isAlive(target); polls++) {
       if (clock.now() >= killAtMs) signalProcess(target, 'SIGKILL');
-      await sleep(clock, backoffMs(EXIT_POLL, polls));
+      await sleep(clock, backoffMs(exitPoll, polls));
     }
   }
 
   #adopt(machine: MachineRef, process: ProcessIdentity): LaunchedMachine {
     if (!this.#watched.has(machine.token)) this.#watched.set(machine.token, { machine, process });
-    this.#timer ??= this.#host.clock.setTimer(pollMs, () => this.#poll());
+    this.#timer ??= this.#host.clock.setTimer(POLL_MS, () => this.#poll());
     return { machine, name: String(process.pid) };
   }
 
@@ -354,8 +354,8 @@ export class ProcessLauncher implements Launcher {
     for (const { process, machine, evidence } of this.#watched.values()) {
       if (evidence !== undefined || !isAlive(process))
         this.#watched.exited(machine, evidence ?? 'its process is gone');
-      else if (this.#polls % logCheckEveryPolls === 0) rotateLog(this.#directories.log(machine));
+      else if (this.#polls % LOG_CHECK_EVERY_POLLS === 0) rotateLog(this.#directories.log(machine));
     }
-    if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(pollMs, () => this.#poll());
+    if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(POLL_MS, () => this.#poll());
   }
 }

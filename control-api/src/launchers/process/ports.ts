@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 import { type Random, shuffle } from '@skep/p2p-core/host';
 
-const lowest = 15_000;
-const highest = 32_700;
+const LOWEST = 15_000;
+const HIGHEST = 32_700;
 
 /**
  * Returns `count` distinct ports that are in neither `taken` nor `used`, and adds them to `used`. If too few
@@ -18,7 +18,7 @@ export async function findFreePorts(
   taken: ReadonlySet<number> = new Set(),
 ): Promise<number[] | undefined> {
   const candidates: number[] = [];
-  for (let port = lowest; port < highest; port++) {
+  for (let port = LOWEST; port < HIGHEST; port++) {
     if (!used.has(port) && !taken.has(port)) candidates.push(port);
   }
   const found: number[] = [];

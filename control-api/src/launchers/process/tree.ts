@@ -10,7 +10,7 @@ interface Listed {
 }
 
 /** A guard must keep running, because it kills its program if the paused agent is killed. */
-const guardName = 'skep-guard';
+const GUARD_NAME = 'skep-guard';
 
 /** Signals all descendants of a process, parents first. */
 export function signalDescendants(pid: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
@@ -22,7 +22,7 @@ export function signalDescendants(pid: number, signal: 'SIGSTOP' | 'SIGCONT'): v
   for (const parent of family) {
     for (const child of children.get(parent) ?? []) {
       const identity = identifyProcess(child.pid);
-      if (identity === undefined || child.command.includes(guardName)) continue;
+      if (identity === undefined || child.command.includes(GUARD_NAME)) continue;
       signalProcess(identity, signal);
       family.add(child.pid);
     }

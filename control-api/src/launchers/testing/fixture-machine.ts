@@ -7,8 +7,8 @@ import { clusterUid, type LauncherWorld } from '../../ports/launcher-compliance.
 /** The `uploadBytesPerSecond` value that selects each behaviour of the fake agent. */
 export const behaviours = { runs: 0, 'ignores-stop': 1, exits: 3 } as const;
 
-const timeoutMs = 60_000;
-const pollMs = 10;
+const TIMEOUT_MS = 60_000;
+const POLL_MS = 10;
 
 /** The parts of `LauncherWorld` shared by all tests that run the fake agent in real time. */
 export const fixtureWorld = {
@@ -17,10 +17,10 @@ export const fixtureWorld = {
     config: { ...request.config, uploadBytesPerSecond: behaviours[behaviour] },
   }),
   async until(condition) {
-    const deadline = performance.now() + timeoutMs;
+    const deadline = performance.now() + TIMEOUT_MS;
     while (!(await condition())) {
       if (performance.now() > deadline) throw new Error('timed out waiting for the condition');
-      await sleep(pollMs);
+      await sleep(POLL_MS);
     }
   },
 } satisfies Pick<LauncherWorld, 'behaving' | 'until'>;

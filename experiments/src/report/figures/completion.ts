@@ -5,7 +5,7 @@ import type { StudyResults, VariantResults } from '../../study/results.ts';
 import { estimateCell, type Figure, nearLimits } from '../figure.ts';
 import { type Scale, scaleOf } from '../plots/axis.ts';
 import type { CompletionPlotProps } from '../plots/completion-plot.ts';
-import { maxColours, variantColour } from '../styles.ts';
+import { MAX_COLOURS, variantColour } from '../styles.ts';
 import { faultPeriods } from './faults.ts';
 
 type Series = NonNullable<ReturnType<typeof seriesOf>>;
@@ -33,7 +33,7 @@ export function completionFigures({ variants, repeats }: StudyResults, { overvie
     ],
     'ms',
   );
-  const isSplit = variants.length > maxColours;
+  const isSplit = variants.length > MAX_COLOURS;
   const reference = {
     name: first.name,
     colour: 'var(--faint)',

@@ -6,18 +6,18 @@ import { type Figure, valueCell } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
 import { FaultMarks, type Period, StepBar } from '../plots/strips.ts';
 
-const faultColour = 'var(--dead)';
-const repairColour = 'var(--faint)';
+const FAULT_COLOUR = 'var(--dead)';
+const REPAIR_COLOUR = 'var(--faint)';
 /** Keeps the report of a run with thousands of faults small. */
-const maxFaults = 100;
+const MAX_FAULTS = 100;
 
 /** The faults of a run, timed from `originMs`. */
 export function faultPeriods(run: RunRecord, originMs = 0): Period[] {
-  return run.faults.slice(0, maxFaults).map(({ atMs, forMs, kind, nodes }) => ({
+  return run.faults.slice(0, MAX_FAULTS).map(({ atMs, forMs, kind, nodes }) => ({
     from: atMs - originMs,
     to: atMs + forMs - originMs,
     title: `${kind}: ${nodes.length > 3 ? `${nodes.length} nodes` : nodes.join(', ')}`,
-    colour: faultColour,
+    colour: FAULT_COLOUR,
   }));
 }
 
@@ -42,17 +42,17 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
     ],
     strip: [h(StepBar, { scale, steps: backdrop(run) }), h(FaultMarks, { scale, faults })],
   }));
-  const isCut = examples.some(({ run }) => run.faults.length > maxFaults);
+  const isCut = examples.some(({ run }) => run.faults.length > MAX_FAULTS);
   return [
     {
       id: 'faults',
       title: 'Faults',
       note:
         `By time since the cluster was ready${repeats > 1 ? ', in the first run of each variant' : ''}.` +
-        (isCut ? ` Only the first ${maxFaults} faults are shown.` : ''),
+        (isCut ? ` Only the first ${MAX_FAULTS} faults are shown.` : ''),
       legend: [
-        { name: 'fault', colour: faultColour },
-        { name: 'waiting for a replacement', colour: repairColour },
+        { name: 'fault', colour: FAULT_COLOUR },
+        { name: 'waiting for a replacement', colour: REPAIR_COLOUR },
       ],
       table: { headings: ['Variant', 'Faults', 'First at', 'Replacements'], rows, scale },
       numbers: {
@@ -76,11 +76,11 @@ function backdrop({ durationMs = 0, redeployments }: RunRecord): Period[] {
       title: `The run took ${formatMetric(durationMs, 'ms')}`,
       colour: 'var(--sunk)',
     },
-    ...redeployments.slice(0, maxFaults).map(({ slot, atMs, detectMs, electMs, replaceMs = 0, joinMs }) => ({
+    ...redeployments.slice(0, MAX_FAULTS).map(({ slot, atMs, detectMs, electMs, replaceMs = 0, joinMs }) => ({
       from: atMs,
       to: joinMs === undefined ? durationMs : atMs + detectMs + electMs + replaceMs + joinMs,
       title: `Replacement of ${slot}`,
-      colour: repairColour,
+      colour: REPAIR_COLOUR,
     })),
   ];
 }

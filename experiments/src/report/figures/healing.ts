@@ -16,13 +16,13 @@ const steps = [
 ] as const;
 
 /** A single run with more replacements shows only their median. */
-const maxRows = 16;
+const MAX_ROWS = 16;
 
 /** The time of each healing step: per variant for a study, and per replaced machine for a single run. */
 export function healingFigures({ variants }: StudyResults, summary: StudySummary): Figure[] {
   const redeployments = variants.flatMap(conclusiveRuns).flatMap((run) => run.redeployments);
   if (redeployments.length === 0) return [];
-  const isPerMachine = summary.runs.planned === 1 && redeployments.length <= maxRows;
+  const isPerMachine = summary.runs.planned === 1 && redeployments.length <= MAX_ROWS;
   const bars = isPerMachine
     ? redeployments.map((record) => ({
         name: `${record.slot}@${record.generation}`,

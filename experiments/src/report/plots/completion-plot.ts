@@ -21,12 +21,12 @@ export interface CompletionPlotProps {
   readonly faultLanes: readonly (readonly Period[])[];
 }
 
-const axisHeight = 26;
-const laneHeight = 15;
+const AXIS_HEIGHT = 26;
+const LANE_HEIGHT = 15;
 
 /** The height of the whole plot in pixels. Its labels also need 44 pixels on the left and 20 on the right. */
 export function completionPlotHeight({ height, faultLanes }: CompletionPlotProps): number {
-  return height + axisHeight + faultLanes.length * laneHeight;
+  return height + AXIS_HEIGHT + faultLanes.length * LANE_HEIGHT;
 }
 
 /** The share of complete downloads over time, with confidence bands. Draws inside an `svg` element. */
@@ -39,7 +39,7 @@ export function CompletionPlot({
 }: CompletionPlotProps): ComponentChild {
   const isSmall = height < 200;
   const ticks = scale.ticks.filter((_, index, all) => !isSmall || (all.length - index) % 2 === 1);
-  const laneY = (index: number) => height + axisHeight + (index + 0.5) * laneHeight;
+  const laneY = (index: number) => height + AXIS_HEIGHT + (index + 0.5) * LANE_HEIGHT;
   return [
     (isSmall ? [0, 50, 100] : [0, 25, 50, 75, 100]).map((percent) => {
       const y = height * (1 - percent / 100);

@@ -3,8 +3,8 @@ import { type ComponentChild, h } from 'preact';
 import type { Estimate } from '../../statistics/bootstrap.ts';
 import { at, Rule, type Scale, span } from './axis.ts';
 
-export const stripHeight = 36;
-const middle = stripHeight / 2;
+export const STRIP_HEIGHT = 36;
+const MIDDLE = STRIP_HEIGHT / 2;
 
 export interface Dot {
   readonly value: number;
@@ -22,15 +22,15 @@ export interface DotStripProps {
 /** A dot per run, over the median and its interval. An infinite value is an arrow after the end of the scale. */
 export function DotStrip({ scale, dots, median, limits = [] }: DotStripProps): ComponentChild {
   return [
-    h('line', { class: 'grid', x2: '100%', y1: middle, y2: middle }),
+    h('line', { class: 'grid', x2: '100%', y1: MIDDLE, y2: MIDDLE }),
     median?.interval &&
       h('rect', { class: 'band', ...span(scale, ...median.interval), y: 4, height: 28, rx: 3 }),
     limits
       .filter((value) => value >= scale.min && value <= scale.max)
-      .map((value) => h(Rule, { scale, value, height: stripHeight, kind: 'limit' })),
+      .map((value) => h(Rule, { scale, value, height: STRIP_HEIGHT, kind: 'limit' })),
     dots.map(({ value, title, isHollow }, index) => {
       // Steps of the golden ratio spread any number of dots evenly.
-      const y = Math.round(middle - 9 + ((0.5 + index * 0.618) % 1) * 18);
+      const y = Math.round(MIDDLE - 9 + ((0.5 + index * 0.618) % 1) * 18);
       const tooltip = h('title', null, title);
       return value === Infinity
         ? h('text', { class: 'alarm', x: '100%', dx: 5, y: y + 4 }, '→', tooltip)
@@ -57,7 +57,7 @@ export function StepBar({ scale, steps }: { scale: Scale; steps: readonly Period
       'rect',
       {
         ...span(scale, from, to),
-        y: middle - 7,
+        y: MIDDLE - 7,
         height: 14,
         rx: 2,
         style: { fill: colour, opacity: to === Infinity ? 0.3 : 1 },
@@ -69,7 +69,7 @@ export function StepBar({ scale, steps }: { scale: Scale; steps: readonly Period
 
 /** A cross at the start of each fault, and a band for its duration. */
 export function FaultMarks(props: { scale: Scale; faults: readonly Period[]; y?: number }): ComponentChild {
-  const { scale, faults, y = middle } = props;
+  const { scale, faults, y = MIDDLE } = props;
   return faults
     .filter(({ from, to }) => to >= scale.min && from <= scale.max)
     .map(({ from, to, title, colour }) =>

@@ -8,13 +8,13 @@ import { familyOf, hostKeyAt, hostKeyOf, isLocal, isSendable, unpackEndpoint } f
 import { subnetOf } from './host-limit.ts';
 import { type NodeId, readId, readWord, writeWord } from './node-id.ts';
 
-const MASKS = { 4: [0x03, 0x0f, 0x3f, 0xff], 6: [0x01, 0x03, 0x07, 0x0f, 0x1f, 0x3f, 0x7f, 0xff] };
+const masks = { 4: [0x03, 0x0f, 0x3f, 0xff], 6: [0x01, 0x03, 0x07, 0x0f, 0x1f, 0x3f, 0x7f, 0xff] };
 const FREE_BITS = 0x7ff;
 
 /** The checksum whose first 21 bits an id must have. Only 3 bits of `idEnd` count. */
 function checksum(host: string, idEnd: number): number {
   const ip = parseIp(host)!;
-  const masked = MASKS[familyOf(host)].map((mask, index) => ip[index]! & mask);
+  const masked = masks[familyOf(host)].map((mask, index) => ip[index]! & mask);
   masked[0]! |= (idEnd & 7) << 5;
   return crc32c(masked);
 }

@@ -13,7 +13,7 @@ import type { KrpcResponse } from './krpc.ts';
 import { findNeighbours } from './lookups/checked-lookup.ts';
 import { randomIdSharingPrefix } from './node-id.ts';
 
-const RETRY: Backoff = { firstMs: 100, maxMs: 30_000 };
+const retry: Backoff = { firstMs: 100, maxMs: 30_000 };
 
 /** Max start addresses per attempt. A few live nodes are enough to join. */
 const MAX_SEEDS = 16;
@@ -188,7 +188,7 @@ export class Joining {
         this.#fillFarBuckets();
       },
     });
-    this.#timer = clock.setTimer(backoffMs(RETRY, this.#retries++), () => {
+    this.#timer = clock.setTimer(backoffMs(retry, this.#retries++), () => {
       this.#timer = undefined;
       if (this.#needsNodes()) this.#attempt();
     });

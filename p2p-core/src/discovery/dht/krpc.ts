@@ -235,7 +235,7 @@ function itemFields({ publicKey, seq, signature, value }: KrpcItem) {
 // ---------------------------------------------------------------- decoding
 
 /** Other clients accept leading zeros too. The size of a datagram limits the depth. */
-const LIMITS: DecodeLimits = { tolerant: true, maxDepth: Infinity };
+const limits: DecodeLimits = { tolerant: true, maxDepth: Infinity };
 
 /**
  * The known fields of a query's arguments or a response's values, with unchecked types. An object with fixed
@@ -271,7 +271,7 @@ interface Message {
  * views of `datagram`. Never throws.
  */
 export function decodeKrpc(datagram: Uint8Array): KrpcMessage | RejectedQuery | undefined {
-  const reader = new BencodeReader(datagram, LIMITS);
+  const reader = new BencodeReader(datagram, limits);
   let message: Message;
   try {
     message = readMessage(reader);

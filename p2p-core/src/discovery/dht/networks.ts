@@ -32,7 +32,7 @@ export interface StoreResult {
   readonly errors: readonly { readonly code: number; readonly message: string }[];
 }
 
-const DEFAULT_RATE_LIMITS: RateLimits = {
+const defaultRateLimits: RateLimits = {
   queriesPerSecond: 50,
   hostFactor: 20,
   burstSeconds: 4,
@@ -62,9 +62,7 @@ export class Networks {
     const families: Family[] = local.host === '::' ? [4, 6] : [familyOf(local.host)];
     const saved = readSnapshot(options.snapshot);
     const rateLimits =
-      options.rateLimits === undefined
-        ? DEFAULT_RATE_LIMITS
-        : { ...DEFAULT_RATE_LIMITS, ...options.rateLimits };
+      options.rateLimits === undefined ? defaultRateLimits : { ...defaultRateLimits, ...options.rateLimits };
     const tableOf = (family: Family) => this.nodes[families.indexOf(family)]?.table;
     this.#networks = families.map((family) => {
       const nodeId =
@@ -82,7 +80,7 @@ export class Networks {
           peerStore: options.peerStore,
         },
       );
-      const listed = bytesOf(saved?.get(`nodes${family}`)) ?? NO_NODES;
+      const listed = bytesOf(saved?.get(`nodes${family}`)) ?? noNodes;
       const restored = readContacts(listed, family, MAX_RESTORED_NODES);
       const joining: Joining = new Joining(
         {
@@ -210,7 +208,7 @@ export class Networks {
   }
 }
 
-const NO_NODES = new Uint8Array(0);
+const noNodes = new Uint8Array(0);
 
 function cancelAll(cancels: readonly (() => void)[]): () => void {
   return () => {

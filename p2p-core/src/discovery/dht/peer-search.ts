@@ -121,7 +121,7 @@ const REANNOUNCE_MS = 15 * 60_000;
 const FIRST_REANNOUNCE_MS = 5_000;
 
 /** First retry delay if no node accepted the announcement. */
-const RETRY: Backoff = { firstMs: 500, maxMs: 60_000 };
+const retry: Backoff = { firstMs: 500, maxMs: 60_000 };
 
 export class Announcement {
   readonly #components: SearchComponents;
@@ -177,7 +177,7 @@ export class Announcement {
   }
 
   #schedule(accepted: number): void {
-    const delayMs = accepted > 0 ? this.#delayMs : backoffMs(RETRY, this.#retries);
+    const delayMs = accepted > 0 ? this.#delayMs : backoffMs(retry, this.#retries);
     if (accepted > 0) this.#delayMs = Math.min(this.#delayMs * 3, REANNOUNCE_MS);
     this.#retries = accepted > 0 ? 0 : this.#retries + 1;
     const timer: Timer = this.#components.clock.setTimer(delayMs, () => this.#round());

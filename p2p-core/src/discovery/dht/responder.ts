@@ -36,7 +36,7 @@ const nodeBuffers = {
 
 type Draft = { -readonly [Field in keyof KrpcResponse]: KrpcResponse[Field] };
 
-const BAD_TOKEN: Refusal = { code: KRPC_PROTOCOL_ERROR, reason: 'Bad Token: ask for a new one' };
+const badToken: Refusal = { code: KRPC_PROTOCOL_ERROR, reason: 'Bad Token: ask for a new one' };
 
 export class Responder {
   readonly #components: ResponderComponents;
@@ -91,7 +91,7 @@ export class Responder {
         break;
       }
       case 'announce_peer': {
-        if (!tokens.verify(query.token, from.host, nowMs)) return BAD_TOKEN;
+        if (!tokens.verify(query.token, from.host, nowMs)) return badToken;
         const port = query.impliedPort ? from.port : query.port;
         peers.announce(query.infoHash, { host: from.host, port }, nowMs, query.seed);
         break;
@@ -105,7 +105,7 @@ export class Responder {
         break;
       }
       case 'put':
-        if (!tokens.verify(query.token, from.host, nowMs)) return BAD_TOKEN;
+        if (!tokens.verify(query.token, from.host, nowMs)) return badToken;
         return items.put(query.item, query.cas, hostKeyOf(from.host), nowMs);
     }
     return undefined;

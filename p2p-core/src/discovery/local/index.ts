@@ -5,7 +5,7 @@ import type { Address, Host, Timer, UdpSocket } from '../../host/host.ts';
 import type { PeerSource, PeerSourceKind, SourceFeed } from '../../torrent/peers/peer-source.ts';
 import { decodeLocalAnnounce, encodeLocalAnnounce } from './announce.ts';
 
-const GROUPS = {
+const groups = {
   4: { host: '239.192.152.143', port: 6771 },
   6: { host: 'ff15::efc0:988f', port: 6771 },
 };
@@ -32,7 +32,7 @@ export class LocalDiscovery implements PeerSourceKind {
     // A listener at `::` accepts IPv4 too, so join the groups of both families.
     const localHosts = listen.host === '::' ? ['0.0.0.0', '::'] : [listen.host];
     const joined = localHosts.map(async (localHost) => {
-      const group = GROUPS[addressFamily(localHost) ?? 4];
+      const group = groups[addressFamily(localHost) ?? 4];
       const receive = (message: Uint8Array, from: Address) => this.#receive(message, from);
       this.#groups.push({ group, socket: await this.#host.net.joinMulticast(group, localHost, receive) });
     });

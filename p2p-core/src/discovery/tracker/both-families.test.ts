@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createNodeHost } from '../../host/node/index.ts';
 import { announce } from './index.ts';
-import { ACTIONS, viewOf } from './udp-messages.ts';
+import { actions, viewOf } from './udp-messages.ts';
 
 const request = {
   infoHash: new Uint8Array(20),
@@ -27,7 +27,7 @@ it.each([
   const host = hostWithBothFamilies();
   const sources = new Set<string>();
   const socket = await host.net.bindUdp({ host: '::', port: 0 }, (message, from) => {
-    if (viewOf(message).getUint32(8) === ACTIONS.announce) sources.add(from.host);
+    if (viewOf(message).getUint32(8) === actions.announce) sources.add(from.host);
     socket.send(Uint8Array.of(...message.subarray(8, 16), ...new Uint8Array(12)), from);
   });
   await announce(host, `udp://tracker.test:${socket.local.port}`, request, { localHost });

@@ -33,7 +33,7 @@ import {
 } from './messages.ts';
 
 const MAX_RESPONSE_BYTES = 1024 * 1024;
-const RESPONSE_LIMITS = {
+const responseLimits = {
   maxBytes: MAX_RESPONSE_BYTES,
   allowTrailing: true,
   tolerant: true,
@@ -168,7 +168,7 @@ export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
 /** Returns undefined if the body is incomplete or not bencoded. */
 function decodeResponse(body: Uint8Array): BencodeValue | undefined {
   try {
-    return decodeBencode(body, RESPONSE_LIMITS).value;
+    return decodeBencode(body, responseLimits).value;
   } catch {
     return undefined;
   }

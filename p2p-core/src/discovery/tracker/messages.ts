@@ -82,7 +82,7 @@ export const MAX_PEERS = 2000;
 export const UNSUPPORTED = 'Skep can use only trackers with http and https URLs, or udp URLs with a port.';
 const MAX_TEXT_LENGTH = 300;
 
-const REASONS: Partial<Record<HostErrorCode, string>> = {
+const reasons: Partial<Record<HostErrorCode, string>> = {
   refused: 'the connection was refused',
   timeout: 'the request timed out',
   reset: 'it closed the connection',
@@ -92,7 +92,7 @@ const REASONS: Partial<Record<HostErrorCode, string>> = {
 
 export function unreachable(error: unknown): TrackerError {
   const reason =
-    (error instanceof HostError && REASONS[error.code]) || (error as Error).message.replace(/\.$/, '');
+    (error instanceof HostError && reasons[error.code]) || (error as Error).message.replace(/\.$/, '');
   return new TrackerError('unreachable', `The tracker could not be reached: ${reason}.`, { cause: error });
 }
 

@@ -9,7 +9,7 @@ import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
 import { type AnnounceRequest, TrackerError } from './messages.ts';
 import { SwarmTable, type SwarmTableOptions } from './swarm-table.ts';
 import {
-  ACTIONS,
+  actions,
   decodeAnnounce,
   decodeRequest,
   encodeCounts,
@@ -149,7 +149,7 @@ class Tracker {
       this.#host.compute
         .hmacSha256(this.#secret, new TextEncoder().encode(`${at} ${from.host}`))
         .subarray(0, 8);
-    if (action === ACTIONS.connect)
+    if (action === actions.connect)
       return connectionId === PROTOCOL_ID
         ? encodeResponse({ action, transactionId, body: idAt(period) })
         : undefined;
@@ -160,18 +160,18 @@ class Tracker {
     } catch (error) {
       if (!(error instanceof TrackerError)) throw error;
       const body = new TextEncoder().encode(error.message);
-      const response = encodeResponse({ action: ACTIONS.error, transactionId, body });
+      const response = encodeResponse({ action: actions.error, transactionId, body });
       return isConnected ? response : response.subarray(0, message.length);
     }
   }
 
   #bodyFor({ action, body }: UdpRequest, from: Address): Uint8Array {
-    if (action === ACTIONS.scrape) {
+    if (action === actions.scrape) {
       const length = Math.min(MAX_SCRAPED, Math.floor(body.length / 20));
       const countsAt = (index: number) => this.table.counts(body.subarray(20 * index, 20 * index + 20));
       return concatBytes(Array.from({ length }, (_, index) => encodeCounts(countsAt(index))));
     }
-    const announce = action === ACTIONS.announce ? decodeAnnounce(body) : undefined;
+    const announce = action === actions.announce ? decodeAnnounce(body) : undefined;
     if (announce === undefined) throw new TrackerError('refused', 'The request is not valid.');
     const compactBytes = addressFamily(from.host) === 4 ? 6 : 18;
     const peers = this.table.announce(announce, from.host, this.#host.clock.now(), compactBytes);

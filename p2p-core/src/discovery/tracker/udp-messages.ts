@@ -4,11 +4,11 @@ import type { AnnounceRequest, SwarmCounts } from './messages.ts';
 
 /** The connection id of a `connect` request. */
 export const PROTOCOL_ID = 0x417_2710_1980n;
-export const ACTIONS = { connect: 0, announce: 1, scrape: 2, error: 3 } as const;
+export const actions = { connect: 0, announce: 1, scrape: 2, error: 3 } as const;
 /** The most infohashes that fit into one scrape. */
 export const MAX_SCRAPED = 74;
 
-const EVENTS = [undefined, 'completed', 'started', 'stopped'] as const;
+const events = [undefined, 'completed', 'started', 'stopped'] as const;
 const ANNOUNCE_BYTES = 82;
 const URL_DATA = 2;
 const MAX_OPTION_BYTES = 255;
@@ -63,7 +63,7 @@ export function encodeAnnounce(request: AnnounceRequest, urlData: Uint8Array): U
   view.setBigUint64(40, BigInt(request.downloadedBytes));
   view.setBigUint64(48, BigInt(request.leftBytes));
   view.setBigUint64(56, BigInt(request.uploadedBytes));
-  view.setUint32(64, EVENTS.indexOf(request.event));
+  view.setUint32(64, events.indexOf(request.event));
   // The address at 68 stays 0, so the tracker uses the datagram's source.
   bytes.set(fromHex(request.key ?? '')?.subarray(0, 4) ?? [], 72);
   view.setInt32(76, request.peersWanted ?? -1);
@@ -87,7 +87,7 @@ export function decodeAnnounce(body: Uint8Array): AnnounceRequest | undefined {
     downloadedBytes: Number(view.getBigUint64(40)),
     leftBytes: Number(view.getBigUint64(48)),
     uploadedBytes: Number(view.getBigUint64(56)),
-    event: EVENTS[view.getUint32(64)],
+    event: events[view.getUint32(64)],
     peersWanted: peersWanted < 0 ? undefined : peersWanted,
     port: view.getUint16(80),
   };

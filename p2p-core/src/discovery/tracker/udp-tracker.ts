@@ -18,7 +18,7 @@ import {
   unreachable,
 } from './messages.ts';
 import {
-  ACTIONS,
+  actions,
   decodeCounts,
   decodeResponse,
   encodeAnnounce,
@@ -30,10 +30,10 @@ import {
 export type UdpTrackerHost = Pick<Host, 'clock' | 'net' | 'random'>;
 
 /** The wait doubles after each lost request. BEP 15 starts at 15 s, which would delay a download noticeably. */
-const RESEND: Backoff = { firstMs: 1_000, maxMs: Infinity };
+const resend: Backoff = { firstMs: 1_000, maxMs: Infinity };
 /** Keeps a request within one packet. */
 const MAX_URL_DATA_BYTES = 1_020;
-const URL_PARTS =
+const urlParts =
   /^\s*udp:\/\/(?:[^/?#]*@)?(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})((?:[/?][^#]*?)?)\s*(?:#.*)?$/i;
 
 interface Target extends Address {
@@ -41,7 +41,7 @@ interface Target extends Address {
 }
 
 function parseTarget(url: string): Target | undefined {
-  const [, ipv6, name, port, rest] = URL_PARTS.exec(url) ?? [];
+  const [, ipv6, name, port, rest] = urlParts.exec(url) ?? [];
   const urlData = new TextEncoder().encode(rest);
   const isValid = Number(port) > 0 && Number(port) < 65_536 && urlData.length <= MAX_URL_DATA_BYTES;
   return isValid ? { host: ipv6 ?? name!, port: Number(port), urlData } : undefined;
@@ -58,7 +58,7 @@ export async function announceOverUdp(
   options: CallOptions,
 ): Promise<AnnounceResponse> {
   const target = parseTarget(url)!;
-  const question = { action: ACTIONS.announce, body: encodeAnnounce(request, target.urlData) };
+  const question = { action: actions.announce, body: encodeAnnounce(request, target.urlData) };
   const { body, family } = await call(host, target, question, options);
   if (body.length < 12) throw malformed('it is too short');
   const [seconds, leeches, seeds] = [0, 4, 8].map((at) => viewOf(body).getInt32(at)) as [
@@ -82,7 +82,7 @@ export async function scrapeOverUdp(
   infoHash: Uint8Array,
   options: CallOptions,
 ): Promise<SwarmCounts> {
-  const { body } = await call(host, parseTarget(url)!, { action: ACTIONS.scrape, body: infoHash }, options);
+  const { body } = await call(host, parseTarget(url)!, { action: actions.scrape, body: infoHash }, options);
   const counts = decodeCounts(body);
   if (counts === undefined) throw malformed('it is too short');
   return counts;
@@ -116,10 +116,10 @@ async function call(
     const { action, transactionId, body } = decodeResponse(message) ?? {};
     if (body === undefined || (transactionId !== connectId && transactionId !== questionId)) return;
     const family = addressFamily(from.host)!;
-    if (action === ACTIONS.error) reject(refused(displayText(body)));
+    if (action === actions.error) reject(refused(displayText(body)));
     else if (transactionId === questionId && action === question.action)
       resolve({ body: body.slice(), family });
-    else if (transactionId === connectId && action === ACTIONS.connect && body.length >= 8 && mayAsk) {
+    else if (transactionId === connectId && action === actions.connect && body.length >= 8 && mayAsk) {
       mayAsk = false;
       const connectionId = viewOf(body).getBigUint64(0);
       void send(encodeRequest({ ...question, connectionId, transactionId: questionId }), asked);
@@ -137,11 +137,11 @@ async function call(
   let asked: Address;
   const attempt = (hosts: readonly string[], tries: number): void => {
     if (isOver) return;
-    retry = clock.setTimer(backoffMs(RESEND, tries), () => attempt(hosts, tries + 1));
+    retry = clock.setTimer(backoffMs(resend, tries), () => attempt(hosts, tries + 1));
     // Stay with an address that has answered.
     if (tries === 0 || mayAsk) asked = { host: hosts[tries % hosts.length]!, port: target.port };
     mayAsk = true;
-    const connect = { connectionId: PROTOCOL_ID, action: ACTIONS.connect, body: new Uint8Array() };
+    const connect = { connectionId: PROTOCOL_ID, action: actions.connect, body: new Uint8Array() };
     void send(encodeRequest({ ...connect, transactionId: connectId }), asked);
   };
 

@@ -9,7 +9,7 @@ const BLOCK = 16_384;
 const HEADER = 13;
 
 /** No boundary between these files is aligned with a block. */
-const FILES = [
+const files = [
   { path: 'a', length: 70_001 },
   { path: 'sub/empty', length: 0 },
   { path: 'sub/b', length: 1 },
@@ -20,17 +20,17 @@ const LENGTH = 200_001;
 async function seed(machine: Machine, bytes: Uint8Array): Promise<Content> {
   const root = `${machine.scratch}/seed`;
   let at = 0;
-  for (const file of FILES) {
+  for (const file of files) {
     await machine.host.files.writeAtomic(`${root}/${file.path}`, bytes.slice(at, at + file.length));
     at += file.length;
   }
-  return machine.host.payload.openContent({ root, files: FILES, readOnly: true });
+  return machine.host.payload.openContent({ root, files: files, readOnly: true });
 }
 
 async function emptyLayout(machine: Machine): Promise<ContentLayout> {
   const root = `${machine.scratch}/leech`;
   await machine.host.files.makeDirectory(root);
-  return { root, files: FILES };
+  return { root, files: files };
 }
 
 function blocksOf(offset: number, length: number): OutgoingBlock[] {
@@ -107,7 +107,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       await to.sync();
       expect(await to.hashRange(0, LENGTH, 'sha256')).toEqual(second.host.compute.hash('sha256', bytes));
       let at = 0;
-      for (const file of FILES) {
+      for (const file of files) {
         const read = await second.host.files.read(`${layout.root}/${file.path}`, LENGTH);
         expect(sameBytes(read, bytes.slice(at, at + file.length))).toBe(true);
         at += file.length;
@@ -292,7 +292,7 @@ export function describePayload(test: WorldTest): void {
       expect(await codeOf(content.hashRange(0, LENGTH, 'sha1'))).toBe('not-found');
       await content.createFiles();
       await content.createFiles();
-      for (const file of FILES)
+      for (const file of files)
         expect(await machine.host.files.stat(`${layout.root}/${file.path}`)).toMatchObject({
           kind: 'file',
           sizeBytes: file.length,
@@ -424,7 +424,7 @@ export function describePayload(test: WorldTest): void {
       const [machine] = world.machines;
       const content = await machine.host.payload.openContent({
         root: `${machine.scratch}/gone`,
-        files: FILES,
+        files: files,
       });
       const piece = machine.host.payload.allocatePiece(100);
       expect(await codeOf(content.createFiles())).toBe('not-found');

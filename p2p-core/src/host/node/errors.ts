@@ -2,12 +2,9 @@
 import type { HostErrorCode } from '../host.ts';
 import { HostError } from '../host.ts';
 
-const NO_TLS = [
-  'unreachable',
-  'the server does not use TLS on this port; check the scheme and port',
-] as const;
+const noTls = ['unreachable', 'the server does not use TLS on this port; check the scheme and port'] as const;
 
-const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
+const codes: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
   ECONNREFUSED: ['refused', 'connection refused; check the address and that the server is running'],
   ETIMEDOUT: ['timeout', 'timed out; check that the machine is up and reachable'],
   ECONNRESET: ['reset', 'the other side dropped the connection; try again'],
@@ -48,9 +45,9 @@ const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
     'CERT_HAS_EXPIRED',
     'CERT_NOT_YET_VALID',
   ),
-  ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
-  ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
-  EPROTO: NO_TLS,
+  ERR_SSL_WRONG_VERSION_NUMBER: noTls,
+  ERR_SSL_PACKET_LENGTH_TOO_LONG: noTls,
+  EPROTO: noTls,
   ENAMETOOLONG: ['io', 'the name or path is too long for the file system; use a shorter one'],
   ELOOP: ['unsafe-path', 'a symbolic link is in the way; remove it'],
   EIO: ['io', 'the disk failed'],
@@ -64,7 +61,7 @@ const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
 };
 
 /** Linux error numbers that Node has no names for. */
-const UNNAMED: Readonly<Record<number, string>> = { [-74]: 'EBADMSG', [-117]: 'EUCLEAN', [-122]: 'EDQUOT' };
+const unnamed: Readonly<Record<number, string>> = { [-74]: 'EBADMSG', [-117]: 'EUCLEAN', [-122]: 'EDQUOT' };
 
 /** Builds `untrusted` entries that share the same advice. */
 function untrusted(advice: string): (...codes: string[]) => Record<string, readonly [HostErrorCode, string]> {
@@ -78,7 +75,7 @@ function untrusted(advice: string): (...codes: string[]) => Record<string, reado
 export function hostErrorFrom(error: unknown, action: string): HostError {
   if (error instanceof HostError) return error;
   const code = errnoOf(error);
-  const [hostCode, advice] = CODES[code ?? ''] ?? ['io', messageOf(error)];
+  const [hostCode, advice] = codes[code ?? ''] ?? ['io', messageOf(error)];
   return new HostError(hostCode, `${action}: ${advice}${code === undefined ? '' : ` (${code})`}`, {
     cause: error,
   });
@@ -87,7 +84,7 @@ export function hostErrorFrom(error: unknown, action: string): HostError {
 /** Finds the system error code. Also searches nested errors, because `connect` wraps them. */
 function errnoOf(error: unknown): string | undefined {
   for (let depth = 0; depth < 4 && typeof error === 'object' && error !== null; depth++) {
-    const name = 'errno' in error ? UNNAMED[Number(error.errno)] : undefined;
+    const name = 'errno' in error ? unnamed[Number(error.errno)] : undefined;
     if (name !== undefined) return name;
     if ('code' in error && typeof error.code === 'string') return error.code;
     if (error instanceof AggregateError) error = error.errors[0];

@@ -23,7 +23,7 @@ export interface Path {
   readonly isPlain: boolean;
 }
 
-const PLAIN: Path = pathFrom({ with: 'any' });
+const plain: Path = pathFrom({ with: 'any' });
 
 export class Shape {
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export class Shape {
   readonly disk: DiskShape;
   skewMs = 0;
   /** Default for hosts that have no entry in `#paths`. */
-  #anyPath = PLAIN;
+  #anyPath = plain;
   #paths = new Map<string, Path>();
   readonly #listeners = new Set<() => void>();
 
@@ -52,7 +52,7 @@ export class Shape {
     this.skewMs = clock?.skewMs ?? 0;
     this.disk.set(disk ?? {});
     this.#paths = new Map();
-    this.#anyPath = PLAIN;
+    this.#anyPath = plain;
     for (const path of paths) {
       if (path.with === 'any') {
         this.#anyPath = pathFrom(path);

@@ -67,7 +67,7 @@ export class ShapedFiles implements Files {
   }
 
   makeDirectory(path: string): Promise<void> {
-    return this.#writing(path, NOTHING, () => this.#files.makeDirectory(path));
+    return this.#writing(path, nothing, () => this.#files.makeDirectory(path));
   }
 
   async remove(path: string): Promise<void> {
@@ -117,7 +117,7 @@ export class ShapedFiles implements Files {
   }
 }
 
-const NOTHING = new Uint8Array(0);
+const nothing = new Uint8Array(0);
 
 /** Reads can fail, but they have no delay because they are synchronous. */
 export class ShapedDatabases implements Databases {

@@ -198,14 +198,14 @@ export class StreamSender implements Flow {
       if (item.kind === 'reading') break;
       if (item.kind === 'end' || item.kind === 'reset') {
         items.push(item);
-        this.#queue[this.#head++] = SENT;
+        this.#queue[this.#head++] = sent;
         break;
       }
       const taken = Math.min(lengthOf(item), maxBytes - bytes);
       bytes += taken;
       if (taken === lengthOf(item)) {
         items.push(item);
-        this.#queue[this.#head++] = SENT;
+        this.#queue[this.#head++] = sent;
       } else {
         items.push(part(item, 0, taken));
         this.#heldBytes += ITEM_BYTES;
@@ -257,7 +257,7 @@ export class StreamSender implements Flow {
         });
         return;
       }
-      this.#line[this.#lineHead++] = RELEASED;
+      this.#line[this.#lineHead++] = released;
       this.#lineBytes -= chunk.bytes;
       for (const item of chunk.items) this.#heldBytes -= memoryOf(item);
       this.#release(chunk.items);
@@ -273,7 +273,7 @@ export class StreamSender implements Flow {
   }
 
   #release(items: readonly Item[]): void {
-    let header: Uint8Array = NOTHING;
+    let header: Uint8Array = nothing;
     let blocks: OutgoingBlock[] = [];
     let content: ShapedContent | undefined;
     const sendBlocks = (): void => {
@@ -283,14 +283,14 @@ export class StreamSender implements Flow {
     };
     const sendHeader = (): void => {
       if (header.length > 0) this.#sink.sendBytes(header);
-      header = NOTHING;
+      header = nothing;
     };
     for (const item of items) {
       if (item.kind === 'block') {
         if (item.content !== content) sendBlocks();
         content = item.content;
         blocks.push({ header, offset: item.offset, length: item.length });
-        header = NOTHING;
+        header = nothing;
         continue;
       }
       // The pending bytes are not followed by a block, so send them on their own.
@@ -425,10 +425,10 @@ export class StreamSender implements Flow {
   }
 }
 
-const NOTHING = new Uint8Array(0);
+const nothing = new Uint8Array(0);
 /** These replace the entries that have left the queue and the line, so that their data is freed at once. */
-const SENT: Item = { kind: 'bytes', bytes: NOTHING };
-const RELEASED: Chunk = { items: [], bytes: 0, dueMs: 0 };
+const sent: Item = { kind: 'bytes', bytes: nothing };
+const released: Chunk = { items: [], bytes: 0, dueMs: 0 };
 
 function lengthOf(item: Bytes | Block): number {
   return item.kind === 'bytes' ? item.bytes.length : item.length;

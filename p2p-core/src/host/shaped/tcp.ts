@@ -26,7 +26,7 @@ const HIGH_WATER_BYTES = 2 ** 20;
 const DRAIN_POLL_MS = 5;
 /** Linux's default backlog of a listener. */
 const MAX_BACKLOG = 128;
-const UNCONNECTED: TcpHandler = { onBytes: () => 0, onClose: () => undefined };
+const unconnected: TcpHandler = { onBytes: () => 0, onClose: () => undefined };
 
 /** Why input is held back. */
 type Hold = 'link' | 'cut' | 'handler' | 'unaccepted' | 'closed';
@@ -51,7 +51,7 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
   readonly #unconnected: Address;
   #path: Path;
   #inner: TcpConnection | undefined;
-  #handler: TcpHandler = UNCONNECTED;
+  #handler: TcpHandler = unconnected;
   #isOpen = false;
   #isClosing = false;
   #isDestroyed = false;

@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { HostError, type HostErrorCode, type SqlRow, type SqlStatement, type SqlValue } from '../host.ts';
 
 /** SQLite's primary result codes (https://sqlite.org/rescode.html). */
-const FAILURES: Readonly<Record<number, readonly [HostErrorCode, advice: string]>> = {
+const failures: Readonly<Record<number, readonly [HostErrorCode, advice: string]>> = {
   5: ['locked', 'Stop the program that uses it.'],
   8: ['permission', 'Check the owner and permissions.'],
   11: ['damaged', 'Restore or remove the file.'],
@@ -76,7 +76,7 @@ export class Sqlite {
   #hostError(cause: unknown): HostError {
     if (cause instanceof HostError) return cause;
     const { errcode = 0, message } = cause as Error & { errcode?: number };
-    const [code, advice] = FAILURES[errcode & 0xff] ?? ['io', ''];
+    const [code, advice] = failures[errcode & 0xff] ?? ['io', ''];
     return new HostError(code, `${this.#path}: ${message}. ${advice}`.trim(), { cause });
   }
 }

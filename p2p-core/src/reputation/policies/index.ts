@@ -6,6 +6,6 @@ import { shares } from './shares.ts';
 export { createEigenTrust } from './eigentrust.ts';
 
 /** The policies that a node can run on its own, by name. */
-export const REPUTATION_POLICIES = { none, own, 'max-flow-2': maxFlow2, shares } as const;
+export const reputationPolicies = { none, own, 'max-flow-2': maxFlow2, shares } as const;
 
-export type ReputationPolicyName = keyof typeof REPUTATION_POLICIES;
+export type ReputationPolicyName = keyof typeof reputationPolicies;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Claim, MemberId } from '../member.ts';
 import { mulberry32 } from '../testing/world.ts';
-import { DEFAULT_TIMING } from '../timing.ts';
+import { defaultTiming } from '../timing.ts';
 import { Detector, type DetectorOutput } from './detector.ts';
 
 const members = Array.from({ length: 10 }, (_, index) => ({
@@ -26,7 +26,7 @@ class Harness {
     {
       self: self!,
       configuration: { version: 1, members },
-      timing: DEFAULT_TIMING,
+      timing: defaultTiming,
       connectForEvidence: false,
     },
   );
@@ -94,7 +94,7 @@ function accusation(accuser: MemberId, silentMs: number): Claim {
 describe('probing', () => {
   it('pings the successor every interval and every other member once per cycle', () => {
     const harness = new Harness();
-    harness.run(9 * DEFAULT_TIMING.probeIntervalMs - 1);
+    harness.run(9 * defaultTiming.probeIntervalMs - 1);
     const pinged = harness.pinged(0).map(({ slot }) => slot);
     expect(pinged.filter((slot) => slot === 'n1').length).toBe(9);
     for (const { slot } of others) expect(pinged.filter((each) => each === slot).length, slot).toBe(1);

@@ -77,9 +77,9 @@ export interface Death {
 const RETRANSMIT_FACTOR = 3;
 /** Number of members to notify immediately of a death by evidence. The others learn of it through gossip. */
 const DEATH_FANOUT = 3;
-const NOTHING: readonly DetectorOutput[] = [];
-const NO_DEATHS: readonly Death[] = [];
-const NO_CLAIMS: readonly Claim[] = [];
+const nothing: readonly DetectorOutput[] = [];
+const noDeaths: readonly Death[] = [];
+const noClaims: readonly Claim[] = [];
 
 export class Detector {
   readonly #self: MemberId;
@@ -166,7 +166,7 @@ export class Detector {
 
   /** `acting` is true if this node is the leader and its lease is valid. */
   wake(now: number, acting: boolean): readonly DetectorOutput[] {
-    if (this.#left) return NOTHING;
+    if (this.#left) return nothing;
     this.#acting = acting;
     this.#prober.wake(now);
     this.#checkTimeouts(now);
@@ -180,7 +180,7 @@ export class Detector {
    * alive.
    */
   handlePause(now: number, pausedMs: number): readonly DetectorOutput[] {
-    if (this.#left) return NOTHING;
+    if (this.#left) return nothing;
     this.#prober.handlePause(now, pausedMs);
     for (const peer of this.#peers.values()) {
       discountPause(peer, now, pausedMs);
@@ -204,7 +204,7 @@ export class Detector {
   }
 
   receive(now: number, from: MemberId, message: RingMessage): readonly DetectorOutput[] {
-    if (this.#left) return NOTHING;
+    if (this.#left) return nothing;
     const peer = this.#peer(from);
     switch (message.kind) {
       case 'ping':
@@ -240,8 +240,8 @@ export class Detector {
    */
   observeDeath(now: number, member: MemberId, startedMs?: number): readonly DetectorOutput[] {
     const peer = this.#peer(member);
-    if (peer === undefined || peer.standing === 'dead' || peer.standing === 'left') return NOTHING;
-    if (startedMs !== undefined && (!peer.known || peer.lastHeardMs >= startedMs)) return NOTHING;
+    if (peer === undefined || peer.standing === 'dead' || peer.standing === 'left') return nothing;
+    if (startedMs !== undefined && (!peer.known || peer.lastHeardMs >= startedMs)) return nothing;
     peer.known = true;
     this.#change(now, peer, peer.incarnation, 'dead');
     return this.#take();
@@ -257,7 +257,7 @@ export class Detector {
    * Pings every other member, in addition to the regular probes. `members` reports the time of each response.
    */
   pingAll(): readonly DetectorOutput[] {
-    if (this.#left) return NOTHING;
+    if (this.#left) return nothing;
     for (const peer of this.#peers.values()) this.#prober.pingOnce(peer);
     return this.#take();
   }
@@ -281,7 +281,7 @@ export class Detector {
   gossip(now: number, to: MemberId, about?: MemberId): readonly Claim[] {
     const recipient = this.#peer(to);
     if (recipient?.standing === 'alive' && !this.#left && about === undefined && this.#gossipQueue.isEmpty)
-      return NO_CLAIMS;
+      return noClaims;
     const claims: Claim[] = [];
     if (recipient !== undefined && recipient.standing !== 'alive') claims.push(this.#claimOf(now, recipient));
     if (this.#left) claims.push(this.#ownClaim());
@@ -319,7 +319,7 @@ export class Detector {
    * check.
    */
   deaths(now: number): readonly Death[] {
-    if (this.#unhealthy.size === 0) return NO_DEATHS;
+    if (this.#unhealthy.size === 0) return noDeaths;
     const deaths: Death[] = [];
     for (const peer of this.#unhealthy) {
       if (peer.standing === 'dead') deaths.push({ member: peer.id, cause: 'evidence' });
@@ -480,7 +480,7 @@ export class Detector {
       this.#sendGossip(this.#prober.pickRandom(DEATH_FANOUT));
     }
     const outputs = this.#outputs;
-    if (outputs.length === 0) return NOTHING;
+    if (outputs.length === 0) return nothing;
     this.#outputs = [];
     return outputs;
   }

@@ -10,9 +10,9 @@ type Range = readonly [number, number];
 /** Maximum number of times that the retry delay doubles. */
 const MAX_DOUBLINGS = 3;
 /** The next four constants are multiples of the time that a majority needs to respond. */
-const STAGGER_TRIPS = [1, 3] as const;
-const CANDIDACY_TRIPS = [10, 20] as const;
-const RETRY_TRIPS = [2, 8] as const;
+const staggerTrips = [1, 3] as const;
+const candidacyTrips = [10, 20] as const;
+const retryTrips = [2, 8] as const;
 const RESEND_TRIPS = 1.5;
 /** Limits on how much round-trip times can scale a configured timeout. */
 const MIN_SCALE = 0.5;
@@ -40,17 +40,17 @@ export class ElectionWaits {
 
   /** Delay before campaigning when the leader is known to have died, left or stepped down. */
   staggerMs(): number {
-    return this.#between(this.#scaled(this.#timing.staggerMs, STAGGER_TRIPS));
+    return this.#between(this.#scaled(this.#timing.staggerMs, staggerTrips));
   }
 
   /** How long to wait for a majority of votes. */
   candidacyMs(): number {
-    return this.#between(this.#scaled(this.#timing.candidacyMs, CANDIDACY_TRIPS));
+    return this.#between(this.#scaled(this.#timing.candidacyMs, candidacyTrips));
   }
 
   /** Delay after a lost election. `losses` counts the consecutive losses before this one. */
   retryMs(losses = 0): number {
-    const [min, max] = this.#scaled(this.#timing.retryMs, RETRY_TRIPS);
+    const [min, max] = this.#scaled(this.#timing.retryMs, retryTrips);
     const factor = 2 ** Math.min(losses, MAX_DOUBLINGS);
     return this.#between([min * factor, max * factor]);
   }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RingConfiguration, RingMember } from '../configuration.ts';
 import type { MemberId } from '../member.ts';
-import { DEFAULT_TIMING } from '../timing.ts';
+import { defaultTiming } from '../timing.ts';
 import { Election, type ElectionOutput } from './election.ts';
 
 const slots = ['a', 'b', 'c', 'd', 'e'];
@@ -29,7 +29,7 @@ function follower(configuration: RingConfiguration) {
       standingOf: () => 'alive',
       quorumMs: () => undefined,
     },
-    { self: { slot: 'a', generation }, configuration, record: undefined, timing: DEFAULT_TIMING },
+    { self: { slot: 'a', generation }, configuration, record: undefined, timing: defaultTiming },
   );
   return election;
 }

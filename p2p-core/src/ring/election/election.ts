@@ -47,8 +47,8 @@ export interface ElectionComponents {
   readonly quorumMs: () => number | undefined;
 }
 
-const NO_VOTE: VoteRecord = { term: 0, votedFor: undefined };
-const NOTHING: readonly ElectionOutput[] = [];
+const noVote: VoteRecord = { term: 0, votedFor: undefined };
+const nothing: readonly ElectionOutput[] = [];
 
 export class Election {
   readonly #standingOf: (member: MemberId) => Standing | undefined;
@@ -84,7 +84,7 @@ export class Election {
     this.#me = findMember(options.configuration, options.self);
     this.#recordLost = options.record === 'lost';
     const record = options.record === 'lost' ? undefined : options.record;
-    this.#ballot = new Ballot(record ?? NO_VOTE, this.#me?.admittedAtTerm ?? 0);
+    this.#ballot = new Ballot(record ?? noVote, this.#me?.admittedAtTerm ?? 0);
   }
 
   get term(): number {
@@ -200,7 +200,7 @@ export class Election {
 
   persisted(now: number, seq: number): readonly ElectionOutput[] {
     const persisted = this.#ballot.persisted(seq);
-    if (persisted === undefined) return NOTHING;
+    if (persisted === undefined) return nothing;
     for (const output of persisted.ready) this.#outputs.push(output);
     this.#resumeCandidacy(now, persisted.record.term);
     if (this.#role === 'candidate' && persisted.record.term === this.term) this.#count(now, this.#self);
@@ -209,7 +209,7 @@ export class Election {
 
   persistFailed(now: number, seq: number, detail: string): readonly ElectionOutput[] {
     const record = this.#ballot.persistFailed(seq);
-    if (record === undefined) return NOTHING;
+    if (record === undefined) return nothing;
     this.#outputs.push({ type: 'event', event: { type: 'vote-not-saved', term: record.term, detail } });
     if (this.#role === 'candidate') this.#follow(now);
     return this.#take();
@@ -465,7 +465,7 @@ export class Election {
 
   #take(): readonly ElectionOutput[] {
     const outputs = this.#outputs;
-    if (outputs.length === 0) return NOTHING;
+    if (outputs.length === 0) return nothing;
     this.#outputs = [];
     return outputs;
   }

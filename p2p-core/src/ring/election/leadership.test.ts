@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_TIMING } from '../timing.ts';
+import { defaultTiming } from '../timing.ts';
 import { Leadership } from './leadership.ts';
 
 const granted = (term: number, durationMs = 3_000) => ({ granted: true, term, durationMs }) as const;
 
 /** A node elected in term 5 at 0 ms. At 40 ms it receives a 3 s lease, which counts from 0 ms. */
 function leading(): Leadership {
-  const leadership = new Leadership(DEFAULT_TIMING);
+  const leadership = new Leadership(defaultTiming);
   expect(leadership.elected(0, 5)).toEqual([{ type: 'lease', method: 'acquire', term: 5, request: 1 }]);
   expect(leadership.mayAct(0)).toBe(false);
   expect(leadership.answered(40, 1, granted(5))).toEqual([{ type: 'granted', term: 5, durationMs: 3_000 }]);
@@ -51,14 +51,14 @@ describe('the lease', () => {
   });
 
   it('is not used if the grant arrives too late', () => {
-    const leadership = new Leadership(DEFAULT_TIMING);
+    const leadership = new Leadership(defaultTiming);
     leadership.elected(0, 5);
     expect(leadership.answered(2_500, 1, granted(5))).toMatchObject([{ type: 'lost', term: 5 }]);
     expect(leadership.mayAct(2_500)).toBe(false);
   });
 
   it('is recovered by a renewal if the response to the first request was lost', () => {
-    const leadership = new Leadership(DEFAULT_TIMING);
+    const leadership = new Leadership(defaultTiming);
     leadership.elected(0, 5);
     leadership.answered(10, 1, undefined);
     expect(leadership.wake(260)).toMatchObject([{ method: 'acquire', request: 2 }]);
@@ -69,13 +69,13 @@ describe('the lease', () => {
   });
 
   it('is not retried after a rejection in the same term if no response was lost', () => {
-    const leadership = new Leadership(DEFAULT_TIMING);
+    const leadership = new Leadership(defaultTiming);
     leadership.elected(0, 5);
     expect(leadership.answered(10, 1, { granted: false, term: 5 })).toMatchObject([{ type: 'refused' }]);
   });
 
   it('is not accepted from a response for an earlier election', () => {
-    const leadership = new Leadership(DEFAULT_TIMING);
+    const leadership = new Leadership(defaultTiming);
     leadership.elected(0, 5);
     leadership.elected(10, 6);
     expect(leadership.answered(20, 1, granted(5))).toEqual([]);
@@ -83,7 +83,7 @@ describe('the lease', () => {
   });
 
   it('is abandoned if it cannot be acquired in time', () => {
-    const leadership = new Leadership(DEFAULT_TIMING);
+    const leadership = new Leadership(defaultTiming);
     leadership.elected(0, 5);
     leadership.answered(4_900, 1, undefined);
     expect(leadership.wake(5_000)).toMatchObject([{ type: 'lost' }]);

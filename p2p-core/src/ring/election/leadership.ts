@@ -27,7 +27,7 @@ export type LeadershipOutput =
 
 const USED_FRACTION = 0.8;
 const RENEW_FRACTION = 1 / 3;
-const NOTHING: readonly LeadershipOutput[] = [];
+const nothing: readonly LeadershipOutput[] = [];
 
 interface Tenure {
   readonly term: number;
@@ -100,14 +100,14 @@ export class Leadership {
 
   wake(now: number): readonly LeadershipOutput[] {
     const tenure = this.#tenure;
-    if (tenure === undefined) return NOTHING;
+    if (tenure === undefined) return nothing;
     if (tenure.grant !== undefined && !this.mayAct(now)) {
       return this.#end(tenure, 'the lease could not be renewed in time');
     }
     if (tenure.grant === undefined && now >= tenure.sinceMs + this.#timing.acquireTimeoutMs) {
       return this.#end(tenure, 'the control API could not be reached');
     }
-    if (tenure.inFlight !== undefined || now < tenure.nextAskMs) return NOTHING;
+    if (tenure.inFlight !== undefined || now < tenure.nextAskMs) return nothing;
     this.#request += 1;
     tenure.inFlight = { request: this.#request, sentMs: now };
     return [{ type: 'lease', method: tenure.method, term: tenure.term, request: this.#request }];
@@ -116,7 +116,7 @@ export class Leadership {
   /** `answer` is undefined if the control API was unreachable or the request timed out. */
   answered(now: number, request: number, answer: LeaseAnswer | undefined): readonly LeadershipOutput[] {
     const tenure = this.#tenure;
-    if (tenure === undefined || tenure.inFlight?.request !== request) return NOTHING;
+    if (tenure === undefined || tenure.inFlight?.request !== request) return nothing;
     const { sentMs } = tenure.inFlight;
     tenure.inFlight = undefined;
     if (answer === undefined) {
@@ -131,7 +131,7 @@ export class Leadership {
       tenure.method = 'renew';
       tenure.nextAskMs = sentMs + answer.durationMs * RENEW_FRACTION;
       if (!this.mayAct(now)) return this.#end(tenure, 'the grant came too late to be used');
-      return first ? [{ type: 'granted', term: tenure.term, durationMs: answer.durationMs }] : NOTHING;
+      return first ? [{ type: 'granted', term: tenure.term, durationMs: answer.durationMs }] : nothing;
     }
     if (tenure.method === 'acquire' && tenure.outcomeUnknown && answer.term === tenure.term) {
       // The unanswered request may have succeeded. Find out by renewing, which only the lease holder can do.

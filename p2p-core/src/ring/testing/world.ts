@@ -12,7 +12,7 @@ import { RingMachine } from '../machine.ts';
 import { formatMember, type MemberId } from '../member.ts';
 import type { Envelope } from '../messages.ts';
 import type { RingInput, RingOutput } from '../step.ts';
-import { DEFAULT_TIMING, type RingTiming } from '../timing.ts';
+import { defaultTiming, type RingTiming } from '../timing.ts';
 import { DueQueue } from './due-queue.ts';
 
 export interface WorldOptions {
@@ -94,7 +94,7 @@ export class World {
 
   constructor(options: WorldOptions) {
     this.#options = options;
-    this.#timing = { ...DEFAULT_TIMING, leaseMs: options.leaseMs ?? 3_000, ...options.timing };
+    this.#timing = { ...defaultTiming, leaseMs: options.leaseMs ?? 3_000, ...options.timing };
     this.#random = mulberry32(options.seed);
     this.configuration = { version: 1, members: options.slots.map((slot) => newMember(slot, 1, 0)) };
     for (const member of this.configuration.members) this.#join(member);

@@ -24,7 +24,7 @@ import type { RarityOrder } from './rarity-order.ts';
 /** Max size of `PickerPeer.late`. */
 const MAX_LATE = 4096;
 
-const NO_PROGRESS = {};
+const noProgress = {};
 
 export interface BlockLedgerComponents<Owner> {
   readonly layout: BlockLayout;
@@ -140,10 +140,10 @@ export class BlockLedger<Owner> {
    * If the piece is now complete, also returns it, and the caller then owns it.
    */
   arrived(peer: PickerPeer<Owner>): Progress<Owner> {
-    if (peer.arriving === undefined) return NO_PROGRESS;
+    if (peer.arriving === undefined) return noProgress;
     const { piece, block, length } = peer.arriving;
     peer.arriving = undefined;
-    if (this.#partials.get(piece.index) !== piece) return NO_PROGRESS;
+    if (this.#partials.get(piece.index) !== piece) return noProgress;
     piece.states[block] = DONE;
     piece.doneCount++;
     piece.contributors.set(peer.sender, (piece.contributors.get(peer.sender) ?? 0) + length);
@@ -151,7 +151,7 @@ export class BlockLedger<Owner> {
       piece.requestCounts[block]! > 0
         ? { block: blockOf(piece, block), peers: this.#cancel(piece, block) }
         : undefined;
-    if (piece.doneCount < piece.states.length) return cancel === undefined ? NO_PROGRESS : { cancel };
+    if (piece.doneCount < piece.states.length) return cancel === undefined ? noProgress : { cancel };
     this.#partials.delete(piece.index);
     return { complete: piece, cancel };
   }

@@ -2,4 +2,4 @@ import type { Extension } from './extension.ts';
 import { utMetadata } from './ut-metadata.ts';
 
 /** The extensions of every node. Their message ids follow this order, starting at 1. */
-export const BUILT_IN_EXTENSIONS: readonly Extension[] = [utMetadata];
+export const builtInExtensions: readonly Extension[] = [utMetadata];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../host/host.ts';
-import { decodeCredit, encodeCredit, REPUTATION_POLICIES, SK_CREDIT } from '../../reputation/index.ts';
+import { decodeCredit, encodeCredit, reputationPolicies, SK_CREDIT } from '../../reputation/index.ts';
 import { Reputation } from '../../reputation/reputation.ts';
 import type { ExtensionContext, ExtensionPeer } from './extension.ts';
 import { ExtensionRouter } from './router.ts';
@@ -12,7 +12,7 @@ const [PARTNER, LEECH, SEED] = ['10.0.1.1', '10.0.2.1', '10.0.3.1'];
 function makeTorrent(info: { private: boolean } | undefined) {
   let nowMs = 0;
   const clock = { now: () => nowMs, wallTime: () => nowMs } as Clock;
-  const reputation = new Reputation({ clock, policy: REPUTATION_POLICIES.shares });
+  const reputation = new Reputation({ clock, policy: reputationPolicies.shares });
   const peers = [PARTNER, LEECH, SEED].map(
     (host) => ({ creditAddress: { host, port: 1 }, isSeed: host === SEED }) as ExtensionPeer,
   );

@@ -14,7 +14,7 @@ const REPORT_MS = 60_000;
 const MAX_MESSAGES = 2;
 /** The length prefix, message type and extension id. */
 const HEADER_BYTES = 6;
-const EMPTY_REPORT = encodeCredit([]);
+const emptyReport = encodeCredit([]);
 
 /** Creates the extension for one node. */
 export function skCredit(reputation: Reputation): Extension {
@@ -47,7 +47,7 @@ class CreditSession implements ExtensionSession {
 
   onHandshake(peer: ExtensionPeer): void {
     if (!this.#partners.has(peer))
-      this.#partners.set(peer, { lastReport: EMPTY_REPORT, nextReportMs: 0, readMs: [] });
+      this.#partners.set(peer, { lastReport: emptyReport, nextReportMs: 0, readMs: [] });
   }
 
   onPeerLeft(peer: ExtensionPeer): void {

@@ -14,8 +14,8 @@ import { HashServer } from './hash-server.ts';
 import { LayerFetch } from './layer-fetch.ts';
 
 const swarm = new LocalSwarm();
-const FILES = { 'b.bin': 300_001, 'a/one-piece': 40_000, 'a/tiny': 1, 'a.b': 65_536, empty: 0 };
-const make = (format: 'v2' | 'hybrid', files: Record<string, number> = FILES, pieceLength = 65_536) =>
+const fileLengths = { 'b.bin': 300_001, 'a/one-piece': 40_000, 'a/tiny': 1, 'a.b': 65_536, empty: 0 };
+const make = (format: 'v2' | 'hybrid', files: Record<string, number> = fileLengths, pieceLength = 65_536) =>
   swarm.makeContent(files, 'content', pieceLength, { format });
 const v2Magnet = ({ info }: Metainfo) => `magnet:?xt=urn:btmh:1220${toHex(info.v2!.infoHash)}`;
 const folder = (name: string) => join(swarm.scratch, name);
@@ -77,7 +77,7 @@ test('a hybrid seed answers with its v2 infohash if the caller offers v2', async
 });
 
 test('a v2 magnet fetches piece layers in several parts, and needs no peer after a restart', async () => {
-  const metainfo = await make('v2', { ...FILES, large: 1_030 * 16_384 + 5 }, 16_384);
+  const metainfo = await make('v2', { ...fileLengths, large: 1_030 * 16_384 + 5 }, 16_384);
   const magnet = formatMagnet(magnetOf(metainfo));
   expect(magnet).toBe(`${v2Magnet(metainfo)}&dn=content`);
   const { seed, leech } = await download(metainfo, { magnet });

@@ -32,9 +32,9 @@ import {
 import type { PeerFailure } from '../status.ts';
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-/** Max number of `STATE_MESSAGES` between two calls of `tick`. Honest peers send only a few. */
+/** Max number of `stateMessages` between two calls of `tick`. Honest peers send only a few. */
 export const MAX_STATE_MESSAGES = 1_000;
-const STATE_MESSAGES: ReadonlySet<string> = new Set([
+const stateMessages: ReadonlySet<string> = new Set([
   'keep-alive',
   'choke',
   'unchoke',
@@ -299,7 +299,7 @@ export class PeerConnection implements TcpHandler {
     while (!this.isClosed) {
       const message = decodeMessage(view, this.#cursor);
       if (message === undefined) break;
-      if (STATE_MESSAGES.has(message.type) && ++this.#stateMessages > MAX_STATE_MESSAGES) {
+      if (stateMessages.has(message.type) && ++this.#stateMessages > MAX_STATE_MESSAGES) {
         this.close('The peer sent too many state messages.');
         break;
       }

@@ -10,7 +10,7 @@ import type { Node } from '../../node.ts';
 import { isDone, LocalSwarm } from '../../testing/local-swarm.ts';
 import { encodeExtensionHandshake } from '../../wire/extension-messages.ts';
 import { encodeHandshake, encodeMessage } from '../../wire/peer-messages.ts';
-import { BUILT_IN_EXTENSIONS } from '../extensions/index.ts';
+import { builtInExtensions } from '../extensions/index.ts';
 import { encodeMetadataMessage, utMetadata } from '../extensions/ut-metadata.ts';
 
 const swarm = new LocalSwarm();
@@ -36,7 +36,7 @@ async function occupy(
 
 /** Claims to listen at `listenPort` and serves corrupt metadata. Resolves when the node disconnects. */
 async function sendBadMetadata(socket: Socket, listenPort: number): Promise<void> {
-  const id = BUILT_IN_EXTENSIONS.indexOf(utMetadata) + 1;
+  const id = builtInExtensions.indexOf(utMetadata) + 1;
   const send = (id: number, payload: Uint8Array) =>
     socket.write(encodeMessage({ type: 'extended', id, payload }));
   send(

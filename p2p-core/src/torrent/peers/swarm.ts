@@ -22,7 +22,7 @@ const MAX_CONNECTING = 20;
  * Limits the failed connection attempts of all torrents of a node. A limit per torrent is not enough, because an
  * attacker can announce false peers for every torrent. Attempts that reach a peer are refunded.
  */
-export const FAILED_DIALS: Rate = { perSecond: 100, burst: 500 };
+export const failedDials: Rate = { perSecond: 100, burst: 500 };
 const CONNECT_TIMEOUT_MS = 10_000;
 /** If two peers connect to each other within this time, both keep the connection from the higher peer id. */
 const CROSSING_MS = 5_000;

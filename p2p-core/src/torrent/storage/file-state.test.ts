@@ -5,7 +5,7 @@ import {
   type FileRecord,
   type FileState,
   nextState,
-  OWN,
+  own,
   recordToSave,
 } from './file-state.ts';
 
@@ -23,9 +23,9 @@ const events: FileEvent[] = [
 ];
 
 test.each<[string, FileState, FileState[]]>([
-  ['own', OWN, [changed(later), changed(later), OWN, foreign(), OWN]],
-  ['changed', changed(first), [changed(later), changed(first), OWN, foreign(first), changed(first)]],
-  ['foreign', foreign(), [foreign(later), foreign(later), foreign(), foreign(), OWN]],
+  ['own', own, [changed(later), changed(later), own, foreign(), own]],
+  ['changed', changed(first), [changed(later), changed(first), own, foreign(first), changed(first)]],
+  ['foreign', foreign(), [foreign(later), foreign(later), foreign(), foreign(), own]],
   [
     'changed, then foreign',
     foreign(first),
@@ -44,8 +44,8 @@ const stat: FileStat = {
 };
 
 test.each<[string, FileState, FileStat | undefined, boolean, FileRecord | undefined]>([
-  ['the identity of an own file', OWN, stat, false, later],
-  ['that an own file is missing', OWN, undefined, false, { kind: 'missing' }],
+  ['the identity of an own file', own, stat, false, later],
+  ['that an own file is missing', own, undefined, false, { kind: 'missing' }],
   ['the earlier identity of an incomplete changed file', changed(first), stat, false, first],
   ['the new identity of a complete changed file', changed(first), stat, true, later],
   ['nothing about a foreign file', foreign(first), stat, true, undefined],

@@ -41,7 +41,7 @@ export type FileEvent =
   /** A check found no data of another program. */
   | { readonly kind: 'cleared' };
 
-export const OWN: FileState = { kind: 'own' };
+export const own: FileState = { kind: 'own' };
 
 /** Returns a file's state after an event. Only `cleared` ends the state `foreign`. */
 export function nextState(state: FileState, event: FileEvent): FileState {
@@ -53,11 +53,11 @@ export function nextState(state: FileState, event: FileEvent): FileState {
     case 'modified':
       return { kind: isForeign ? 'foreign' : 'changed', before: before ?? event.record };
     case 'removed':
-      return isForeign ? { kind: 'foreign' } : OWN;
+      return isForeign ? { kind: 'foreign' } : own;
     case 'differs':
       return { kind: 'foreign', before };
     case 'cleared':
-      return before === undefined ? OWN : { kind: 'changed', before };
+      return before === undefined ? own : { kind: 'changed', before };
   }
 }
 

@@ -35,7 +35,7 @@ import {
   inodeOf,
   isReplaced,
   nextState,
-  OWN,
+  own,
   recordedInode,
   recordOf,
   recordToSave,
@@ -49,7 +49,7 @@ import { ResumeJournal } from './resume-journal.ts';
 import { selectFiles } from './selection.ts';
 import { StoredPieces } from './stored-pieces.ts';
 
-const NONE: ReadonlySet<number> = new Set();
+const noPieces: ReadonlySet<number> = new Set();
 
 interface TrackedFile extends FilePlace {
   state: FileState;
@@ -90,7 +90,7 @@ export class PieceStore {
   /** Runs `scan` and `createFiles` one at a time. */
   readonly #queue = new SerialQueue();
   /** Pieces that are being hashed again. They are not served in the meantime. */
-  #rehashing = NONE;
+  #rehashing = noPieces;
   #isClosed = false;
 
   /**
@@ -111,7 +111,7 @@ export class PieceStore {
     const files = places.map((place) => ({
       ...place,
       stat: stats[place.index],
-      state: OWN,
+      state: own,
       isProtected: false,
     }));
     const { known, unverified } = wantedPieces(knownPieces(files, info, journal.saved), wanted, snapshot);
@@ -230,10 +230,8 @@ export class PieceStore {
 
   #protect(files: readonly TrackedFile[], protection: Protection): void {
     for (const file of files) file.isProtected = true;
-    this.content.protect(
-      files.map(({ index }) => index),
-      protection,
-    );
+    const indices = files.map(({ index }) => index);
+    this.content.protect(indices, protection);
   }
 
   /**
@@ -416,7 +414,7 @@ export class PieceStore {
     await this.#hasher.hashEach([...suspects], isCancelled, onHashed, source);
     const [inMemory] = source === 'disk' ? await this.#hasher.validPieces(lost, isCancelled) : [];
     if (inMemory !== undefined) throw lacksData(this.#filesOf([inMemory])[0]!.path);
-    this.#rehashing = NONE;
+    this.#rehashing = noPieces;
     for (const index of lost) this.have.clear(index);
     for (const index of restored) this.have.set(index);
     for (const index of suspects) this.#history.noteHashed(index);

@@ -15,7 +15,7 @@ import { placeFiles } from './file-places.ts';
 import { selectFiles } from './selection.ts';
 
 const swarm = new LocalSwarm();
-const FILES = { a: 1_000_001, b: 200_002, c: 3, 'd/e': 1_000_004 };
+const files = { a: 1_000_001, b: 200_002, c: 3, 'd/e': 1_000_004 };
 const root = () => join(swarm.scratch, 'leech');
 const only =
   (...names: string[]) =>
@@ -53,7 +53,7 @@ test.each([
 ] as const)(
   'a %s download fetches only the pieces of the selected file, and leaves no other',
   async (format, bytes) => {
-    const metainfo = await swarm.makeContent(FILES, 'content', 65_536, { format });
+    const metainfo = await swarm.makeContent(files, 'content', 65_536, { format });
     const { node, torrent } = await start(metainfo, { select: only('b') });
     const status = await torrent.waitFor(isDone);
     expect(status).toMatchObject({
@@ -67,7 +67,7 @@ test.each([
 );
 
 test('a download keeps its pieces when the selection grows', async () => {
-  const metainfo = await swarm.makeContent(FILES);
+  const metainfo = await swarm.makeContent(files);
   const first = await start(metainfo, { select: only('d/e'), downloadBytesPerSecond: 1_000_000 });
   await first.torrent.waitFor(({ pieces }) => pieces.have >= 4);
   await first.node.close();
@@ -78,7 +78,7 @@ test('a download keeps its pieces when the selection grows', async () => {
 });
 
 test('a download still knows its unfinished file after a run that skipped it', async () => {
-  const metainfo = await swarm.makeContent(FILES);
+  const metainfo = await swarm.makeContent(files);
   const first = await start(metainfo, { select: only('a'), downloadBytesPerSecond: 1_000_000 });
   await first.torrent.waitFor(({ pieces }) => pieces.have >= 4);
   await first.node.close();
@@ -92,7 +92,7 @@ test('a download still knows its unfinished file after a run that skipped it', a
 });
 
 test("a magnet's file numbers count links and padding, as the torrent's own list does", async () => {
-  await swarm.makeContent(FILES);
+  await swarm.makeContent(files);
   symlinkSync('a', join(swarm.scratch, 'seed/content/a-link'));
   const metainfo = await createMetainfo(swarm.makeHost(), join(swarm.scratch, 'seed/content'), {
     format: 'hybrid',
@@ -107,7 +107,7 @@ test("a magnet's file numbers count links and padding, as the torrent's own list
 });
 
 test('a selection of nothing is an error', async () => {
-  const { torrent } = await start(await swarm.makeContent(FILES), { select: only() });
+  const { torrent } = await start(await swarm.makeContent(files), { select: only() });
   await expect(torrent.waitFor(isDone)).rejects.toMatchObject({ code: 'nothing-selected' });
 });
 

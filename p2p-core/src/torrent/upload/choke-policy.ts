@@ -48,7 +48,7 @@ const PROVEN_RATE_MS = 5_000;
 const provenRateOf = (peer: RankedPeer, nowMs: number) =>
   peer.downloadRate(nowMs) * Math.min(1, (nowMs - peer.connectedMs) / PROVEN_RATE_MS);
 
-const TURN_ORDER: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
+const turnOrder: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
 
 /**
  * A leech prefers the peers that send it the most (tit-for-tat), because nobody can forge that. Priority breaks
@@ -68,7 +68,7 @@ export const defaultChokePolicy: ChokePolicy = {
         const turn = turnOf(peer);
         const servedMs = turn === 'waiting' ? lastServedMs(peer) : 0;
         const points = turn === 'waiting' ? pointsOf(peer) : 0;
-        return { peer, order: TURN_ORDER[turn], points, servedMs, rate: peer.uploadRate(nowMs) };
+        return { peer, order: turnOrder[turn], points, servedMs, rate: peer.uploadRate(nowMs) };
       })
       .sort((a, b) => a.order - b.order || b.points - a.points || a.servedMs - b.servedMs || b.rate - a.rate)
       .map(({ peer }) => peer);

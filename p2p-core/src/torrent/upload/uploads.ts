@@ -4,7 +4,7 @@
  */
 import type { Clock, OutgoingBlock, Random, Timer } from '../../host/host.ts';
 import { pieceLengthAt, type TorrentInfo } from '../../metainfo/index.ts';
-import { type Block, DEFAULT_WIRE_LIMITS, encodePieceHeader, WireError } from '../../wire/peer-messages.ts';
+import { type Block, defaultWireLimits, encodePieceHeader, WireError } from '../../wire/peer-messages.ts';
 import type { Picker } from '../download/picker.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';
 import { type RateLimit, RateMeter } from '../rate.ts';
@@ -88,7 +88,7 @@ export class Uploads<P extends UploadPeer> {
     const isValid =
       block.index < info.pieceCount &&
       block.length > 0 &&
-      block.length <= DEFAULT_WIRE_LIMITS.maxBlockBytes &&
+      block.length <= defaultWireLimits.maxBlockBytes &&
       block.begin + block.length <= pieceLengthAt(info, block.index);
     if (!isValid) throw new WireError('bad-field', 'The peer requested an invalid block range.');
     const isServed =

@@ -12,12 +12,12 @@ import { WebSeedError } from './http-range.ts';
 import { WebSeedStream } from './web-seed-stream.ts';
 
 const MAX_CONNECTED = 4;
-const RETRY: Backoff = { firstMs: 2_000, maxMs: 10 * 60_000 };
+const retry: Backoff = { firstMs: 2_000, maxMs: 10 * 60_000 };
 /** If a server lacks this many files in a row, its URL is probably wrong. */
 const MAX_MISSES = 20;
 /** A connection that delivers nothing for this long makes room for another web seed, or asks for missing files again. */
 const IDLE_MS = 60_000;
-const SUPPORTS: HandshakeFlags = { extensions: true, fast: false, dht: false };
+const supports: HandshakeFlags = { extensions: true, fast: false, dht: false };
 
 export function webSeedSource(host: Host, urls: readonly string[]): PeerSourceKind {
   return {
@@ -97,7 +97,7 @@ class WebSeed {
       onFailure: (error, file) => {
         this.status = { url, state: 'failed', message: redactMessage(this.#url, error.message) };
         const { status = 0, retryAfterMs = 0 } = error instanceof WebSeedError ? error : {};
-        this.#nextTryMs = clock.now() + Math.min(RETRY.maxMs, retryAfterMs);
+        this.#nextTryMs = clock.now() + Math.min(retry.maxMs, retryAfterMs);
         if (file === undefined || (status !== 404 && status !== 410)) return;
         this.status = { url, state: 'failed', message: `The web seed lacks ${info.files[file]!.path}.` };
         wantsRestart = ++this.#misses < MAX_MISSES;
@@ -106,7 +106,7 @@ class WebSeed {
     });
     const connection = new PeerConnection(this.#host, {
       peerId: this.#feed.peerId,
-      supports: SUPPORTS,
+      supports: supports,
       welcome: (ready, handshake) => this.#feed.welcome(ready, handshake),
       onEnd: () => {
         this.#connection = undefined;
@@ -117,7 +117,7 @@ class WebSeed {
             state: 'failed',
             message: 'The files of the web seed differ from the torrent.',
           };
-        const waitMs = wantsRestart ? 0 : backoffMs(RETRY, this.#failures);
+        const waitMs = wantsRestart ? 0 : backoffMs(retry, this.#failures);
         this.#nextTryMs = Math.max(this.#nextTryMs, clock.now() + waitMs);
         const current = wantsRestart ? this.#feed.downloading() : undefined;
         if (current !== undefined) this.connect(current, clock.now());

@@ -9,7 +9,7 @@ import type { Torrent } from '../torrent.ts';
 import { fileUrl } from './web-seed-stream.ts';
 
 const swarm = new LocalSwarm();
-const FILES = { 'a #1?.bin': 700_001, 'sub/ü': 1, 'sub/empty': 0, z: 300_002 };
+const files = { 'a #1?.bin': 700_001, 'sub/ü': 1, 'sub/empty': 0, z: 300_002 };
 const folder = (name: string) => join(swarm.scratch, name);
 
 async function serve(intercept?: NonNullable<Parameters<typeof serveFolder>[1]>['intercept'], name = 'seed') {
@@ -34,7 +34,7 @@ const failureOf = async (torrent: Torrent) =>
 test.each(['v1', 'hybrid', 'v2'] as const)(
   'a %s torrent downloads from a web server alone',
   async (format) => {
-    const metainfo = await swarm.makeContent(FILES, 'content', 65_536, { format });
+    const metainfo = await swarm.makeContent(files, 'content', 65_536, { format });
     const { url, requests } = await serve();
     const torrent = await start(metainfo, [url]);
     await expectCopy(metainfo, torrent);
@@ -63,7 +63,7 @@ test('two servers that each lack a file complete the download together', async (
 });
 
 test('a web seed may redirect, need a password, ignore ranges and fail once', async () => {
-  const metainfo = await swarm.makeContent(FILES);
+  const metainfo = await swarm.makeContent(files);
   const mirror = await serve((request, response) => {
     expect(request.headers.authorization).toBeUndefined();
     createReadStream(folder(`seed${decodeURIComponent(request.url!)}`)).pipe(response);
@@ -80,7 +80,7 @@ test('a web seed may redirect, need a password, ignore ranges and fail once', as
 test.runIf(process.platform === 'linux')(
   'requests and their redirects come from the outgoing address, so that they cannot bypass a VPN',
   async () => {
-    const metainfo = await swarm.makeContent(FILES);
+    const metainfo = await swarm.makeContent(files);
     const sources = new Set<string | undefined>();
     const { url } = await serve(({ url, socket }, response) => {
       sources.add(socket.remoteAddress);
@@ -95,7 +95,7 @@ test.runIf(process.platform === 'linux')(
 test('a web seed gets no request if the outgoing address is gone', async () => {
   const { url, requests } = await serve();
   const host = swarm.makeHost({ outgoingHost: '192.0.2.1' });
-  await failureOf(await start(await swarm.makeContent(FILES), [url], host));
+  await failureOf(await start(await swarm.makeContent(files), [url], host));
   expect(requests).toEqual([]);
 });
 
@@ -137,13 +137,13 @@ test('a web seed may answer with less than the requested range', async () => {
 
 test('a torrent cannot send a query to a local program, and its status hides the URL', async () => {
   const { url, requests } = await serve();
-  const failure = await failureOf(await start(await swarm.makeContent(FILES), [`${url}admin?reboot=1`]));
+  const failure = await failureOf(await start(await swarm.makeContent(files), [`${url}admin?reboot=1`]));
   expect(failure).toMatchObject({ url: url.slice(0, -1), message: expect.stringMatching(/has a query/) });
   expect(requests).toEqual([]);
 });
 
 test('a node uses no web seeds by default', async () => {
-  const metainfo = { ...(await swarm.makeContent(FILES)), webSeeds: [(await serve()).url] };
+  const metainfo = { ...(await swarm.makeContent(files)), webSeeds: [(await serve()).url] };
   const torrent = await (await swarm.makeNode()).add({
     metainfo,
     contentRoot: folder('leech'),

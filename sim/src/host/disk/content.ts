@@ -18,7 +18,7 @@ import type { Extent } from './extent.ts';
 import { joinExtents, Zeros } from './extent.ts';
 import { SimPiece } from './piece.ts';
 
-const EMPTY = joinExtents([]);
+const empty = joinExtents([]);
 
 export interface Range {
   readonly offset: number;
@@ -180,7 +180,7 @@ export class SimContent implements Content {
   }
 
   #read(offset: number, length: number): Extent {
-    if (length === 0) return EMPTY;
+    if (length === 0) return empty;
     const first = this.#fileAt(offset);
     const inFirst = offset - this.#starts[first]!;
     if (inFirst + length <= this.#layout.files[first]!.length) return this.#readFile(first, inFirst, length);

@@ -18,7 +18,7 @@
 import { hash } from 'node:crypto';
 import { concatBytes } from '@skep/p2p-core/bytes';
 import {
-  DIGEST_BYTES,
+  digestBytes,
   type HashAlgorithm,
   LEAF_BYTES,
   MerkleTree,
@@ -113,5 +113,5 @@ function modelled(algorithm: HashAlgorithm, parts: readonly Extent[]): Uint8Arra
   }
   endPlain();
   const digest = hash('sha512', `${DOMAIN}/${algorithm}/${JSON.stringify(descriptions)}`, 'buffer');
-  return new Uint8Array(digest.subarray(0, DIGEST_BYTES[algorithm]));
+  return new Uint8Array(digest.subarray(0, digestBytes[algorithm]));
 }

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { SimHost } from '../sim-host.ts';
 import { SimWorld } from '../sim-world.ts';
 import type { DiskOptions } from './disk.ts';
-import { HARD_DISK } from './disk.ts';
+import { hardDisk } from './disk.ts';
 import { RealExtent } from './extent.ts';
 import { SimPiece } from './piece.ts';
 
@@ -53,7 +53,7 @@ describe('time', () => {
   });
 
   test('sequential reads on a hard disk are much faster than random reads', async () => {
-    const here = machine(HARD_DISK);
+    const here = machine(hardDisk);
     const content = await openFilm(here);
     const read = (order: (i: number) => number) =>
       timeOf(here.world, () =>

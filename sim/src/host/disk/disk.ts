@@ -27,13 +27,13 @@ export interface DiskOptions {
   readonly bytesPerSecond?: number;
 }
 
-const DEFAULT_DISK: DiskOptions = {};
+const defaultDisk: DiskOptions = {};
 
 /** A 7,200 rpm hard disk. */
-export const HARD_DISK: DiskOptions = { latencyMs: 0.1, seekMs: 12, bytesPerSecond: 180e6 };
+export const hardDisk: DiskOptions = { latencyMs: 0.1, seekMs: 12, bytesPerSecond: 180e6 };
 
 /** A SATA solid-state disk. */
-export const SOLID_STATE_DISK: DiskOptions = { latencyMs: 0.1, bytesPerSecond: 500e6 };
+export const solidStateDisk: DiskOptions = { latencyMs: 0.1, bytesPerSecond: 500e6 };
 
 /** The parts of the world that disks use. All disks share one instance. */
 export interface DiskWorld {
@@ -93,7 +93,7 @@ export class SimDisk {
   #headFile: DiskFile | undefined;
   #headOffset = 0;
 
-  constructor(world: DiskWorld, owner: DiskOwner, options: DiskOptions = DEFAULT_DISK) {
+  constructor(world: DiskWorld, owner: DiskOwner, options: DiskOptions = defaultDisk) {
     this.#world = world;
     this.#owner = owner;
     this.#options = options;

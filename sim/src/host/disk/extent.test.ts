@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Extent } from './extent.ts';
 import { joinExtents, partsOf, RealExtent, SyntheticExtent, SyntheticSource, Zeros } from './extent.ts';
 
-const SYNTHETIC = new SyntheticSource('a film');
+const synthetic = new SyntheticSource('a film');
 
 /** Extents of every kind except composite extents. */
 const runs = fc
@@ -18,7 +18,7 @@ const runs = fc
         ? fc.uint8Array({ minLength: length, maxLength: length }).map((bytes) => RealExtent.of(bytes))
         : kind === 'zeros'
           ? fc.constant(new Zeros(length, true))
-          : fc.nat(2 ** 40).map((offset) => new SyntheticExtent(SYNTHETIC, offset, length));
+          : fc.nat(2 ** 40).map((offset) => new SyntheticExtent(synthetic, offset, length));
     return good.map((extent) => (isCorrupt ? extent.corrupted() : extent));
   });
 
@@ -49,7 +49,7 @@ describe('extents', () => {
   });
 
   test('merge only if they are consecutive and have the same source and corruption state', () => {
-    const at = (offset: number) => new SyntheticExtent(SYNTHETIC, offset, 10);
+    const at = (offset: number) => new SyntheticExtent(synthetic, offset, 10);
     expect(at(0).joined(at(11))).toBeUndefined();
     expect(at(10).joined(at(0))).toBeUndefined();
     expect(at(0).joined(at(10).corrupted())).toBeUndefined();
@@ -74,7 +74,7 @@ describe('synthetic content', () => {
   test('is uniformly distributed, even beyond 32-bit offsets, and differs by seed and offset', () => {
     for (const offset of [0, 2 ** 34, 2 ** 45]) {
       const counts = new Float64Array(256);
-      for (const byte of SYNTHETIC.bytes(offset, 2 ** 18)) counts[byte]!++;
+      for (const byte of synthetic.bytes(offset, 2 ** 18)) counts[byte]!++;
       // The limits are wide: for uniform bytes, chi-squared (255 degrees of freedom) exceeds 390 with a
       // probability of about 1e-7.
       const chiSquared = counts.reduce((sum, count) => sum + (count - 1_024) ** 2 / 1_024, 0);
@@ -82,7 +82,7 @@ describe('synthetic content', () => {
       expect(chiSquared).toBeLessThan(390);
     }
     const windows = [0, 4, 2 ** 20, 2 ** 34, 2 ** 34 + 4, 2 ** 45].map((at) =>
-      SYNTHETIC.bytes(at, 16).join(),
+      synthetic.bytes(at, 16).join(),
     );
     windows.push(new SyntheticSource('a fiim').bytes(0, 16).join());
     expect(new Set(windows).size).toBe(windows.length);

@@ -163,7 +163,7 @@ export class SyntheticExtent implements Extent {
   }
 }
 
-const ZERO_BYTES = new Uint8Array(64 * 1024);
+const zeroBytes = new Uint8Array(64 * 1024);
 
 /** A range of zeros. A hole is a range that was never written and uses no disk space. */
 export class Zeros implements Extent {
@@ -180,9 +180,7 @@ export class Zeros implements Extent {
   }
 
   bytes(): Uint8Array {
-    return this.length <= ZERO_BYTES.length
-      ? ZERO_BYTES.subarray(0, this.length)
-      : new Uint8Array(this.length);
+    return this.length <= zeroBytes.length ? zeroBytes.subarray(0, this.length) : new Uint8Array(this.length);
   }
 
   joined(next: Extent): Extent | undefined {
@@ -242,7 +240,7 @@ export function joinExtents(extents: readonly Extent[]): Extent {
       if (joined === undefined) parts.push(part);
       else parts[parts.length - 1] = joined;
     }
-  return parts.length === 1 ? parts[0]! : parts.length === 0 ? EMPTY : new CompositeExtent(parts);
+  return parts.length === 1 ? parts[0]! : parts.length === 0 ? empty : new CompositeExtent(parts);
 }
 
 /** Returns the parts of a composite extent. Any other extent is its own single part. */
@@ -250,7 +248,7 @@ export function partsOf(extent: Extent): readonly Extent[] {
   return extent instanceof CompositeExtent ? extent.parts : [extent];
 }
 
-const EMPTY = new Zeros(0, false);
+const empty = new Zeros(0, false);
 
 /** Concatenates byte arrays into a new array. */
 export function joinSlices(slices: readonly Uint8Array[]): Uint8Array {

@@ -7,7 +7,7 @@ import { notFound } from './disk.ts';
 import { DiskFile } from './disk-tree.ts';
 import { RealExtent } from './extent.ts';
 
-const NO_DATA: Access = { lengthBytes: 0 };
+const noData: Access = { lengthBytes: 0 };
 
 export class SimFiles implements Files {
   readonly #process: SimProcess;
@@ -70,7 +70,7 @@ export class SimFiles implements Files {
   }
 
   list(path: string): Promise<readonly FileEntry[]> {
-    return this.#do(NO_DATA, () => {
+    return this.#do(noData, () => {
       const node = this.#disk.tree.find(path);
       if (node === undefined) throw notFound(path);
       if (node.kind === 'file') throw new HostError('io', `${path} is a file. Specify a directory.`);
@@ -81,7 +81,7 @@ export class SimFiles implements Files {
   }
 
   stat(path: string): Promise<FileStat | undefined> {
-    return this.#do(NO_DATA, () => {
+    return this.#do(noData, () => {
       const node = this.#disk.tree.find(path);
       if (node === undefined) return undefined;
       const { kind, modifiedMs } = node;
@@ -93,7 +93,7 @@ export class SimFiles implements Files {
   }
 
   readLink(path: string): Promise<string> {
-    return this.#do(NO_DATA, () => {
+    return this.#do(noData, () => {
       const node = this.#disk.tree.findEntry(path);
       if (node === undefined) throw notFound(path);
       if (node.kind !== 'link') throw new HostError('io', `${path} is not a symbolic link. Check the path.`);
@@ -102,17 +102,17 @@ export class SimFiles implements Files {
   }
 
   makeDirectory(path: string): Promise<void> {
-    return this.#do(NO_DATA, () => {
+    return this.#do(noData, () => {
       this.#disk.tree.makeDirectory(path, this.#disk.wallTime());
     });
   }
 
   remove(path: string): Promise<void> {
-    return this.#do(NO_DATA, () => this.#disk.tree.remove(path));
+    return this.#do(noData, () => this.#disk.tree.remove(path));
   }
 
   freeBytes(directory: string): Promise<number> {
-    return this.#do(NO_DATA, () => {
+    return this.#do(noData, () => {
       if (this.#disk.tree.find(directory) === undefined) throw notFound(directory);
       return this.#disk.freeBytes;
     });
@@ -123,7 +123,7 @@ export class SimFiles implements Files {
   }
 
   lock(path: string): Promise<FileLock> {
-    return this.#do(NO_DATA, () => {
+    return this.#do(noData, () => {
       const { locks } = this.#disk;
       if (locks.get(path)?.isDead === false)
         throw new HostError('locked', `Another process has locked ${path}. Wait until it exits.`);

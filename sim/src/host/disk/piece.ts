@@ -3,7 +3,7 @@ import type { PieceBuffer } from '@skep/p2p-core/host';
 import type { Extent } from './extent.ts';
 import { ExtentMap } from './extent-map.ts';
 
-const EMPTY = new ExtentMap();
+const empty = new ExtentMap();
 
 export class SimPiece implements PieceBuffer {
   readonly length: number;
@@ -28,6 +28,6 @@ export class SimPiece implements PieceBuffer {
 
   /** Returns the whole piece, with zeros in place of missing data. */
   extent(): Extent {
-    return (this.#arrived ?? EMPTY).read(0, this.length);
+    return (this.#arrived ?? empty).read(0, this.length);
   }
 }

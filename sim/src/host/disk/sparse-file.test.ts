@@ -11,14 +11,14 @@ import { SparseFile } from './sparse-file.ts';
 
 const SECTOR = 4_096;
 const SIZE = 10 * SECTOR;
-const FILM = new SyntheticSource('film');
+const film = new SyntheticSource('film');
 
 /** Real bytes follow a pattern that is cheap to generate and exposes off-by-one errors. */
 const part: fc.Arbitrary<Extent> = fc.oneof(
   fc
     .tuple(fc.nat(255), fc.nat(2 * SECTOR))
     .map(([start, length]) => RealExtent.of(new Uint8Array(length).map((_, i) => 1 + ((start + i) % 251)))),
-  fc.tuple(fc.nat(9_999), fc.nat(SECTOR)).map(([at, length]) => new SyntheticExtent(FILM, at, length)),
+  fc.tuple(fc.nat(9_999), fc.nat(SECTOR)).map(([at, length]) => new SyntheticExtent(film, at, length)),
   fc.nat(SECTOR).map((length) => new Zeros(length, true)),
 );
 const write = fc.record({
@@ -162,7 +162,7 @@ describe('power loss', () => {
     const file = new SparseFile();
     file.resize(2 ** 42);
     file.sync();
-    file.write(0, new SyntheticExtent(FILM, 0, 2 ** 42));
+    file.write(0, new SyntheticExtent(film, 0, 2 ** 42));
     file.loseUnsynced(0.5, new RandomStream(1, 'loss'));
     expect(file.storedBytes).toBeGreaterThan(2 ** 40);
     expect(file.storedBytes).toBeLessThan(2 ** 42);
@@ -221,6 +221,6 @@ test('blocks written out of order merge into one extent', () => {
     (a, b) => ((a * 7) % 13) - ((b * 7) % 13),
   );
   const file = new SparseFile();
-  for (const at of blocks) file.write(at, new SyntheticExtent(FILM, at, SECTOR));
-  expect(file.read(0, file.length)).toEqual(new SyntheticExtent(FILM, 0, 64 * SECTOR));
+  for (const at of blocks) file.write(at, new SyntheticExtent(film, at, SECTOR));
+  expect(file.read(0, file.length)).toEqual(new SyntheticExtent(film, 0, 64 * SECTOR));
 });

@@ -7,7 +7,7 @@ import type { SimProcess } from '../sim-process.ts';
 import type { Frame, ResponseHead } from './frames.ts';
 import { encodeBody, encodeEnd, encodeHead, readFrames } from './frames.ts';
 
-const STATUSES_WITHOUT_BODY = new Set([101, 103, 204, 205, 304]);
+const statusesWithoutBody = new Set([101, 103, 204, 205, 304]);
 const BODY_BUFFER_BYTES = 64 * 1024;
 
 export class HttpExchange implements TcpHandler {
@@ -89,7 +89,7 @@ export class HttpExchange implements TcpHandler {
 
   #responseOf({ status, headers }: ResponseHead): Response {
     const init = { status, headers: headers.map(([name, value]): [string, string] => [name, value]) };
-    if (STATUSES_WITHOUT_BODY.has(status) || this.#init.method === 'HEAD') return new Response(null, init);
+    if (statusesWithoutBody.has(status) || this.#init.method === 'HEAD') return new Response(null, init);
     const source = {
       start: (controller: ReadableStreamDefaultController<Uint8Array>) => {
         this.#body = controller;

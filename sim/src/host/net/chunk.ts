@@ -15,7 +15,7 @@ export type Slice = Uint8Array | Extent;
 export const SEGMENT_BYTES = 1_448;
 export const SEGMENT_HEADER_BYTES = 52;
 
-const EMPTY: Slice[] = [];
+const empty: Slice[] = [];
 
 /** The route of a chunk after it leaves the sender's uplink. */
 export interface ChunkPath {
@@ -32,7 +32,7 @@ export class Chunk extends SimEvent {
   readonly isEnd: boolean;
   readonly sentAtMs: number;
   lengthBytes: number;
-  slices = EMPTY;
+  slices = empty;
   /** Time at which the first byte reaches the receiver's downlink. */
   firstMs = 0;
   /** Time at which the acknowledgement reaches the sender. It allows sending up to offset `windowEnd`. */
@@ -70,14 +70,14 @@ export class Chunk extends SimEvent {
   add(slice: Slice): void {
     // Start with an array literal to save memory. Most chunks hold one slice, but `push` on an empty array
     // would allocate space for many.
-    if (this.slices === EMPTY) this.slices = [slice];
+    if (this.slices === empty) this.slices = [slice];
     else this.slices.push(slice);
   }
 
   /** Hands the slices to the receiver and marks the chunk as arrived. */
   take(): Slice[] {
     const { slices } = this;
-    this.slices = EMPTY;
+    this.slices = empty;
     this.hasArrived = true;
     return slices;
   }

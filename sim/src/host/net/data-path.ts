@@ -49,7 +49,7 @@ export interface DataPathOwner {
 const WINDOW_PROBE_MS = 1_000;
 
 /** An unlimited link keeps no state, so all machines can share one loopback link. */
-const LOOPBACK = new Link({ queue: new EventQueue(), now: () => 0 });
+const loopback = new Link({ queue: new EventQueue(), now: () => 0 });
 
 export class DataPath implements SendPath, ArrivalsOwner {
   readonly sender: SendStream;
@@ -96,11 +96,11 @@ export class DataPath implements SendPath, ArrivalsOwner {
   }
 
   get uplink(): Link {
-    return this.isLoopback ? LOOPBACK : this.#components.machine.up;
+    return this.isLoopback ? loopback : this.#components.machine.up;
   }
 
   get chunkBytes(): number {
-    if (this.isLoopback || this.#remoteMachine === undefined) return LOOPBACK.turnBytes;
+    if (this.isLoopback || this.#remoteMachine === undefined) return loopback.turnBytes;
     return Math.min(this.#components.machine.up.turnBytes, this.#remoteMachine.down.turnBytes);
   }
 

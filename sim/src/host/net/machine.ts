@@ -15,7 +15,7 @@ import type { TcpEndpoint } from './tcp.ts';
 
 const FIRST_EPHEMERAL_PORT = 32_768;
 const EPHEMERAL_PORTS = 28_232;
-const WILDCARDS = new Set(['0.0.0.0', '::']);
+const wildcards = new Set(['0.0.0.0', '::']);
 
 /** A TCP listener or UDP socket that is bound to an address. */
 export interface Bound {
@@ -41,7 +41,7 @@ export class PortTable<T extends Bound> {
    */
   bind(bound: T, port: number): number {
     const { host } = bound;
-    if (!WILDCARDS.has(host) && !this.#machine.claim(host)) throw foreignAddress(host);
+    if (!wildcards.has(host) && !this.#machine.claim(host)) throw foreignAddress(host);
     if (!Number.isInteger(port) || port < 0 || port > 65_535)
       throw new HostError('address-unavailable', `${port} is not a valid port. Use 0 to 65535.`);
     const chosen = port === 0 ? this.ephemeral(host) : port;
@@ -76,7 +76,7 @@ export class PortTable<T extends Bound> {
   at(host: string, port: number): T | undefined {
     if (this.#lastFound !== undefined && this.#lastPort === port && this.#lastHost === host)
       return this.#lastFound;
-    const bound = this.#byPort.get(port)?.find((each) => each.host === host || WILDCARDS.has(each.host));
+    const bound = this.#byPort.get(port)?.find((each) => each.host === host || wildcards.has(each.host));
     this.#lastFound = bound;
     this.#lastHost = host;
     this.#lastPort = port;
@@ -96,7 +96,7 @@ export class PortTable<T extends Bound> {
   #isFree(host: string, port: number): boolean {
     const others = this.#byPort.get(port);
     if (others === undefined) return true;
-    return !WILDCARDS.has(host) && others.every((other) => other.host !== host && !WILDCARDS.has(other.host));
+    return !wildcards.has(host) && others.every((other) => other.host !== host && !wildcards.has(other.host));
   }
 }
 

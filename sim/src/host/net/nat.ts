@@ -22,7 +22,7 @@ export interface NatOptions {
 
 type Protocol = 'udp' | 'tcp';
 
-const DEFAULT_TIMEOUTS_MS = { udp: 120_000, tcp: 7_440_000 };
+const defaultTimeoutsMs = { udp: 120_000, tcp: 7_440_000 };
 const MIN_SWEEP = 64;
 /** Used instead of a machine's ordinal (its number in order of creation) to match every machine. */
 const ANYONE = 2 ** 32 - 1;
@@ -36,8 +36,8 @@ export class Nat {
     this.#isRestricted = kind === 'restricted';
     this.#forwarded = new Set(forwardedPorts);
     this.#mappings = {
-      udp: new Mappings(udpTimeoutMs ?? DEFAULT_TIMEOUTS_MS.udp),
-      tcp: new Mappings(tcpTimeoutMs ?? DEFAULT_TIMEOUTS_MS.tcp),
+      udp: new Mappings(udpTimeoutMs ?? defaultTimeoutsMs.udp),
+      tcp: new Mappings(tcpTimeoutMs ?? defaultTimeoutsMs.tcp),
     };
   }
 

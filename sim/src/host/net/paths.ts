@@ -46,7 +46,7 @@ export interface PathEnd {
 }
 
 const LOOPBACK_LATENCY_MS = 0.05;
-const DEFAULT_LATENCY = { minMs: 10, maxMs: 50 };
+const defaultLatency = { minMs: 10, maxMs: 50 };
 /** A reordered datagram is delayed by one to two times this value. */
 const REORDER_DELAY_MS = 10;
 
@@ -67,7 +67,7 @@ export class Paths {
 
   constructor(components: { seed: number | string }, options: PathOptions) {
     this.#options = options;
-    this.#latency = options.latencyMs ?? DEFAULT_LATENCY;
+    this.#latency = options.latencyMs ?? defaultLatency;
     this.#pairSeed = new RandomStream(components.seed, 'latency').word();
   }
 

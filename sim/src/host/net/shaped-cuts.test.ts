@@ -2,7 +2,7 @@
 import { ReadableStream as NodeStream } from 'node:stream/web';
 import type { Conditions } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, bench, connect, latencyMs, Sink, wireOverhead } from '../testing/shaped-bench.ts';
+import { A, B, bench, connect, LATENCY_MS, Sink, WIRE_OVERHEAD } from '../testing/shaped-bench.ts';
 
 describe('cuts', () => {
   const cut = (way: 'both' | 'in' | 'out'): Conditions => ({ paths: [{ with: [B], cut: way }] });
@@ -19,7 +19,7 @@ describe('cuts', () => {
       a.setConditions({});
       await server.until(() => server.bytes === 3);
       // Retries come at 200, 600 and 1,400 ms. The cut heals at 1,000 ms, so the third retry succeeds.
-      expect(now() - startMs).toBeCloseTo(1_400 + latencyMs, 3);
+      expect(now() - startMs).toBeCloseTo(1_400 + LATENCY_MS, 3);
       await client.until(() => client.bytes === 2);
       expect([...server.received, ...client.received]).toEqual([1, 2, 3, 4, 5]);
       client.connection.close();
@@ -91,7 +91,7 @@ describe('cuts', () => {
       a.setConditions({});
       await early.until(() => early.opened);
       // SYNs are sent at 0, 1 and 3 s. The cut heals at 1.5 s, so the third SYN succeeds.
-      expect(now() - againMs).toBeCloseTo(3_000 + 2 * latencyMs, 3);
+      expect(now() - againMs).toBeCloseTo(3_000 + 2 * LATENCY_MS, 3);
       await server.until(() => server.bytes === 1);
       expect([...server.received]).toEqual([7]);
     }));
@@ -205,7 +205,7 @@ describe('HTTP', () => {
       let bytes = 0;
       for (let part = await reader.read(); !part.done; part = await reader.read()) bytes += part.value.length;
       expect(bytes).toBe(1e5);
-      expect((now() - startMs) / (1_000 * wireOverhead)).toBeCloseTo(1, 1);
+      expect((now() - startMs) / (1_000 * WIRE_OVERHEAD)).toBeCloseTo(1, 1);
       await server.close();
     }));
 

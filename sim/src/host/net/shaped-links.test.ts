@@ -1,7 +1,7 @@
 /** Tests the rate limits, delay, jitter and loss of ShapedHost. Virtual time makes the measurements exact. */
 import type { Conditions } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, bench, connect, latencyMs, wireOverhead } from '../testing/shaped-bench.ts';
+import { A, B, bench, connect, LATENCY_MS, WIRE_OVERHEAD } from '../testing/shaped-bench.ts';
 
 describe('links', () => {
   for (const way of ['up', 'down'] as const)
@@ -13,7 +13,7 @@ describe('links', () => {
         const startMs = now();
         client.connection.send(new Uint8Array(5e6));
         await server.until(() => server.bytes === 5e6);
-        expect((now() - startMs) / (5_000 * wireOverhead)).toBeCloseTo(1, 2);
+        expect((now() - startMs) / (5_000 * WIRE_OVERHEAD)).toBeCloseTo(1, 2);
       }));
 
   test('streams and datagrams share a link fairly, and fill it', () =>
@@ -31,7 +31,7 @@ describe('links', () => {
         for (let message = 0; message < 20; message++) sender.send(new Uint8Array(1_000), receiver.local);
         await pause(10);
       }
-      const shares = [...pairs.map(({ server }) => server.bytes * wireOverhead), datagramBytes];
+      const shares = [...pairs.map(({ server }) => server.bytes * WIRE_OVERHEAD), datagramBytes];
       const total = shares.reduce((sum, share) => sum + share, 0);
       expect(total / 20e6).toBeGreaterThan(0.99);
       expect(total / 20e6).toBeLessThan(1.01);
@@ -122,7 +122,7 @@ describe('links', () => {
       a.setConditions({ link: { upBytesPerSecond: 1e6 } });
       const startMs = now();
       await server.until(() => server.bytes === 1e6);
-      expect((now() - startMs) / (1_000 * wireOverhead)).toBeCloseTo(1, 2);
+      expect((now() - startMs) / (1_000 * WIRE_OVERHEAD)).toBeCloseTo(1, 2);
       a.setConditions({});
       client.connection.send(new Uint8Array(1e6));
       const freeMs = now();
@@ -215,18 +215,18 @@ describe('paths', () => {
       const startMs = now();
       client.connection.send(Uint8Array.of(1));
       await server.until(() => server.bytes === 1);
-      expect(now() - startMs).toBeCloseTo(80 + latencyMs, 3);
+      expect(now() - startMs).toBeCloseTo(80 + LATENCY_MS, 3);
       const backMs = now();
       server.connection.send(Uint8Array.of(1));
       await client.until(() => client.bytes === 1);
-      expect(now() - backMs).toBeCloseTo(latencyMs, 3);
+      expect(now() - backMs).toBeCloseTo(LATENCY_MS, 3);
       const arrived = Promise.withResolvers<void>();
       const receiver = await b.net.bindUdp({ host: B, port: 0 }, () => arrived.resolve());
       const sender = await a.net.bindUdp({ host: A, port: 0 }, () => undefined);
       const datagramMs = now();
       sender.send(Uint8Array.of(1), receiver.local);
       await arrived.promise;
-      expect(now() - datagramMs).toBeCloseTo(80 + latencyMs, 3);
+      expect(now() - datagramMs).toBeCloseTo(80 + LATENCY_MS, 3);
     }));
 
   test('each message of a rapid exchange gets the full delay', () =>
@@ -240,7 +240,7 @@ describe('paths', () => {
         server.connection.send(Uint8Array.of(turn));
         await client.until(() => client.bytes === turn);
       }
-      expect(now() - startMs).toBeCloseTo(10 * (1 + 2 * latencyMs), 3);
+      expect(now() - startMs).toBeCloseTo(10 * (1 + 2 * LATENCY_MS), 3);
     }));
 
   test('a high-latency path carries at most one window per round trip', () =>
@@ -322,8 +322,8 @@ describe('paths', () => {
       client.connection.send(sent);
       await server.until(() => server.bytes === sent.length);
       expect(Buffer.compare(server.received, sent)).toBe(0);
-      expect(now() - startMs).toBeGreaterThan(1_000 * wireOverhead + 50);
-      expect(now() - startMs).toBeLessThan(1_000 * wireOverhead + 90);
+      expect(now() - startMs).toBeGreaterThan(1_000 * WIRE_OVERHEAD + 50);
+      expect(now() - startMs).toBeLessThan(1_000 * WIRE_OVERHEAD + 90);
     }));
 });
 

@@ -7,9 +7,9 @@ import { SimWorld } from '../sim-world.ts';
 export const A = '10.0.0.1';
 export const B = '10.0.0.2';
 /** One-way latency between the machines. */
-export const latencyMs = 0.25;
+export const LATENCY_MS = 0.25;
 /** Bytes on the wire per byte of stream data, including segment headers. */
-export const wireOverhead = 1 + 52 / 1_448;
+export const WIRE_OVERHEAD = 1 + 52 / 1_448;
 
 export interface Bench {
   readonly world: SimWorld;
@@ -24,7 +24,7 @@ export async function bench(
   body: (bench: Bench) => Promise<void>,
   seed: number | string = 1,
 ): Promise<SimWorld> {
-  const world = new SimWorld({ seed, network: { latencyMs } });
+  const world = new SimWorld({ seed, network: { latencyMs: LATENCY_MS } });
   const [a, b] = [A, B].map((address) => new ShapedHost(world.createHost({ address })));
   const now = () => world.nowMs;
   const pause = (ms: number) => sleep(a!.clock, ms);

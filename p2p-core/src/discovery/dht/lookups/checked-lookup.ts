@@ -25,7 +25,7 @@ const SPARSE_ABOVE = 1.2;
 /** Like SPARSE_ABOVE, for the lookup of a region. It is higher to save messages: one honest region is enough. */
 const REGION_SPARSE_ABOVE = 2;
 /** The regions to visit, in bits of common prefix relative to the expected distance. */
-const REGIONS = [-3, -2, -1, 0, 1];
+const regions = [-3, -2, -1, 0, 1];
 const MAX_NEIGHBOUR_ROUNDS = 4;
 
 /** Like `node.lookup`, but may also find more than 8 nodes. Returns a function that cancels the lookup. */
@@ -140,8 +140,8 @@ class Check {
     const center = readId(this.#task.target);
     // The crowd is near enough to these regions to capture their lookups too.
     const avoids = (id: NodeId) => distanceOf(id, center) < CROWDED_BELOW * expected;
-    const end = afterAll(REGIONS.length, () => this.#finish(nearest, found));
-    for (const offset of REGIONS) {
+    const end = afterAll(regions.length, () => this.#finish(nearest, found));
+    for (const offset of regions) {
       const bit = depth + offset;
       const target = new Uint8Array(this.#task.target);
       target[bit >> 3]! ^= 0x80 >> (bit & 7);

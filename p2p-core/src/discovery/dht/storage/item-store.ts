@@ -7,7 +7,7 @@ import type { Compute } from '../../../host/host.ts';
 import { subnetOf } from '../host-limit.ts';
 import type { KrpcItem } from '../krpc.ts';
 import {
-  BAD_SIGNATURE,
+  badSignature,
   type DhtItem,
   hasValidSignature,
   type MutableItem,
@@ -25,7 +25,7 @@ const CHECK_PERIOD_MS = 10_000;
 const MAX_CHECKS = 200;
 export const MAX_CHECKS_PER_SUBNET = 40;
 
-const BUSY: Refusal = { code: 202, reason: 'too many signatures to check' };
+const busy: Refusal = { code: 202, reason: 'too many signatures to check' };
 
 interface Entry {
   readonly item: DhtItem;
@@ -92,9 +92,9 @@ export class ItemStore {
       this.#checks = [];
     }
     const own = this.#checks.filter((other) => other === subnet);
-    if (this.#checks.length >= MAX_CHECKS || own.length >= MAX_CHECKS_PER_SUBNET) return BUSY;
+    if (this.#checks.length >= MAX_CHECKS || own.length >= MAX_CHECKS_PER_SUBNET) return busy;
     this.#checks.push(subnet);
-    return hasValidSignature(item) ? undefined : BAD_SIGNATURE;
+    return hasValidSignature(item) ? undefined : badSignature;
   }
 
   #evict(): void {

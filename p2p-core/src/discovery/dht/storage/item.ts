@@ -41,14 +41,14 @@ export type ItemKey = { readonly target: Uint8Array } | Pick<MutableItem, 'publi
 /** The error with which a node rejects an item. */
 export type Refusal = Pick<RejectedQuery, 'code' | 'reason'>;
 
-const EMPTY = new Uint8Array(0);
+const empty = new Uint8Array(0);
 
 /** The 20 bytes under which the DHT stores an item (BEP 44). */
 export function targetOf(compute: Compute, item: ItemKey | DhtItem): Uint8Array {
   if ('target' in item) return new Uint8Array(item.target);
   return compute.hash(
     'sha1',
-    'publicKey' in item ? concatBytes([item.publicKey, item.salt ?? EMPTY]) : item.value,
+    'publicKey' in item ? concatBytes([item.publicKey, item.salt ?? empty]) : item.value,
   );
 }
 
@@ -96,7 +96,7 @@ export function readItem({ value, publicKey, salt, seq, signature }: KrpcItem): 
   };
 }
 
-export const BAD_SIGNATURE: Refusal = { code: 206, reason: 'the signature is wrong' };
+export const badSignature: Refusal = { code: 206, reason: 'the signature is wrong' };
 
 /** Takes a few milliseconds. The strict rules reject weak keys, for which anyone could sign. */
 export function hasValidSignature(item: MutableItem): boolean {
@@ -106,7 +106,7 @@ export function hasValidSignature(item: MutableItem): boolean {
 /** Like `readItem`, but also checks the signature. */
 export function checkItem(fields: KrpcItem): DhtItem | Refusal {
   const item = readItem(fields);
-  return 'signature' in item && !hasValidSignature(item) ? BAD_SIGNATURE : item;
+  return 'signature' in item && !hasValidSignature(item) ? badSignature : item;
 }
 
 function isBencoded(value: Uint8Array): boolean {

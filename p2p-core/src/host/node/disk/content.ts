@@ -12,7 +12,7 @@ import type {
   PieceBuffer,
   Protection,
 } from '../../host.ts';
-import { DIGEST_BYTES, HostError } from '../../host.ts';
+import { digestBytes, HostError } from '../../host.ts';
 import { LEAF_BYTES, type PieceAlgorithm } from '../../merkle.ts';
 import { PooledPiece, type ReadBuffers } from '../buffers.ts';
 import { hostErrorFrom } from '../errors.ts';
@@ -50,7 +50,7 @@ export const FILE_TASKS = 16;
 /** Threads take 30 ms and 10 MB each to start, so they check only content of this size or more. */
 const WORKER_BYTES = 512 * 2 ** 20;
 
-const PADDING: OpenFile = { fd: PADDING_FD };
+const padding: OpenFile = { fd: PADDING_FD };
 
 let nextContentId = 0;
 
@@ -131,7 +131,7 @@ export class NodeContent implements Content {
       if (!(piece instanceof PooledPiece) || piece.released)
         throw new TypeError('the piece was released, or belongs to another Host');
       const name = typeof algorithm === 'string' ? algorithm : 'sha256';
-      if (digest.length !== DIGEST_BYTES[name]) throw new RangeError(`not a ${name} digest`);
+      if (digest.length !== digestBytes[name]) throw new RangeError(`not a ${name} digest`);
       this.checkRange(offset, piece.length);
       const spans = spansOf(this.#files, offset, piece.length);
       piece.pin();
@@ -406,7 +406,7 @@ export class NodeContent implements Content {
   }
 
   #acquireOpen(file: LayoutFile, mode: Mode): OpenFile | undefined {
-    return file.isPadding ? PADDING : this.#context.openFiles.acquireOpen(file.keys[allowed(file, mode)]);
+    return file.isPadding ? padding : this.#context.openFiles.acquireOpen(file.keys[allowed(file, mode)]);
   }
 
   /** Runs `work` with the file's descriptor. After a failure, removes the descriptor from the cache. */
@@ -431,7 +431,7 @@ export class NodeContent implements Content {
   }
 
   #release(open: OpenFile): void {
-    if (open !== PADDING) this.#context.openFiles.release(open);
+    if (open !== padding) this.#context.openFiles.release(open);
   }
 
   /** With `source` set to `disk`, `views` must hold one view. Rejects with HostError. */

@@ -4,7 +4,7 @@ import * as fs from './fs.ts';
 
 const PART_BYTES = 2 ** 20;
 const PAGE_BYTES = 4_096;
-const ZEROS = new Uint8Array(PART_BYTES);
+const zeros = new Uint8Array(PART_BYTES);
 
 /**
  * Copies `from` to the new file `to` and flushes it with `sync`. Unreadable pages become zeros. Avoids
@@ -19,7 +19,7 @@ export async function copyData(from: string, to: string, sync: (fd: number) => P
       const part = new Uint8Array(PART_BYTES);
       for (let at = 0; at < size; at += part.length) {
         const length = await readReadable(source, part.subarray(0, Math.min(part.length, size - at)), at);
-        const isHole = Buffer.compare(part.subarray(0, length), ZEROS.subarray(0, length)) === 0;
+        const isHole = Buffer.compare(part.subarray(0, length), zeros.subarray(0, length)) === 0;
         if (!isHole) await writeAll(target, part, length, at);
       }
       await target.truncate(size);

@@ -3,7 +3,7 @@ import type { BigIntStats } from 'node:fs';
 import * as fs from './fs.ts';
 
 /** `statfs` types of file systems whose inode numbers can change while a file exists. */
-const RENUMBERING: ReadonlySet<number> = new Set([
+const renumbering: ReadonlySet<number> = new Set([
   0x65735546, // FUSE, as sshfs and rclone use it
   0x4d44, // FAT
   0x2011bab0, // exFAT
@@ -13,14 +13,14 @@ const RENUMBERING: ReadonlySet<number> = new Set([
 ]);
 
 /** In-memory file systems. Writes through a memory mapping do not update their file timestamps. */
-const IN_MEMORY: ReadonlySet<number> = new Set([
+const inMemory: ReadonlySet<number> = new Set([
   0x01021994, // tmpfs
   0x858458f6, // ramfs
 ]);
 
 /** File systems that never wait for a network or for another program. */
-const LOCAL: ReadonlySet<number> = new Set([
-  ...IN_MEMORY,
+const local: ReadonlySet<number> = new Set([
+  ...inMemory,
   0xef53, // ext2, ext3 and ext4
   0x58465342, // XFS
   0x9123683e, // Btrfs
@@ -45,19 +45,19 @@ async function typeOf(device: bigint, path: string): Promise<number> {
  * birth time because inode numbers are reused. `path` is any path on the file's device.
  */
 export async function fileId({ dev, ino, birthtimeNs }: BigIntStats, path: string): Promise<string> {
-  return RENUMBERING.has(await typeOf(dev, path)) ? '' : `${ino}.${birthtimeNs}`;
+  return renumbering.has(await typeOf(dev, path)) ? '' : `${ino}.${birthtimeNs}`;
 }
 
 /** Never rejects. Always false except on Linux. */
 export async function isOnLocalDisk(path: string): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   return fs.statfs(path).then(
-    ({ type }) => LOCAL.has(type >>> 0),
+    ({ type }) => local.has(type >>> 0),
     () => false,
   );
 }
 
 /** See `FileStat.hidesWrites`. `path` is any path on the file's device. */
 export async function hidesWrites({ dev }: BigIntStats, path: string): Promise<boolean> {
-  return IN_MEMORY.has(await typeOf(dev, path));
+  return inMemory.has(await typeOf(dev, path));
 }

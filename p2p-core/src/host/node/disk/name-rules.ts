@@ -5,7 +5,7 @@ import { hostErrorFrom } from '../errors.ts';
 import * as fs from './fs.ts';
 
 /** Rules by Linux `statfs` type. All other types use the `linux` rules. */
-const RULES: ReadonlyMap<number, NameRules> = new Map([
+const rules: ReadonlyMap<number, NameRules> = new Map([
   [0x4d44, 'windows'], // FAT
   [0x2011bab0, 'windows'], // exFAT
   [0x5346544e, 'windows'], // NTFS, the older driver
@@ -22,7 +22,7 @@ export async function nameRules(directory: string): Promise<NameRules> {
   if (process.platform === 'darwin') return 'macos';
   try {
     const { type } = await fs.statfs(directory);
-    return RULES.get(type >>> 0) ?? 'linux';
+    return rules.get(type >>> 0) ?? 'linux';
   } catch (error) {
     const isMissing = hostErrorFrom(error, '').code === 'not-found';
     if (!isMissing || dirname(directory) === directory) throw error;

@@ -44,7 +44,7 @@ const CHECK_MS = 1_000;
 /** `update` requires an existing file. The `create` modes require a new file. `write` accepts both. */
 export type OpenMode = 'read' | 'update' | 'create' | 'create-executable' | 'write';
 
-const WRITE_FLAGS = {
+const writeFlags = {
   update: constants.O_RDWR,
   create: constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
   'create-executable': constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
@@ -116,7 +116,7 @@ async function openInside(
 
 /** Does not follow a link. */
 async function openHere(file: string, mode: OpenMode, blocking: BlockingIo | undefined): Promise<OpenFile> {
-  const flags = (mode === 'read' ? READ : WRITE_FLAGS[mode] | NON_BLOCKING) | (constants.O_NOFOLLOW ?? 0);
+  const flags = (mode === 'read' ? READ : writeFlags[mode] | NON_BLOCKING) | (constants.O_NOFOLLOW ?? 0);
   const permissions = mode === 'create-executable' ? 0o777 : 0o666;
   const opened = await openRegular(file, flags, permissions, await blocking?.at(file));
   if (mode !== 'read') verifyLocation(opened.fd, file, mode);

@@ -8,7 +8,7 @@ import * as fs from './fs.ts';
 import { enterParent, folderOf } from './paths.ts';
 
 /** Marks the temporary copies of this process. A PID would not do, because containers reuse it. */
-const PROCESS_TAG = randomBytes(8).toString('hex');
+const processTag = randomBytes(8).toString('hex');
 let copyCount = 0;
 
 /** Ties a temporary copy to its file, because downloads of other torrents may share the folder. */
@@ -34,7 +34,7 @@ export async function removeStaleCopies(
       const prefixes = new Set(paths.map(copyPrefix));
       for (const { name } of await fs.readdir(directory)) {
         const [, prefix = '', tag] = /^(\.skep-\w+)-(\w+)-\d+$/.exec(name) ?? [];
-        if (prefixes.has(prefix) && tag !== PROCESS_TAG && !names.has(name))
+        if (prefixes.has(prefix) && tag !== processTag && !names.has(name))
           await fs.rm(join(directory, name));
       }
     } catch {
@@ -61,7 +61,7 @@ export async function replaceByCopy(
         'unsafe-path',
         `${file} is a link or not a regular file. Move it, or choose another folder.`,
       );
-    copy = join(directory, `${copyPrefix(path)}-${PROCESS_TAG}-${copyCount++}`);
+    copy = join(directory, `${copyPrefix(path)}-${processTag}-${copyCount++}`);
     if (sync === undefined) await fs.copyFile(file, copy);
     else await copyData(file, copy, sync);
     await fs.rename(copy, file);

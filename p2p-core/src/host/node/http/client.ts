@@ -24,9 +24,9 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 /** Shorter than the 5 s after which Node's server closes an idle connection. */
 const IDLE_MS = 4_000;
 /** Some web firewalls reject requests without these headers. */
-const DEFAULT_HEADERS = { accept: '*/*', 'user-agent': 'Skep' };
+const defaultHeaders = { accept: '*/*', 'user-agent': 'Skep' };
 /** The Response constructor rejects a body for these statuses. */
-const BODILESS = new Set([204, 205, 304]);
+const bodiless = new Set([204, 205, 304]);
 
 /** Connection pools by protocol or socket file. Their idle connections do not keep the process alive. */
 const agents = new Map<string, Agent>();
@@ -73,7 +73,7 @@ export async function fetchUrl(
     const incoming = await head.promise;
     const status = incoming.statusCode!;
     const responseInit = { status, headers: headersOf(incoming) };
-    if (BODILESS.has(status)) {
+    if (bodiless.has(status)) {
       incoming.resume().on('close', end);
       return new Response(null, responseInit);
     }
@@ -105,7 +105,7 @@ function send(url: URL, init: HttpInit, { isOffline, outgoingHost, socketFile }:
     port: url.port,
     path: url.pathname + url.search,
     method,
-    headers: { ...DEFAULT_HEADERS, ...init.headers, ...length },
+    headers: { ...defaultHeaders, ...init.headers, ...length },
     // Node would keep the connection despite the header, because opentracker does not repeat it in its response.
     agent: init.headers?.connection === 'close' && file === undefined ? false : agentFor(url, file),
     family: init.family,

@@ -8,7 +8,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { HttpHandler } from '../../host.ts';
 import { createNodeHost } from '../index.ts';
 
-const origin = 'http://127.0.0.1:9';
+const ORIGIN = 'http://127.0.0.1:9';
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
@@ -18,7 +18,7 @@ function hostWithSocketIn(folder = '') {
   const root = mkdtempSync(join(tmpdir(), 'skep-socket-'));
   mkdirSync(join(root, folder), { recursive: true });
   const path = join(root, folder, 'api.sock');
-  const host = createNodeHost({ socketFile: { origin, path } });
+  const host = createNodeHost({ socketFile: { origin: ORIGIN, path } });
   cleanups.push(() => rmSync(root, { recursive: true }), host.close);
   return { host, path };
 }
@@ -35,12 +35,12 @@ describe('HTTP over a socket file', () => {
     await host.serveSocketFile(path, echo);
     const post = async (body: string) => {
       const init = { method: 'POST', body, headers: { 'x-sent': body } };
-      const response = await host.http.fetch(`${origin}/a?b`, init);
+      const response = await host.http.fetch(`${ORIGIN}/a?b`, init);
       return [response.status, response.headers.get('x-seen'), await response.text()];
     };
     expect(await Promise.all([post('one'), post('two')])).toEqual([
-      [201, 'one', `POST ${origin}/a?b one`],
-      [201, 'two', `POST ${origin}/a?b two`],
+      [201, 'one', `POST ${ORIGIN}/a?b one`],
+      [201, 'two', `POST ${ORIGIN}/a?b two`],
     ]);
   });
 
@@ -51,7 +51,7 @@ describe('HTTP over a socket file', () => {
     await once(server.listen(path), 'listening');
     cleanups.push(() => server.close());
     for (let count = 0; count < 3; count++) {
-      await (await host.http.fetch(origin)).text();
+      await (await host.http.fetch(ORIGIN)).text();
       await new Promise(setImmediate);
     }
     expect(connections).toBe(1);
@@ -62,7 +62,7 @@ describe('HTTP over a socket file', () => {
     await host.serveSocketFile(path, echo);
     const flood = Array.from({ length: 600 }, () => connect(path).on('error', () => {}));
     cleanups.push(() => flood.map((socket) => socket.destroy()));
-    expect((await host.http.fetch(origin)).status).toBe(201);
+    expect((await host.http.fetch(ORIGIN)).status).toBe(201);
   });
 
   it('replaces the file of a killed server, and admits only its owner', async () => {
@@ -76,16 +76,16 @@ describe('HTTP over a socket file', () => {
     const { host, path } = hostWithSocketIn('long'.repeat(40));
     await host.serveSocketFile(path, echo);
     expect(statSync(path).isSocket()).toBe(true);
-    expect((await host.http.fetch(origin)).status).toBe(201);
+    expect((await host.http.fetch(ORIGIN)).status).toBe(201);
   });
 
   it('reports a missing server, a timeout and a broken response as other requests do', async () => {
     const { host, path } = hostWithSocketIn();
-    await expect(host.http.fetch(origin)).rejects.toMatchObject({ code: 'refused' });
+    await expect(host.http.fetch(ORIGIN)).rejects.toMatchObject({ code: 'refused' });
     const server = await host.serveSocketFile(path, () => new Response(new ReadableStream()));
-    const slow = host.http.fetch(origin, { timeoutMs: 50 }).then((response) => response.text());
+    const slow = host.http.fetch(ORIGIN, { timeoutMs: 50 }).then((response) => response.text());
     await expect(slow).rejects.toMatchObject({ code: 'timeout' });
-    const broken = (await host.http.fetch(origin)).text();
+    const broken = (await host.http.fetch(ORIGIN)).text();
     void server.close();
     await expect(broken).rejects.toMatchObject({ code: 'reset' });
   });

@@ -7,13 +7,13 @@ import { expect, test } from 'vitest';
 import { Probe } from '../../compliance/probe.ts';
 import { createNodeHost } from '../index.ts';
 
-const HOST_MODULE = JSON.stringify(new URL('../index.ts', import.meta.url).href);
+const hostModule = JSON.stringify(new URL('../index.ts', import.meta.url).href);
 
 test('open files do not keep the process alive', () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-idle-'));
   try {
     const script = `
-      import { createNodeHost } from ${HOST_MODULE};
+      import { createNodeHost } from ${hostModule};
       const host = createNodeHost();
       const content = await host.payload.openContent({ root: process.argv[1], files: [{ path: 'file', length: 5 }] });
       await content.createFiles();

@@ -8,7 +8,7 @@ import { addressFamily, parseAddress } from '../../address.ts';
 import { HostError } from '../../host.ts';
 
 /** First and last address of each blocked range. */
-const PUBLIC_RANGES = [
+const publicRanges = [
   ['0.0.0.1', '9.255.255.255'],
   ['11.0.0.0', '126.255.255.255'],
   ['128.0.0.0', '169.253.255.255'],
@@ -25,7 +25,7 @@ const PUBLIC_RANGES = [
 
 /** For the `blockList` options of `node:net` and `node:dgram`. */
 export const publicAddresses = new BlockList();
-for (const [first, last] of PUBLIC_RANGES)
+for (const [first, last] of publicRanges)
   publicAddresses.addRange(first, last, first.includes(':') ? 'ipv6' : 'ipv4');
 
 /** Whether the environment sets SKEP_OFFLINE. */

@@ -63,7 +63,7 @@ interface Segment {
 }
 
 /** Replaces a written entry of the queue, so that its data is freed at once. */
-const SENT: Message = { kind: 'message', bytes: new Uint8Array(0) };
+const sent: Message = { kind: 'message', bytes: new Uint8Array(0) };
 
 export class Outbox {
   readonly #sink: Sink;
@@ -230,7 +230,7 @@ export class Outbox {
       if (entry.kind === 'message') this.#writeBytes(entry.bytes, undefined);
       else if (entry.ready) this.#writeBytes(entry.buffer!.subarray(0, entry.length), entry);
       else return;
-      this.#queue[this.#head++] = SENT;
+      this.#queue[this.#head++] = sent;
       if (this.#head === this.#queue.length || this.#head >= 256) this.#cutQueue();
     }
   }
