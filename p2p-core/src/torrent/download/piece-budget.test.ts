@@ -43,7 +43,7 @@ async function start(pieceCount: number, pieceMib: number) {
 test('peers that never finish their pieces take limited memory over all torrents', async () => {
   const { node, stall } = await start(40, 4);
   const stalled = [await stall('a'), await stall('b'), await stall('c')];
-  expect(stalled.map(({ mib }) => mib)).toEqual([96, 32, 12]);
+  expect(stalled.map(({ mib }) => mib)).toEqual([96, 24, 8]);
   for (const { torrent } of stalled) await node.remove(torrent);
   expect((await stall('d')).mib).toBe(96);
 });
@@ -52,7 +52,7 @@ test('many torrents share a fixed limit, and a waiting torrent starts once anoth
   const { allocate, stall } = await start(2, 32);
   const stalled = [];
   for (const name of 'abcd') stalled.push(await stall(name));
-  expect(stalled.map(({ mib }) => mib)).toEqual([64, 64, 64, 0]);
+  expect(stalled.map(({ mib }) => mib)).toEqual([64, 64, 32, 0]);
   for (const socket of stalled[0]!.sockets) socket.destroy();
   await vi.waitFor(() => expect(allocate).toHaveBeenCalled(), 20_000);
 });
