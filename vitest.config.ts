@@ -25,13 +25,13 @@ export default defineConfig({
           include: ['**/*.test.ts'],
           exclude: Object.values(projects).flat(),
           // Many unit tests wait for sockets and timers, so it helps to have more workers than cores.
-          maxWorkers: '200%',
+          maxWorkers: 4,
         },
       },
       ...Object.entries(projects).map(([name, include]) => ({
         extends: true as const,
         // A real cluster needs a core in time, or it replaces its own nodes. So these projects run after `unit`.
-        test: { name, include, maxWorkers: '100%', sequence: { groupOrder: 1 } },
+        test: { name, include, maxWorkers: 2, sequence: { groupOrder: 1 } },
       })),
     ],
     exclude: notSources,
