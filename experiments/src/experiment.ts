@@ -3,6 +3,7 @@
  * samples the nodes, evaluates the expectations and deletes the cluster. All runners share this code. They
  * differ only in the components that they pass in.
  */
+
 import {
   type ApiClient,
   BUNDLE_FORMAT,
@@ -13,6 +14,7 @@ import {
   type RunRecord,
   type ScenarioPlan,
 } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Compute } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { type ContentPort, seedersOf } from './content.ts';
@@ -21,7 +23,7 @@ import { MACHINE_TIMEOUT_MS } from './observe/audit.ts';
 import { measurementsOf, noMeasurements, runMetricsOf } from './observe/measurements.ts';
 import { type Collector, Observer } from './observe/observer.ts';
 import { drawBySeed, leaderSlot } from './selectors.ts';
-import { InconclusiveRun, messageOf, Subject } from './subject.ts';
+import { InconclusiveRun, Subject } from './subject.ts';
 import { Timeline } from './timeline/timeline.ts';
 
 export interface Violation {

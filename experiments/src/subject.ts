@@ -2,6 +2,7 @@
  * The cluster under test, accessed through the control API. Retries requests that are safe to repeat, and
  * throws InconclusiveRun if they keep failing.
  */
+
 import {
   type ApiClient,
   ApiError,
@@ -12,6 +13,7 @@ import {
   type Script,
   type SelfTestRun,
 } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import type { ExperimentContent } from './content.ts';
@@ -213,8 +215,4 @@ function ignoreCodes(...codes: readonly string[]): (error: unknown) => undefined
     if (error instanceof ApiError && codes.includes(error.problem?.code ?? '')) return undefined;
     throw error;
   };
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

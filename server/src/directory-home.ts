@@ -47,7 +47,7 @@ function writeAtomic(path: string, text: string): void {
 }
 
 /** Reads a secret, generating it on first use. */
-function secretFile(host: Host, path: string): string {
-  if (!existsSync(path)) writeAtomic(path, toHex(host.random.bytes(SECRET_BYTES)));
+export function secretFile(host: Host, path: string, bytes = SECRET_BYTES): string {
+  if (!existsSync(path)) writeAtomic(path, toHex(host.random.bytes(bytes)));
   return readFileSync(path, 'utf8').trim();
 }

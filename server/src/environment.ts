@@ -1,6 +1,8 @@
 /** Reads and validates environment variables. */
+
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { jsonOf } from '@skep/contract/unknown-values';
 import { type Address, parseAddress } from '@skep/p2p-core/host';
 import type * as z from 'zod';
 
@@ -25,13 +27,8 @@ export function addressIn(env: Environment, name: string, missing: Address): Add
 
 /** Parses a required variable as JSON and validates it against the schema. */
 export function jsonIn<T extends z.ZodType>(env: Environment, name: string, schema: T): z.output<T> {
-  const text = required(env, name);
-  let json: unknown;
-  try {
-    json = JSON.parse(text);
-  } catch {
-    throw new Error(`${name} is not valid JSON`);
-  }
+  const json = jsonOf(required(env, name));
+  if (json === undefined) throw new Error(`${name} is not valid JSON`);
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;

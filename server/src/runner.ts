@@ -1,16 +1,16 @@
 /** Creates the runner for the control API's machines from environment variables. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, NodeSubnet } from '@skep/contract';
 import type { Launcher } from '@skep/control-api';
 import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
 import { ProcessLauncher } from '@skep/control-api/launchers/process';
-import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { version } from '@skep/p2p-core/version';
 import * as z from 'zod';
 import { builtFile } from './built-file.ts';
+import { secretFile } from './directory-home.ts';
 import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
 
 export interface Runner {
@@ -28,6 +28,8 @@ export interface Runner {
 
 /** Allows time to boot and to pull the image while a thousand other instances do the same. */
 const INSTANCE_JOIN_MS = 300_000;
+/** The size of the random ID that labels this control API's containers. */
+const OWNER_BYTES = 8;
 
 export interface RunnerOptions {
   readonly env: Environment;
@@ -77,7 +79,8 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
   const launcher = new DockerLauncher(
     { host, engine: new DockerEngine() },
     {
-      owner: env.SKEP_DOCKER_OWNER ?? ownerIn(stateDirectoryIn(env), host),
+      owner:
+        env.SKEP_DOCKER_OWNER ?? secretFile(host, join(stateDirectoryIn(env), 'docker-owner'), OWNER_BYTES),
       image: env.SKEP_IMAGE ?? `skep:${version}`,
       environment: env.SKEP_OFFLINE === undefined ? [] : [`SKEP_OFFLINE=${env.SKEP_OFFLINE}`],
       content: env.SKEP_CONTENT === undefined ? [] : jsonIn(env, 'SKEP_CONTENT', z.array(z.string().min(1))),
@@ -150,14 +153,4 @@ function ownRanges(): string[] {
   return Object.values(networkInterfaces()).flatMap((addresses) =>
     (addresses ?? []).flatMap(({ family, cidr }) => (family === 'IPv4' && cidr !== null ? [cidr] : [])),
   );
-}
-
-/** Returns the owner ID that labels this control API's containers, generating it on first use. */
-function ownerIn(directory: string, host: Host): string {
-  const path = join(directory, 'docker-owner');
-  if (!existsSync(path)) {
-    writeFileSync(`${path}.new`, toHex(host.random.bytes(8)));
-    renameSync(`${path}.new`, path);
-  }
-  return readFileSync(path, 'utf8').trim();
 }

@@ -1,5 +1,7 @@
 /** Access to one AWS account in one region. The SDK is slow to load, so each client loads on first use. */
+
 import type { CloudFormationClient } from '@aws-sdk/client-cloudformation';
+import { jsonOf } from '@skep/contract/unknown-values';
 import type * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -103,7 +105,7 @@ export class AwsAccount {
         { abortSignal },
       ),
     );
-    const value = parsed(new TextDecoder().decode(Payload));
+    const value = jsonOf(new TextDecoder().decode(Payload));
     if (FunctionError !== undefined) {
       const reason = (value as { errorMessage?: unknown } | undefined)?.errorMessage ?? FunctionError;
       throw new CliError(
@@ -175,13 +177,5 @@ export class AwsAccount {
         throw error;
       }
     });
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

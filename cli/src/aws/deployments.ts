@@ -2,10 +2,10 @@
  * Records the user's deployments in the state directory, so that later commands need only the stack name. The
  * records contain no secrets. They may be out of date; AWS is the source of truth.
  */
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { writePrivately } from '../daemon/daemon.ts';
+import { readRecord, writePrivately } from '../daemon/daemon.ts';
 
 const Deployment = z.object({
   stack: z.string(),
@@ -22,11 +22,7 @@ export function rememberDeployment(stateDirectory: string, deployment: Deploymen
 
 /** Returns undefined if the stack has no valid record. */
 export function recallDeployment(stateDirectory: string, stack: string): Deployment | undefined {
-  try {
-    return Deployment.parse(JSON.parse(readFileSync(file(stateDirectory, stack), 'utf8')));
-  } catch {
-    return undefined;
-  }
+  return readRecord(file(stateDirectory, stack), Deployment);
 }
 
 export function forgetDeployment(stateDirectory: string, stack: string): void {

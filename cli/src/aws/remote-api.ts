@@ -2,7 +2,9 @@
  * A connection to a deployment's control API. It keeps a tunnel open to the current instance, and provides a
  * client that uses the admin token from Secrets Manager.
  */
+
 import { type ApiClient, ApiError } from '@skep/contract';
+import { jsonOf } from '@skep/contract/unknown-values';
 import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import type { Context } from '../context.ts';
@@ -173,12 +175,4 @@ async function adminToken({ account, stack }: TargetDeployment, outputs: StackOu
     exitCodes.failed,
     `The admin secret of ${stack} contains no valid token. It may have been edited. Deploy the stack again to create a new one.`,
   );
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

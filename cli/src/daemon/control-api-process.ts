@@ -2,8 +2,10 @@
  * Starts and stops the control API as a child process. It gets its own process group, so Ctrl-C reaches only `skep`,
  * which can then stop it gracefully.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
+import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -132,12 +134,4 @@ function readyLine(child: ChildProcess, { logFile }: ControlApiLaunch): Promise<
     };
     child.stdout?.setEncoding('utf8').on('data', onData);
   });
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -2,6 +2,7 @@
  * The daemon is the user's local control API. `skep up` starts it, and `skep down` stops it after the last
  * cluster. Its URL and token are in the state directory, where only the user can read them.
  */
+
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -18,6 +19,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -40,22 +42,20 @@ export interface DaemonRecord {
   readonly process: ProcessIdentity;
 }
 
+const Identity = z.object({ pid: z.int(), startTime: z.string() });
 const Address = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
 
 /** Returns undefined if the daemon is not running. */
 export function readDaemonRecord(directory: string): DaemonRecord | undefined {
-  let text: string;
-  let token: string;
-  try {
-    text = readFileSync(addressFile(directory), 'utf8');
-    token = readFileSync(tokenFile(directory), 'utf8').trim();
-  } catch {
-    return undefined;
-  }
-  const address = Address.safeParse(jsonOf(text));
-  if (!address.success) return undefined;
-  const { url, pid, startTime } = address.data;
-  const identity = { pid, startTime };
+  return readRunningApi(addressFile(directory), tokenFile(directory));
+}
+
+/** Reads the two files that describe a control API. Returns undefined if their process is not running. */
+export function readRunningApi(addressPath: string, tokenPath: string): DaemonRecord | undefined {
+  const address = readRecord(addressPath, Address);
+  const token = readOrEmpty(tokenPath).trim();
+  if (address === undefined || token === '') return undefined;
+  const { url, ...identity } = address;
   return isAlive(identity) ? { url, token, process: identity } : undefined;
 }
 
@@ -150,8 +150,8 @@ export function becomeSupervisor(directory: string): void {
 }
 
 function readSupervisor(directory: string): ProcessIdentity | undefined {
-  const known = Identity.safeParse(jsonOf(readOrEmpty(supervisorFile(directory))));
-  return known.success && isAlive(known.data) ? known.data : undefined;
+  const known = readRecord(supervisorFile(directory), Identity);
+  return known !== undefined && isAlive(known) ? known : undefined;
 }
 
 /** Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. */
@@ -172,8 +172,7 @@ export async function stopDaemon(
 
 /** Returns the saved runner settings. `stopDaemon` deletes them. */
 function readRunner(directory: string): RunnerChoice | undefined {
-  const saved = RunnerChoice.safeParse(jsonOf(readOrEmpty(runnerFile(directory))));
-  return saved.success ? saved.data : undefined;
+  return readRecord(runnerFile(directory), RunnerChoice);
 }
 
 function otherRunner({ name, image, content = [], seedbox }: RunnerChoice): CliError {
@@ -244,27 +243,22 @@ async function locked<T>(
 }
 
 function isAbandoned(path: string, clock: Clock): boolean {
-  const holder = Identity.safeParse(jsonOf(readOrEmpty(path)));
-  if (holder.success) return !isAlive(holder.data);
+  const holder = readRecord(path, Identity);
+  if (holder !== undefined) return !isAlive(holder);
   // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
   const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;
   return clock.wallTime() - modifiedMs > LOCK_STALE_MS;
 }
 
-const Identity = z.object({ pid: z.int(), startTime: z.string() });
+/** Returns undefined if the JSON file cannot be read or does not match the schema. */
+export function readRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
+  return schema.safeParse(jsonOf(readOrEmpty(path))).data;
+}
 
 function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {
     return '';
-  }
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

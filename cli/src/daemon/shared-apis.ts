@@ -2,13 +2,12 @@
  * Lets `skep aws connect` and `skep demo` share their control API with the user's other commands. The URL and
  * token are in the state directory, where only the user can read them.
  */
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
-import * as z from 'zod';
+import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { writePrivately } from './daemon.ts';
+import { readRunningApi, writePrivately } from './daemon.ts';
 
 export type ApiOwner = 'connect' | 'demo';
 
@@ -17,8 +16,6 @@ export interface SharedApi {
   readonly token: string;
 }
 
-const SharedRecord = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
-
 /** Lists the APIs whose commands are still running. */
 export function readSharedApis(stateDirectory: string): SharedApi[] {
   const owners: ApiOwner[] = ['connect', 'demo'];
@@ -26,14 +23,7 @@ export function readSharedApis(stateDirectory: string): SharedApi[] {
 }
 
 function readSharedApi(stateDirectory: string, owner: ApiOwner): SharedApi | undefined {
-  try {
-    const text = readFileSync(recordFile(stateDirectory, owner), 'utf8');
-    const { url, ...identity } = SharedRecord.parse(JSON.parse(text));
-    if (!isAlive(identity)) return undefined;
-    return { url, token: readFileSync(sharedTokenFile(stateDirectory, owner), 'utf8').trim() };
-  } catch {
-    return undefined;
-  }
+  return readRunningApi(recordFile(stateDirectory, owner), sharedTokenFile(stateDirectory, owner));
 }
 
 /** Registers this process's API. Throws `CliError` if another instance of the command has registered one. */

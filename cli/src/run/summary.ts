@@ -1,6 +1,6 @@
 /** Formats the summary of a finished run. */
 import type { DownloadSummary, RunRecord } from '@skep/contract';
-import { formatBytes, formatDuration } from '../terminal/format.ts';
+import { countOf, formatBytes, formatDuration } from '../terminal/format.ts';
 
 export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
 
@@ -45,6 +45,7 @@ function healingLines({ healing }: RunRecord): string[] {
     healedAfterMs === undefined
       ? 'no full recovery observed'
       : `recovered ${formatDuration(healedAfterMs)} after the last fault`;
-  const many = (count: number, word: string) => `${count} ${word}${count === 1 ? '' : 's'}`;
-  return [`  healing       ${many(faults, 'fault')}, ${many(redeployments, 'redeployment')}, ${healed}`];
+  return [
+    `  healing       ${countOf(faults, 'fault')}, ${countOf(redeployments, 'redeployment')}, ${healed}`,
+  ];
 }

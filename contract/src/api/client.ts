@@ -1,5 +1,7 @@
 /** Typed clients, derived from endpoint tables. */
+
 import type * as z from 'zod';
+import { jsonOf } from '../unknown-values.ts';
 import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { Problem } from './problem.ts';
@@ -105,7 +107,7 @@ async function call(
     return undefined;
   }
   if (typeof endpoint.response === 'string') return response;
-  const parsed = endpoint.response.safeParse(await jsonOf(response));
+  const parsed = endpoint.response.safeParse(jsonOf(await response.text()));
   if (parsed.success) return parsed.data;
   throw new ApiError(
     response.status,
@@ -125,20 +127,11 @@ function pathOf(template: string, input: LooseInput): string {
 }
 
 async function apiErrorOf(response: Response, parser: Parser<Problem>): Promise<ApiError> {
-  const problem = parser.safeParse(await jsonOf(response));
+  const problem = parser.safeParse(jsonOf(await response.text()));
   return problem.success
     ? new ApiError(response.status, problem.data.detail, problem.data)
     : new ApiError(
         response.status,
         `the server returned status ${response.status} and does not appear to be a Skep control API`,
       );
-}
-
-async function jsonOf(response: Response): Promise<unknown> {
-  const text = await response.text();
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

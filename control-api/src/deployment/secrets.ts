@@ -1,5 +1,7 @@
 /** Reads the two secrets of a deployment from Secrets Manager. */
+
 import { GetSecretValueCommand, type SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
+import { jsonOf } from '@skep/contract/unknown-values';
 import * as z from 'zod';
 
 const AdminSecret = z.object({ token: z.string().min(32) });
@@ -41,12 +43,4 @@ async function read<T extends z.ZodType>(
   if (parsed.success) return parsed.data;
   const path = parsed.error.issues[0]?.path.join('.') || 'top level';
   throw new Error(`the secret ${id} is invalid (${path}): deploy again to recreate it`);
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

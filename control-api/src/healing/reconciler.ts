@@ -4,6 +4,7 @@
  * slot's effects run in order; different slots run concurrently.
  */
 
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
@@ -357,8 +358,4 @@ function isWanted(record: ClusterRecord, machine: MachineRef): boolean {
   const row = record.machines.get(machineKey(machine.slot, machine.generation));
   const present = row?.attempt === machine.attempt && !row.gone;
   return present || record.effects.has(effectKey({ ...machine, kind: 'stop' }));
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

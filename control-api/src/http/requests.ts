@@ -1,5 +1,7 @@
 /** Reads requests within size limits and validates them against the endpoint's schemas. */
+
 import type { Endpoint } from '@skep/contract';
+import { jsonOf } from '@skep/contract/unknown-values';
 import { readAtMost } from '@skep/p2p-core/bytes';
 import * as z from 'zod';
 import { ProblemError } from './problems.ts';
@@ -39,8 +41,10 @@ export async function parseRequest(
 function parseBody(schema: z.ZodType, bytes: Uint8Array, { isUntrusted }: BodyLimits): unknown {
   const invalid = () =>
     new ProblemError({ code: 'bad-request', detail: 'The body is invalid. See /docs for its schema.' });
+  const value = jsonOf(new TextDecoder().decode(bytes));
+  if (value === undefined)
+    throw new ProblemError({ code: 'bad-request', detail: 'the body is not valid JSON' });
   try {
-    const value = parseJson(bytes);
     const isTooLongToExplain = isUntrusted && bytes.length > MAX_EXPLAINED_BYTES;
     // Unlike `safeParse`, `validate` stops at the first error.
     if (isTooLongToExplain && !z.validate(schema, value)) throw invalid();
@@ -64,14 +68,6 @@ function checked(part: string, schema: z.ZodType, value: unknown): unknown {
     detail: `${first?.path ?? part}: ${first?.message ?? 'invalid'}; see /docs for the schema`,
     issues,
   });
-}
-
-function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder('utf-8').decode(bytes));
-  } catch {
-    throw new ProblemError({ code: 'bad-request', detail: 'the body is not valid JSON' });
-  }
 }
 
 /** Counts bytes while reading. Content-Length is untrusted and serves only to reject a request early. */

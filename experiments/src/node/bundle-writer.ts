@@ -1,10 +1,11 @@
 /** Writes a run's bundle to a temporary folder and then renames it, so readers never see half a bundle. */
+
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundleFiles, type RunEvent, type RunRecord, type RunSample, studyFiles } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { renderReport } from '../report/page.ts';
 import { resultsOfRun } from '../study/results.ts';
-import { messageOf } from '../subject.ts';
 import { draftOf, jsonText, LineFile, moveIfFree, numbered, remove } from './files.ts';
 
 export interface SavedRun {

@@ -3,8 +3,10 @@
  * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
  * crash, it therefore knows every cluster that it must delete.
  */
+
 import { join } from 'node:path';
 import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/p2p-core/host';
 import { SerialQueue, sleep } from '@skep/p2p-core/timing';
 import { type ExperimentListener, type ExperimentProgress, runExperiment } from '../experiment.ts';
@@ -12,7 +14,7 @@ import { generatedContent } from '../generated-content.ts';
 import { analyse } from '../statistics/analyse.ts';
 import type { PlannedRun } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
-import { messageOf, Subject } from '../subject.ts';
+import { Subject } from '../subject.ts';
 import { SimWorker } from './sim-worker.ts';
 import type { StudyFolder } from './study-folder.ts';
 import type { Job, StudyStore } from './study-store.ts';

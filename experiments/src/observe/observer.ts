@@ -1,4 +1,5 @@
 /** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
+
 import {
   type ClientName,
   type ClusterView,
@@ -14,12 +15,13 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/events/story';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
 import { samplesOf } from '../samples.ts';
-import { InconclusiveRun, messageOf, type Subject } from '../subject.ts';
+import { InconclusiveRun, type Subject } from '../subject.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
 import { measure } from './sampled-metrics.ts';

@@ -2,12 +2,14 @@
  * Reads EC2 events about stopped and terminated instances from an SQS queue that EventBridge fills. Events
  * can be late, duplicated, reordered or lost, so the launcher confirms each one by listing the instance.
  */
+
 import {
   DeleteMessageBatchCommand,
   type Message,
   ReceiveMessageCommand,
   type SQSClient,
 } from '@aws-sdk/client-sqs';
+import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
@@ -31,13 +33,7 @@ const RETRY_MS = 5_000;
 
 /** Returns the instance ID if the message reports that an instance is shutting down or has shut down. */
 export function exitedInstanceId(body: string): string | undefined {
-  let json: unknown;
-  try {
-    json = JSON.parse(body);
-  } catch {
-    return undefined;
-  }
-  const event = StateChange.safeParse(json).data;
+  const event = StateChange.safeParse(jsonOf(body)).data;
   return event !== undefined && exitStates.includes(event.detail.state)
     ? event.detail['instance-id']
     : undefined;
