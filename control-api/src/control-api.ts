@@ -60,8 +60,6 @@ export interface ControlApiOptions {
   readonly sharesStore?: boolean;
   /** Adds an empty `network` to clusters that have none, so that they support every kind of fault. */
   readonly alwaysShaped?: boolean;
-  /** @default 5000 */
-  readonly stopGraceMs?: number;
   /** @default 60000 */
   readonly joinTimeoutMs?: number;
   /** Receives messages about internal and background errors. */
@@ -95,6 +93,7 @@ const journalLimit = { perSecond: 4_000, burst: 500_000 };
  * while it waits for the disk.
  */
 const commitLimit = { perSecond: 10, burst: 30 };
+const STOP_GRACE_MS = 5_000;
 const MIN_SECRET_BYTES = 16;
 /** Retry interval for a deletion that could not be committed. */
 const DELETION_RETRY_MS = 500;
@@ -109,7 +108,7 @@ export async function createControlApi(
   }
   const { host, store, journal, launcher } = components;
   const { clock, compute, random } = host;
-  const { stopGraceMs = 5_000, joinTimeoutMs = 60_000, onError = () => undefined } = options;
+  const { joinTimeoutMs = 60_000, onError = () => undefined } = options;
   const wakeups = new Wakeups(clock);
   const clusters = new Clusters(components, { isShared: options.sharesStore ?? false });
   await clusters.load();
@@ -117,9 +116,9 @@ export async function createControlApi(
   const silence = new Silence(liveness);
   const healing = new Healing(
     { clock, clusters, liveness, silence, wakeups },
-    { drainMs: stopGraceMs, onError },
+    { drainMs: STOP_GRACE_MS, onError },
   );
-  const ringChanges = new RingChanges({ clock, clusters, liveness }, { drainMs: stopGraceMs, onError });
+  const ringChanges = new RingChanges({ clock, clusters, liveness }, { drainMs: STOP_GRACE_MS, onError });
   const faults = new Faults({ host, clusters, launcher, healing }, { baseUrl: options.baseUrl, onError });
   const selfTests = new SelfTests({ host, clusters }, { onError });
   const reconciler = new Reconciler(
@@ -127,7 +126,7 @@ export async function createControlApi(
     {
       machineRef: (machine) => machineRef(compute, machine),
       configFor: (state, machine) => configFor(host, options, state, machine),
-      stopGraceMs,
+      stopGraceMs: STOP_GRACE_MS,
       joinTimeoutMs,
       onError,
     },

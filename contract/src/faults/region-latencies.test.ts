@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { awsRegions, isAwsRegion, regionLatencyMs } from './region-latencies.ts';
+import { awsRegions, regionLatencyMs } from './region-latencies.ts';
 
 describe('latencies between AWS regions', () => {
   it('are half of the published round-trip times', () => {
@@ -23,8 +23,6 @@ describe('latencies between AWS regions', () => {
   it('cover 33 regions, which the error for an unknown region lists', () => {
     expect(awsRegions.length).toBe(33);
     expect([...awsRegions].sort()).toEqual([...awsRegions]);
-    expect(isAwsRegion('us-east-1')).toBe(true);
-    expect(isAwsRegion('toString')).toBe(false);
     expect(() => regionLatencyMs('us-east-1', 'mars-north-1')).toThrow('choose one of af-south-1');
   });
 });

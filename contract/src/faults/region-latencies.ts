@@ -107,10 +107,6 @@ export const awsRegions = Object.keys(roundTripsMs) as readonly AwsRegion[];
 
 const ordinals: ReadonlyMap<string, number> = new Map(awsRegions.map((region, ordinal) => [region, ordinal]));
 
-export function isAwsRegion(name: string): name is AwsRegion {
-  return ordinals.has(name);
-}
-
 /** The one-way latency between two regions: half the round trip. Throws RangeError for an unknown region. */
 export function regionLatencyMs(one: string, other: string): number {
   const [low, high] = [ordinalOf(one), ordinalOf(other)].sort((a, b) => a - b) as [number, number];

@@ -1,12 +1,12 @@
 import { ClusterSpec, parseMachineId } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { decideCreateCluster, slotCount, slotZones } from './cluster-creation.ts';
+import { decideCreateCluster, slotZones } from './cluster-creation.ts';
 
 it('requests each address in the zone of its slot’s first launch', () => {
   const placement = { zones: ['a', 'b', 'c'] };
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, index: 2, peers: 4, placement });
   const zones = slotZones(spec);
-  expect(zones).toHaveLength(slotCount(spec));
+  expect(zones).toHaveLength(9);
   // The second byte of the address encodes the zone.
   const addresses = zones.map((zone, at) => ({
     listen: { host: `10.${'abc'.indexOf(zone!)}.0.${at}`, port: 1 },

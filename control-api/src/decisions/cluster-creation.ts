@@ -5,10 +5,6 @@ import { type Change, type Decided, put } from './decision.ts';
 import { placementFor } from './placement.ts';
 import type { SlotRow } from './rows.ts';
 
-export function slotCount(spec: ClusterSpec): number {
-  return spec.bootstrap + spec.index + spec.peers;
-}
-
 /** The preferred zone of each slot of a new cluster, in the order of address allocation. */
 export function slotZones(spec: ClusterSpec): (string | undefined)[] {
   const { bootstrap, index, peers } = spec;
