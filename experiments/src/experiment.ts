@@ -3,7 +3,6 @@
  * samples the nodes, evaluates the expectations and deletes the cluster. All runners share this code. They
  * differ only in the components that they pass in.
  */
-
 import {
   type ApiClient,
   BUNDLE_FORMAT,

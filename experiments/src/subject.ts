@@ -2,7 +2,6 @@
  * The cluster under test, accessed through the control API. Retries requests that are safe to repeat, and
  * throws InconclusiveRun if they keep failing.
  */
-
 import {
   type ApiClient,
   ApiError,

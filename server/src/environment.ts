@@ -1,5 +1,4 @@
 /** Reads and validates environment variables. */
-
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { jsonOf } from '@skep/contract/unknown-values';

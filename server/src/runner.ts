@@ -1,5 +1,4 @@
 /** Creates the runner for the control API's machines from environment variables. */
-
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, NodeSubnet } from '@skep/contract';

@@ -1,5 +1,4 @@
 /** Access to one AWS account in one region. The SDK is slow to load, so each client loads on first use. */
-
 import type { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { jsonOf } from '@skep/contract/unknown-values';
 import type * as z from 'zod';

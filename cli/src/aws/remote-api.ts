@@ -2,7 +2,6 @@
  * A connection to a deployment's control API. It keeps a tunnel open to the current instance, and provides a
  * client that uses the admin token from Secrets Manager.
  */
-
 import { type ApiClient, ApiError } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import { sleep } from '@skep/p2p-core/timing';

@@ -2,7 +2,6 @@
  * Starts and stops the control API as a child process. It gets its own process group, so Ctrl-C reaches only `skep`,
  * which can then stop it gracefully.
  */
-
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { jsonOf } from '@skep/contract/unknown-values';
@@ -44,7 +43,6 @@ const Ready = z.object({ url: z.url({ protocol: /^https?$/ }) });
 
 const READY_MS = 20_000;
 const EXIT_MS = 10_000;
-const MAX_READY_LINE_LENGTH = 65_536;
 
 /** Resolves when the control API is listening. On failure, kills it and rejects with `CliError`. */
 export async function startControlApi(
@@ -125,7 +123,7 @@ function readyLine(child: ChildProcess, { logFile }: ControlApiLaunch): Promise<
     const onData = (chunk: string) => {
       text += chunk;
       const end = text.indexOf('\n');
-      if (end < 0 && text.length < MAX_READY_LINE_LENGTH) return;
+      if (end < 0) return;
       child.stdout?.off('data', onData).resume();
       const ready = Ready.safeParse(jsonOf(text.slice(0, end)));
       if (!ready.success) return fail('printed unexpected output instead of its URL');

@@ -2,7 +2,6 @@
  * The daemon is the user's local control API. `skep up` starts it, and `skep down` stops it after the last
  * cluster. Its URL and token are in the state directory, where only the user can read them.
  */
-
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {

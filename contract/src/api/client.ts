@@ -1,5 +1,4 @@
 /** Typed clients, derived from endpoint tables. */
-
 import type * as z from 'zod';
 import { jsonOf } from '../unknown-values.ts';
 import { ApiError } from './api-error.ts';

@@ -1,5 +1,4 @@
 /** Reads the two secrets of a deployment from Secrets Manager. */
-
 import { GetSecretValueCommand, type SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import { jsonOf } from '@skep/contract/unknown-values';
 import * as z from 'zod';

@@ -4,7 +4,6 @@ import { fromBase64, toBase64, toHex } from '@skep/p2p-core/bytes';
 import { HostError } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { gone } from '../clusters/clusters.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
 import { decideRemoveTorrent, decideSetSettings } from '../decisions/torrents.ts';
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
@@ -31,6 +30,7 @@ const NO_STORAGE = 'This control API cannot store files. Use the process, docker
 
 export function createFileHandlers(
   components: HandlerComponents,
+  find: (name: string) => ClusterRecord,
   masterSecret: Uint8Array,
 ): Pick<Handlers, keyof typeof fileEndpoints> {
   const { host, clusters, liveness } = components;
@@ -38,11 +38,6 @@ export function createFileHandlers(
     components.seedbox ?? refuse('This control API has no seedbox. Start one with `skep ui`.');
   const gateway = () => components.gateway ?? refuse(NO_STORAGE);
   const uploads = () => components.uploads ?? refuse(NO_STORAGE);
-  const find = (name: string): ClusterRecord => {
-    const record = clusters.byName(name);
-    if (record === undefined) throw gone(name);
-    return record;
-  };
   const findWithoutMix = (name: string): ClusterRecord => {
     const record = find(name);
     if (record.about.spec.clients === undefined) return record;

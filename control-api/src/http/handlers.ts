@@ -165,7 +165,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
 
   return {
     ...createStudyHandlers(components.studies),
-    ...createFileHandlers(components, options.masterSecret),
+    ...createFileHandlers(components, find, options.masterSecret),
     ...createWatchHandlers(components, find),
     getMetrics: createMetricsHandler(components),
     async health() {

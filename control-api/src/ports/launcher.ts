@@ -146,3 +146,8 @@ export function machineRef(
   const token = toHex(compute.hash('sha256', new TextEncoder().encode(name)));
   return { clusterUid, slot, generation, attempt, token };
 }
+
+/** The error for a launch of a machine that has already been stopped. */
+export function calledOffError({ slot, generation }: MachineRef): LaunchError {
+  return new LaunchError('called-off', `${slot}@${generation} was stopped before it was launched`);
+}

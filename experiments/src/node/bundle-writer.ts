@@ -1,5 +1,4 @@
 /** Writes a run's bundle to a temporary folder and then renames it, so readers never see half a bundle. */
-
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundleFiles, type RunEvent, type RunRecord, type RunSample, studyFiles } from '@skep/contract';

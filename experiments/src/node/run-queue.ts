@@ -3,7 +3,6 @@
  * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
  * crash, it therefore knows every cluster that it must delete.
  */
-
 import { join } from 'node:path';
 import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';

@@ -1,5 +1,4 @@
 /** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
-
 import {
   type ClientName,
   type ClusterView,

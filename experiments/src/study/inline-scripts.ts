@@ -1,5 +1,4 @@
 /** Copies script files into a scenario, so that bundles, shards and the REST API need only its text. */
-
 import { scriptLanguage } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { type Document, isPair, parseDocument, visit, type YAMLMap } from 'yaml';

@@ -2,7 +2,6 @@
  * Reads EC2 events about stopped and terminated instances from an SQS queue that EventBridge fills. Events
  * can be late, duplicated, reordered or lost, so the launcher confirms each one by listing the instance.
  */
-
 import {
   DeleteMessageBatchCommand,
   type Message,

@@ -7,6 +7,7 @@
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import {
+  calledOffError,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
@@ -134,12 +135,7 @@ export class ComposeLauncher implements Launcher {
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
     const known = await this.#records.find(machine);
-    if (known?.kind === 'called-off') {
-      throw new LaunchError(
-        'called-off',
-        `${machine.slot}@${machine.generation} was stopped before it was launched`,
-      );
-    }
+    if (known?.kind === 'called-off') throw calledOffError(machine);
     if (known !== undefined) {
       const found = await this.#living(known);
       // An earlier launch picked this container but failed before it sent the configuration.

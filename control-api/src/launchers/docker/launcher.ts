@@ -10,7 +10,7 @@ import type { ClientSupport } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue } from '@skep/p2p-core/timing';
 import {
-  LaunchError,
+  calledOffError,
   type LaunchedMachine,
   type Launcher,
   type LaunchRequest,
@@ -147,12 +147,7 @@ export class DockerLauncher implements Launcher {
     const { listen, hasClients } = request.config;
     for (;;) {
       const found = await this.#engine.find(containerName(machine));
-      if (found?.labels[labels.calledOff] !== undefined) {
-        throw new LaunchError(
-          'called-off',
-          `${machine.slot}@${machine.generation} was stopped before it was launched`,
-        );
-      }
+      if (found?.labels[labels.calledOff] !== undefined) throw calledOffError(machine);
       if (found !== undefined && found.state !== 'created') {
         if (link !== undefined && isAlive(found.state)) await shapeLink(found.pid, listen.host, link);
         return this.#adopt(machine, found);

@@ -21,6 +21,7 @@ import {
 } from '@skep/p2p-core/process-identity';
 import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/p2p-core/timing';
 import {
+  calledOffError,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
@@ -120,12 +121,8 @@ export class ProcessLauncher implements Launcher {
       const { machine } = request;
       const known = this.#claim(machine);
       // If a process died while writing the claim, no other process can claim this token.
-      if (known === 'called-off' || (known === 'unreadable' && !this.#hasProcess(machine))) {
-        throw new LaunchError(
-          'called-off',
-          `${machine.slot}@${machine.generation} was stopped before it was launched`,
-        );
-      }
+      if (known === 'called-off' || (known === 'unreadable' && !this.#hasProcess(machine)))
+        throw calledOffError(machine);
       if (typeof known === 'object') return this.#adopt(machine, known);
       await this.#prepare(request);
       const claimed = await this.#starts.run(() => this.#spawn(machine));
