@@ -122,17 +122,6 @@ describe('DockerLauncher (needs a Docker engine)', { timeout: TEST_MS }, () => {
       expect(foldersOn(third.machine).split('\n')).toEqual(['3.1', 'slot']);
     }));
 
-  it('removes a disk whose folders are nested deeper than Docker can delete', () =>
-    inWorld(async (world) => {
-      const request = await requestFor(world);
-      await world.launcher.launch(request);
-      // Docker needs one file descriptor per level. The test machine allows 20,000.
-      const nest = `for (let level = 0; level < 21_000; level++) { fs.mkdirSync('d'); process.chdir('d'); }
-          fs.chmodSync('/data/d', 0);`;
-      docker('exec', containerName(request.machine), 'node', '--eval', nest);
-      // `inWorld` deletes the cluster and checks that no volume remains.
-    }));
-
   it('runs a machine with minimal privileges and keeps its join secret private', () =>
     inWorld(
       async (world) => {

@@ -4,7 +4,7 @@ import { DEFAULT_MEMORY_BYTES } from '@skep/p2p-core/memory-budget';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import type { ArchiveEntry } from './archive.ts';
-import { type Labels, labels, machineLabels, networkName } from './naming.ts';
+import { labels, machineLabels, networkName } from './naming.ts';
 
 export interface ContainerLimits {
   /** The node gets the same number as its memory budget. @default 512 MiB */
@@ -85,24 +85,6 @@ export function tombstoneOf(
     Image: image,
     Labels: { ...machineLabels(owner, machine), [labels.calledOff]: 'true' },
     HostConfig: { NetworkMode: 'none' },
-  };
-}
-
-/**
- * Returns the settings for a container that empties a volume. Docker itself cannot delete folders that are nested
- * deeper than its limit of open files, and a hostile node can create those.
- */
-export function cleanerOf(image: string, disk: string, withLabels: Labels): ContainerCreateOptions {
-  return {
-    Image: image,
-    Cmd: ['sh', '-c', `chmod -R u+rwx ${DISK_DIRECTORY}; find ${DISK_DIRECTORY} -mindepth 1 -delete`],
-    Labels: { ...withLabels },
-    HostConfig: {
-      NetworkMode: 'none',
-      Mounts: [{ Type: 'volume', Source: disk, Target: DISK_DIRECTORY }],
-      ReadonlyRootfs: true,
-      CapDrop: ['ALL'],
-    },
   };
 }
 

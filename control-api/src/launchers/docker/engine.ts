@@ -114,13 +114,6 @@ export class DockerEngine {
     await this.#ignoring([304], this.#docker.getContainer(id).start());
   }
 
-  /** Creates and starts a container, and waits until it exits. The container remains. */
-  async run(spec: Dockerode.ContainerCreateOptions): Promise<void> {
-    const container = await this.#request(this.#docker.createContainer(spec));
-    await this.#request(container.start());
-    await this.#request(container.wait());
-  }
-
   /** Sends SIGTERM, then SIGKILL after `graceMs`. Does nothing if the container is stopped or missing. */
   async stop(id: string, graceMs: number): Promise<void> {
     const seconds = Math.ceil(graceMs / 1000);

@@ -23,7 +23,6 @@ import { DockerAddresses, subnetOf } from './addresses.ts';
 import {
   type ContainerLimits,
   type ContainerParts,
-  cleanerOf,
   configFiles,
   containerOf,
   DISK_DIRECTORY,
@@ -247,12 +246,7 @@ export class DockerLauncher implements Launcher {
   }
 
   async forget(clusterUid: string): Promise<void> {
-    const withLabels = this.#ownerLabels(clusterUid);
-    await removeLabelled(this.#engine, withLabels).catch(async () => {
-      for (const disk of await this.#engine.volumes(withLabels))
-        await this.#engine.run(cleanerOf(this.#options.image, disk, withLabels));
-      await removeLabelled(this.#engine, withLabels);
-    });
+    await removeLabelled(this.#engine, this.#ownerLabels(clusterUid));
     const served = await this.#networks.get(clusterUid);
     this.#networks.delete(clusterUid);
     await served?.close();
