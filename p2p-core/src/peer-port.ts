@@ -43,10 +43,10 @@ export class PeerPort {
     this.#host = host;
     this.#transport = transport;
     this.dhtHost = withNetwork(host, {
-      bindUdp: async (local, onMessage, options) => {
+      bindUdp: async (local, onMessage) => {
         const socket = this.#socket;
         if (socket === undefined || local.host !== this.local.host || local.port !== this.local.port)
-          return host.net.bindUdp(local, onMessage, options);
+          return host.net.bindUdp(local, onMessage);
         this.#onDhtMessage = onMessage;
         return {
           local: socket.local,

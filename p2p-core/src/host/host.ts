@@ -112,7 +112,7 @@ export interface Network extends Partial<Uplink> {
    * Port 0 selects a free port, and `::` serves both address families. `message` is valid only during the
    * callback; copy it to keep it.
    */
-  bindUdp(local: Address, onMessage: UdpHandler, options?: UdpOptions): Promise<UdpSocket>;
+  bindUdp(local: Address, onMessage: UdpHandler): Promise<UdpSocket>;
   /**
    * Joins a multicast group on the interface with address `host`, or on all interfaces for `0.0.0.0` and
    * `::`. The socket sends on the same interfaces and also receives its own messages. Other programs may
@@ -131,22 +131,10 @@ export interface TcpListener {
 
 export type UdpHandler = (message: Uint8Array, from: Address) => void;
 
-export interface UdpOptions {
-  /** Enables `setKnownSenders`. */
-  readonly hasKnownSenders?: boolean;
-  /** Junk still reaches the callback, but it takes no room on a ShapedHost's link. */
-  readonly isJunk?: (message: Uint8Array) => boolean;
-}
-
 export interface UdpSocket {
   readonly local: Address;
   /** Sends a copy of `message`. Delivery is not guaranteed, and errors are not reported. */
   send(message: Uint8Array, to: Address): void;
-  /**
-   * Gives each of these senders its own receive buffer, so that a flood from others cannot displace their
-   * messages. It has an effect only on a real Host on Linux. It never rejects.
-   */
-  setKnownSenders?(senders: readonly Address[]): Promise<void>;
   close(): void;
 }
 

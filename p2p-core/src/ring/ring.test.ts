@@ -2,10 +2,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TcpListener } from '../host/index.ts';
 import { createNodeHost, type NodeHost } from '../host/node/index.ts';
-import { ShapedHost } from '../host/shaped/index.ts';
 import {
   type Authority,
   createRing,
@@ -168,36 +167,6 @@ describe('a ring on loopback', () => {
     await rings.get(last)!.leave();
     await rings.get(last)!.close();
     await rings.get(last)!.leave();
-  });
-
-  it.runIf(process.platform === 'linux')('hears a member while a stranger floods its port', async () => {
-    const ring = await startNode('a');
-    const member = await host.net.bindUdp(configuration.members[1]!.address, () => {});
-    const stranger = await host.net.bindUdp({ host: '127.0.0.1', port: 0 }, () => {});
-    await new Promise(setImmediate);
-    // The ring cannot read during this loop, so its socket's buffer overflows.
-    for (let count = 0; count < 20_000; count++) stranger.send(new Uint8Array(100), ring.local);
-    member.send(new Uint8Array(1_300), ring.local);
-    await vi.waitFor(() => expect(ring.status().dropped['too-long']).toBe(1), 5_000);
-  });
-
-  it('elects a leader on slow links during a flood from the addresses of its members', async () => {
-    const stranger = await host.net.bindUdp({ host: '127.0.0.1', port: 0 }, () => {});
-    for (const { slot, address } of configuration.members) {
-      const shaped = new ShapedHost(host, { link: { downBytesPerSecond: 20_000 } });
-      const options = { self: { slot, generation: 1 }, local: address, keys: keysOf(slot), configuration };
-      const ring = await createRing(
-        { host: shaped, authority: authorityOf(slot) },
-        { ...options, stateDirectory: join(stateDirectory, slot), timing, onEvent: () => {} },
-      );
-      ring.setAuthorityReachable(true);
-      rings.set(slot, ring);
-    }
-    const flood = setInterval(() => {
-      for (const ring of rings.values())
-        for (let count = 0; count < 20; count++) stranger.send(new Uint8Array(30), ring.local);
-    }, 2);
-    await vi.waitFor(() => expect(lease.term).toBeGreaterThan(0), 8_000).finally(() => clearInterval(flood));
   });
 
   it('drops and counts invalid datagrams', async () => {

@@ -168,12 +168,7 @@ class RingDriver implements Ring {
   }
 
   async start(): Promise<void> {
-    this.#socket = await this.#host.net.bindUdp(this.#options.local, (datagram) => this.#received(datagram), {
-      hasKnownSenders: true,
-      // A local program can send from any loopback address, so only the key identifies a member.
-      isJunk: (datagram) => typeof this.#codec.decode(datagram) === 'string',
-    });
-    this.#protectMembers();
+    this.#socket = await this.#host.net.bindUdp(this.#options.local, (datagram) => this.#received(datagram));
     this.#step({ type: 'wake' });
   }
 
@@ -186,7 +181,6 @@ class RingDriver implements Ring {
     checkKeys({ self: this.#options.self, configuration, keys });
     this.#configuration = configuration;
     this.#codec = createDatagramCodec(this.#host.compute, keys);
-    this.#protectMembers();
     this.#step({ type: 'configure', configuration });
   }
 
@@ -227,12 +221,6 @@ class RingDriver implements Ring {
     for (const deadline of this.#deadlines) deadline.cancel();
     for (const attempt of [...this.#attempts]) attempt.destroy();
     await this.#store.settled();
-  }
-
-  /** Any node can reach the ring's port. Its junk must not displace the members' messages. */
-  #protectMembers(): void {
-    const others = this.#configuration.members.filter(({ slot }) => slot !== this.#options.self.slot);
-    void this.#socket?.setKnownSenders?.(others.map(({ address }) => address));
   }
 
   #finishLeaving(): void {

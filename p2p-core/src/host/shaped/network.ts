@@ -73,9 +73,9 @@ export class ShapedNetwork implements Network {
     });
   }
 
-  async bindUdp(...[local, onMessage, options]: Parameters<Network['bindUdp']>): Promise<UdpSocket> {
-    const socket: ShapedUdp = new ShapedUdp(this.#shape, onMessage, options?.isJunk);
-    socket.bound(await this.#net.bindUdp(local, (message, from) => socket.arrived(message, from), options));
+  async bindUdp(...[local, onMessage]: Parameters<Network['bindUdp']>): Promise<UdpSocket> {
+    const socket: ShapedUdp = new ShapedUdp(this.#shape, onMessage);
+    socket.bound(await this.#net.bindUdp(local, (message, from) => socket.arrived(message, from)));
     return socket;
   }
 

@@ -1,5 +1,5 @@
 /** Applies bandwidth limits, delay, loss, duplication and reordering to UDP. */
-import type { Address, UdpOptions, UdpSocket } from '../host.ts';
+import type { Address, UdpSocket } from '../host.ts';
 import { datagramWireBytes, type Flow, type Link } from './link.ts';
 import type { Shape } from './shape.ts';
 
@@ -19,21 +19,15 @@ const LINE_BYTES = 8 * 2 ** 20;
 export class ShapedUdp implements UdpSocket {
   readonly #shape: Shape;
   readonly #onMessage: (message: Uint8Array, from: Address) => void;
-  readonly #isJunk: UdpOptions['isJunk'];
   readonly #up: DatagramQueue;
   readonly #down: DatagramQueue;
   #inner: UdpSocket | undefined;
   #lineBytes = 0;
   #isClosed = false;
 
-  constructor(
-    shape: Shape,
-    onMessage: (message: Uint8Array, from: Address) => void,
-    isJunk?: UdpOptions['isJunk'],
-  ) {
+  constructor(shape: Shape, onMessage: (message: Uint8Array, from: Address) => void) {
     this.#shape = shape;
     this.#onMessage = onMessage;
-    this.#isJunk = isJunk;
     this.#up = new DatagramQueue(shape.up, (message, to, atMs) => this.#leave(message, to, atMs));
     this.#down = new DatagramQueue(shape.down, (message, from) => {
       if (!this.#isClosed) shape.callGuarded(() => onMessage(message, from));
@@ -56,10 +50,6 @@ export class ShapedUdp implements UdpSocket {
     else if (!path.isCutOut) this.#leave(message.slice(), to, this.#shape.clock.now());
   }
 
-  async setKnownSenders(senders: readonly Address[]): Promise<void> {
-    await this.#inner?.setKnownSenders?.(senders);
-  }
-
   close(): void {
     this.#isClosed = true;
     this.#up.drop();
@@ -70,7 +60,7 @@ export class ShapedUdp implements UdpSocket {
   /** Handles an incoming datagram. `message` is valid only during the call. */
   arrived(message: Uint8Array, from: Address): void {
     if (this.#isClosed || this.#shape.pathOf(from.host).isCutIn) return;
-    if (this.#shape.down.isLimited && !this.#isJunk?.(message)) this.#down.push(message.slice(), from);
+    if (this.#shape.down.isLimited) this.#down.push(message.slice(), from);
     else this.#onMessage(message, from);
   }
 

@@ -1,5 +1,5 @@
 /** NodeHost's implementation of Network. */
-import { createSocket, type Socket, type SocketOptions } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { addressFamily, formatAddress, isLoopback } from '../../address.ts';
 import type {
@@ -15,7 +15,6 @@ import { HostError } from '../../host.ts';
 import type { Route } from '../../uplink.ts';
 import { hostErrorFrom } from '../errors.ts';
 import { defaultRoute } from './default-route.ts';
-import { KnownSenders } from './known-senders.ts';
 import { isMulticast, joinGroup, sendFromEach } from './multicast.ts';
 import { isPublic, refusePublicLookup } from './offline.ts';
 import { connectTcp, listenTcp, plainAddress, type TcpContext } from './tcp.ts';
@@ -24,7 +23,6 @@ import { connectTcp, listenTcp, plainAddress, type TcpContext } from './tcp.ts';
 const UDP_BUFFER_BYTES = 2 ** 20;
 
 type OnMessage = (message: Uint8Array, from: Address) => void;
-type Sharing = Pick<SocketOptions, 'reuseAddr' | 'reusePort'>;
 
 export class NodeNetwork implements Network {
   readonly #context: TcpContext;
@@ -40,14 +38,8 @@ export class NodeNetwork implements Network {
     return listenTcp(this.#context, local, accept);
   }
 
-  async bindUdp(local: Address, onMessage: OnMessage, { hasKnownSenders = false } = {}): Promise<UdpSocket> {
-    const exclusive = await this.#open(local, onMessage);
-    if (!hasKnownSenders || process.platform !== 'linux') return this.#wrap(exclusive);
-    // The first bind has proved that the port is free. Only the same user can share it through `reusePort`.
-    const bound = { host: local.host, port: exclusive.address().port };
-    exclusive.close();
-    const bind = () => this.#open(bound, onMessage, { reusePort: true });
-    return this.#wrap(await bind(), { known: new KnownSenders(bind) });
+  async bindUdp(local: Address, onMessage: OnMessage): Promise<UdpSocket> {
+    return this.#wrap(await this.#open(local, onMessage));
   }
 
   async joinMulticast(group: Address, host: string, onMessage: OnMessage): Promise<UdpSocket> {
@@ -69,15 +61,15 @@ export class NodeNetwork implements Network {
   }
 
   /** Opens a socket that passes its messages to `onMessage`. */
-  async #open(local: Address, onMessage: OnMessage, sharing: Sharing = {}): Promise<Socket> {
+  async #open(local: Address, onMessage: OnMessage, { reuseAddr = false } = {}): Promise<Socket> {
     const family = addressFamily(local.host);
     if (family === undefined)
       throw new HostError('address-unavailable', `${local.host} is not an IP literal; resolve names first`);
     const socket = createSocket({
       type: family === 4 ? 'udp4' : 'udp6',
       // A socket on `::` also serves IPv4, except in a multicast group, where each family has its own socket.
-      ipv6Only: family === 6 && (local.host !== '::' || sharing.reuseAddr === true),
-      ...sharing,
+      ipv6Only: family === 6 && (local.host !== '::' || reuseAddr),
+      reuseAddr,
       recvBufferSize: UDP_BUFFER_BYTES,
       sendBlockList: this.#context.blockList,
       // Addresses are IP literals. A synchronous lookup lets `send` transmit immediately.
@@ -109,10 +101,7 @@ export class NodeNetwork implements Network {
     return socket;
   }
 
-  #wrap(
-    socket: Socket,
-    { isGroup = false, known }: { isGroup?: boolean; known?: KnownSenders } = {},
-  ): UdpSocket {
+  #wrap(socket: Socket, { isGroup = false } = {}): UdpSocket {
     const address = socket.address();
     const family = address.family === 'IPv4' ? 4 : 6;
     let closed = false;
@@ -121,7 +110,6 @@ export class NodeNetwork implements Network {
       closed = true;
       this.#context.open.delete(entry);
       socket.close();
-      void known?.set([]);
     };
     const entry = { destroy: close };
     this.#context.open.add(entry);
@@ -135,7 +123,6 @@ export class NodeNetwork implements Network {
         if (!isGroup && this.#context.blockList !== undefined && isMulticast(to.host)) return;
         socket.send(Buffer.from(message), to.port, isMapped ? `::ffff:${to.host}` : to.host);
       },
-      ...(known && { setKnownSenders: (senders) => known.set(closed ? [] : senders) }),
       close,
     };
   }
