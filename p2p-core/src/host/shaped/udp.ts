@@ -9,8 +9,6 @@ const QUEUE_BYTES = 212_992;
 const QUEUE_SECONDS = 2.5;
 /** Even the slowest link queues a full-sized datagram. */
 const MIN_QUEUE_BYTES = 1_500;
-/** A remote host's share of one round. A larger datagram takes several rounds, as its fragments would. */
-const TURN_BYTES = 1_500;
 /** A reordered datagram waits for the path's delay a second time, and at least this long. */
 const MIN_REORDER_DELAY_MS = 5;
 /** Maximum bytes in flight per socket. Excess datagrams are dropped. */
@@ -95,22 +93,13 @@ interface Datagram {
   leftBytes: number;
 }
 
-/** The waiting datagrams of one remote host, oldest first. */
-interface HostQueue {
-  readonly datagrams: Datagram[];
-  bytes: number;
-}
-
-/**
- * Datagrams that wait for a link. Remote hosts take turns, and a full queue drops from the host with the most
- * bytes, as Linux's fq_codel does (RFC 8290, 4.1). One host's flood therefore cannot take the whole link.
- */
+/** Datagrams that wait for a link. A full queue drops new ones. */
 class DatagramQueue implements Flow {
   readonly isOwn = true;
   readonly #link: Link;
   readonly #crossed: (message: Uint8Array, address: Address, atMs: number) => void;
-  /** In the order of the hosts' next turns. */
-  readonly #hosts = new Map<string, HostQueue>();
+  /** Oldest first. */
+  #waiting: Datagram[] = [];
   /** The datagrams that end in the current chunk. Undefined between chunks. */
   #crossing: Datagram[] | undefined;
   #bytes = 0;
@@ -122,33 +111,16 @@ class DatagramQueue implements Flow {
 
   push(message: Uint8Array, address: Address): void {
     const wireBytes = datagramWireBytes(message.length);
-    const queue = this.#hosts.get(address.host) ?? { datagrams: [], bytes: 0 };
-    if (!this.#makeRoom(wireBytes, queue)) return;
-    queue.datagrams.push({ message, address, wireBytes, leftBytes: wireBytes });
-    queue.bytes += wireBytes;
-    this.#bytes += wireBytes;
-    this.#hosts.set(address.host, queue);
-    if (this.#crossing === undefined) this.#link.enter(this);
-  }
-
-  /** Drops the newest datagrams of hosts that have queued more than `own`. Returns whether `bytes` fit. */
-  #makeRoom(bytes: number, own: HostQueue): boolean {
     const timelyBytes = Math.max(MIN_QUEUE_BYTES, this.#link.bytesPerSecond * QUEUE_SECONDS);
-    while (this.#bytes + bytes > Math.min(QUEUE_BYTES, timelyBytes)) {
-      let largest = own;
-      for (const queue of this.#hosts.values()) if (queue.bytes > largest.bytes) largest = queue;
-      if (largest.bytes <= own.bytes + bytes) return false;
-      const { wireBytes, address } = largest.datagrams.pop()!;
-      largest.bytes -= wireBytes;
-      this.#bytes -= wireBytes;
-      if (largest.bytes === 0) this.#hosts.delete(address.host);
-    }
-    return true;
+    if (this.#bytes + wireBytes > Math.min(QUEUE_BYTES, timelyBytes)) return;
+    this.#waiting.push({ message, address, wireBytes, leftBytes: wireBytes });
+    this.#bytes += wireBytes;
+    if (this.#crossing === undefined) this.#link.enter(this);
   }
 
   drop(): void {
     this.#link.leave(this);
-    this.#hosts.clear();
+    this.#waiting = [];
     this.#crossing = undefined;
     this.#bytes = 0;
   }
@@ -156,21 +128,12 @@ class DatagramQueue implements Flow {
   begin(maxBytes: number): number {
     const crossing: Datagram[] = [];
     let bytes = 0;
-    // The loop also visits a host again after it has moved to the end of the map.
-    for (const [host, queue] of this.#hosts) {
-      const turnEnd = Math.min(maxBytes, bytes + TURN_BYTES);
-      while (bytes < turnEnd && queue.bytes > 0) {
-        const datagram = queue.datagrams[0]!;
-        const part = Math.min(datagram.leftBytes, turnEnd - bytes);
-        bytes += part;
-        datagram.leftBytes -= part;
-        if (datagram.leftBytes > 0) break;
-        queue.bytes -= datagram.wireBytes;
-        crossing.push(queue.datagrams.shift()!);
-      }
-      this.#hosts.delete(host);
-      if (queue.bytes > 0) this.#hosts.set(host, queue);
-      if (bytes === maxBytes) break;
+    while (bytes < maxBytes && this.#waiting.length > 0) {
+      const datagram = this.#waiting[0]!;
+      const part = Math.min(datagram.leftBytes, maxBytes - bytes);
+      bytes += part;
+      datagram.leftBytes -= part;
+      if (datagram.leftBytes === 0) crossing.push(this.#waiting.shift()!);
     }
     if (bytes > 0) this.#crossing = crossing;
     return bytes;
@@ -184,6 +147,6 @@ class DatagramQueue implements Flow {
       this.#crossed(message, address, atMs);
     }
     this.#crossing = undefined;
-    if (this.#hosts.size > 0) this.#link.enter(this);
+    if (this.#waiting.length > 0) this.#link.enter(this);
   }
 }

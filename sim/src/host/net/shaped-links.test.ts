@@ -171,34 +171,6 @@ describe('links', () => {
       expect(lastMs - startMs).toBeGreaterThan(2_000);
       expect(lastMs - startMs).toBeLessThan(3_000);
     }));
-
-  test.each([20, 1_200, 19_000])(
-    'a flood of %i-byte datagrams does not hold up another sender',
-    async (size) => {
-      await bench(async ({ world, a, b, now, pause }) => {
-        const delaysMs: number[] = [];
-        let sentMs = 0;
-        const receiver = await b.net.bindUdp({ host: B, port: 0 }, (_message, from) => {
-          if (from.host === A) delaysMs.push(now() - sentMs);
-        });
-        const sender = await a.net.bindUdp({ host: A, port: 0 }, () => undefined);
-        const c = world.createHost({ address: '10.9.9.9' });
-        const flooder = await c.net.bindUdp({ host: '10.9.9.9', port: 0 }, () => undefined);
-        b.setConditions({ link: { downBytesPerSecond: 8_000 } });
-        for (let step = 0; step < 200; step++) {
-          for (let bytes = 0; bytes < 4_000; bytes += size)
-            flooder.send(new Uint8Array(size), receiver.local);
-          if (step % 10 === 0) {
-            sentMs = now();
-            sender.send(new Uint8Array(300), receiver.local);
-          }
-          await pause(100);
-        }
-        expect(delaysMs).toHaveLength(20);
-        expect(Math.max(...delaysMs)).toBeLessThan(800);
-      });
-    },
-  );
 });
 
 describe('paths', () => {
