@@ -19,17 +19,6 @@ export interface Announce {
   readonly event: AnnounceEvent | undefined;
 }
 
-export interface AnnounceScheduleOptions {
-  /** Used if the tracker's response has no interval. Default 30 minutes. */
-  readonly defaultIntervalMs?: number;
-  /** Lower limit for the intervals that trackers request. Default 30 s. */
-  readonly shortestIntervalMs?: number;
-  /** Delay after the first round in which every tracker failed. Default 15 s. */
-  readonly firstRetryMs?: number;
-  /** Max retry delay, before jitter. Default 30 minutes. */
-  readonly maxRetryMs?: number;
-}
-
 interface Tracker {
   readonly url: string;
   /** The tracker has received `started`, or may have. */
@@ -38,12 +27,17 @@ interface Tracker {
   needsCompleted: boolean;
 }
 
+/** Used if the tracker's response has no interval. */
+const DEFAULT_INTERVAL_MS = 30 * 60_000;
+/** Limits for the intervals that trackers request. */
+const MIN_INTERVAL_MS = 30_000;
 const MAX_INTERVAL_MS = 24 * 3_600_000;
+/** The delay after a round in which every tracker failed, before jitter. */
+const retryBackoff = { firstMs: 15_000, maxMs: 30 * 60_000 };
 
 export class AnnounceSchedule {
   readonly #tiers: readonly Tracker[][];
   readonly #random: Random;
-  readonly #options: Required<AnnounceScheduleOptions>;
   /** Index in `#order()` of the next tracker to try. */
   #cursor = 0;
   #failedRounds = 0;
@@ -53,23 +47,12 @@ export class AnnounceSchedule {
   #finalAnnounces: { readonly tracker: Tracker; readonly event: AnnounceEvent }[] | undefined;
 
   /** The first announce is due at `now`. `random` is used for shuffling and jitter. */
-  constructor(
-    components: { readonly random: Random },
-    tiers: readonly (readonly string[])[],
-    now: number,
-    options: AnnounceScheduleOptions = {},
-  ) {
+  constructor(components: { readonly random: Random }, tiers: readonly (readonly string[])[], now: number) {
     this.#random = components.random;
     this.#tiers = tiers.map((tier) => {
       const trackers = tier.map((url) => ({ url, started: false, needsCompleted: false }));
       return shuffle(this.#random, trackers);
     });
-    this.#options = {
-      defaultIntervalMs: options.defaultIntervalMs ?? 30 * 60_000,
-      shortestIntervalMs: options.shortestIntervalMs ?? 30_000,
-      firstRetryMs: options.firstRetryMs ?? 15_000,
-      maxRetryMs: options.maxRetryMs ?? 30 * 60_000,
-    };
     this.#dueAt = now;
   }
 
@@ -111,9 +94,8 @@ export class AnnounceSchedule {
     this.#cursor = 0;
     this.#failedRounds = 0;
 
-    const { defaultIntervalMs, shortestIntervalMs } = this.#options;
-    const minIntervalMs = bounded(response.minIntervalMs ?? shortestIntervalMs, shortestIntervalMs);
-    const intervalMs = bounded(response.intervalMs ?? defaultIntervalMs, minIntervalMs);
+    const minIntervalMs = bounded(response.minIntervalMs ?? MIN_INTERVAL_MS, MIN_INTERVAL_MS);
+    const intervalMs = bounded(response.intervalMs ?? DEFAULT_INTERVAL_MS, minIntervalMs);
     // Send `completed` at once if the download finished while this announce was in flight.
     this.#dueAt = tracker.needsCompleted ? now : now + intervalMs;
   }
@@ -125,8 +107,7 @@ export class AnnounceSchedule {
     this.#cursor++;
     this.#dueAt = now;
     if (this.#cursor < this.#order().length) return;
-    const { firstRetryMs, maxRetryMs } = this.#options;
-    const pauseMs = backoffMs({ firstMs: firstRetryMs, maxMs: maxRetryMs }, this.#failedRounds);
+    const pauseMs = backoffMs(retryBackoff, this.#failedRounds);
     this.#cursor = 0;
     this.#failedRounds++;
     this.#dueAt = now + pauseMs * (0.75 + this.#random.float() / 2);

@@ -1,5 +1,5 @@
 /** Clients for HTTP and UDP trackers (BEP 3, 7, 12, 15, 23, 41, 48), and a small tracker. */
-export { type Announce, AnnounceSchedule, type AnnounceScheduleOptions } from './announce-schedule.ts';
+export { type Announce, AnnounceSchedule } from './announce-schedule.ts';
 export { parseAnnounceResponse } from './http-tracker.ts';
 export {
   type AnnounceEvent,

@@ -142,15 +142,14 @@ test('reports refusals, timeouts and warnings', async () => {
   fake.responses.set('c', { interval: 60, 'warning message': 'slow down', peers: '' });
   const outcomes: string[] = [];
   const { announcer } = announcerOn(fake, [['http://a/x'], ['http://b/x'], ['http://c/x']], {
-    timeoutMs: 5000,
     onOutcome: (url, outcome) =>
       outcomes.push(`${fake.now} ${url} ${'code' in outcome ? outcome.code : outcome.warning}`),
   });
-  await fake.runTo(5000);
+  await fake.runTo(45_000);
   expect(outcomes).toEqual([
     '0 http://a/x refused',
-    '5000 http://b/x unreachable',
-    '5000 http://c/x slow down',
+    '45000 http://b/x unreachable',
+    '45000 http://c/x slow down',
   ]);
   await announcer.stop();
 });

@@ -3,7 +3,7 @@
  */
 import { toHex } from '../../bytes.ts';
 import type { Address, Timer } from '../../host/host.ts';
-import { type Announce, AnnounceSchedule, type AnnounceScheduleOptions } from './announce-schedule.ts';
+import { type Announce, AnnounceSchedule } from './announce-schedule.ts';
 import { type AnnounceResponse, TrackerError } from './messages.ts';
 import { announce, isSupportedTracker, type TrackerHost } from './trackers.ts';
 
@@ -30,13 +30,10 @@ export interface TrackerAnnouncerOptions {
   readonly onOutcome?: (trackerUrl: string, outcome: AnnounceResponse | TrackerError) => void;
   /** See `CallOptions`. */
   readonly localHost?: string | undefined;
-  readonly peersWanted?: number;
-  readonly timeoutMs?: number;
-  readonly schedule?: AnnounceScheduleOptions;
 }
 
-const DEFAULT_PEERS_WANTED = 80;
-const DEFAULT_TIMEOUT_MS = 45_000;
+const PEERS_WANTED = 80;
+const TIMEOUT_MS = 45_000;
 /** Short, so that an unresponsive tracker does not delay shutdown. */
 const STOP_TIMEOUT_MS = 3000;
 
@@ -58,7 +55,7 @@ export class TrackerAnnouncer {
     const tiers = options.trackers
       .map((tier) => tier.filter(isSupportedTracker))
       .filter((tier) => tier.length > 0);
-    this.#schedule = new AnnounceSchedule(host, tiers, host.clock.now(), options.schedule);
+    this.#schedule = new AnnounceSchedule(host, tiers, host.clock.now());
     this.#arm();
   }
 
@@ -89,11 +86,7 @@ export class TrackerAnnouncer {
   }
 
   async #run(due: Announce): Promise<void> {
-    const outcome = await this.#announce(
-      due,
-      this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
-      this.#abort.signal,
-    );
+    const outcome = await this.#announce(due, TIMEOUT_MS, this.#abort.signal);
     if (this.#stopped !== undefined) return;
     const now = this.#host.clock.now();
     if (outcome instanceof TrackerError) this.#schedule.failed(due, now);
@@ -129,14 +122,14 @@ export class TrackerAnnouncer {
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<AnnounceResponse | TrackerError> {
-    const { infoHash, peerId, port, counts, localHost, peersWanted = DEFAULT_PEERS_WANTED } = this.#options;
+    const { infoHash, peerId, port, counts, localHost } = this.#options;
     const request = {
       ...counts(),
       infoHash,
       peerId,
       port,
       event: due.event,
-      peersWanted: due.event === 'stopped' ? 0 : peersWanted,
+      peersWanted: due.event === 'stopped' ? 0 : PEERS_WANTED,
       key: this.#key,
       trackerId: this.#trackerIds.get(due.url),
     };
