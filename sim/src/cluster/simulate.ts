@@ -16,8 +16,6 @@ export interface SimulationOptions extends Omit<ClusterWorldOptions, 'spec' | 'f
   readonly fleet?: FleetOptions | keyof typeof fleetPresets;
   /** Faults to inject. `atMs` counts from the moment when the cluster is first ready. */
   readonly faults?: readonly { readonly atMs: number; readonly fault: ClusterFault }[];
-  /** Records invariant violations and keeps running, instead of failing. @default false */
-  readonly continueOnViolation?: boolean;
 }
 
 export interface WaitOptions {
@@ -41,7 +39,7 @@ export class SimulationFailure extends Error {
 
 /** Starts a simulated cluster and waits until it is ready. Rejects with `SimulationFailure` if that fails. */
 export async function simulate(options: SimulationOptions): Promise<Simulation> {
-  const { cluster: spec = {}, fleet, faults = [], continueOnViolation: _, ...rest } = options;
+  const { cluster: spec = {}, fleet, faults = [], ...rest } = options;
   const cluster = await ClusterWorld.create({
     invariants: safetyInvariants(),
     ...rest,
@@ -116,9 +114,8 @@ export class Simulation {
   /** Advances virtual time. */
   async pass(forMs: number): Promise<void> {
     const { world, violations } = this.cluster;
-    const stops = this.#options.continueOnViolation !== true;
-    await world.run({ untilMs: world.nowMs + forMs, until: () => stops && violations.length > 0 });
-    if (stops) this.verify();
+    await world.run({ untilMs: world.nowMs + forMs, until: () => violations.length > 0 });
+    this.verify();
   }
 
   /** Advances time and polls `condition` until it is true. On timeout, rejects with `what` in the message. */

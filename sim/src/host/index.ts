@@ -1,7 +1,7 @@
 export { RandomStream } from '@skep/p2p-core/host';
 export type { Hashing } from './disk/digests.ts';
 export type { DiskOptions, SimDisk } from './disk/disk.ts';
-export { hardDisk, solidStateDisk } from './disk/disk.ts';
+export { hardDisk } from './disk/disk.ts';
 export type { RunOptions, RunResult } from './driver.ts';
 export type { FabricOptions } from './net/fabric.ts';
 export type { NatKind, NatOptions } from './net/nat.ts';

@@ -30,8 +30,6 @@ export interface SimWorldOptions {
   /** Random seed. The same seed repeats the run. */
   readonly seed: number | string;
   readonly network?: FabricOptions;
-  /** Duration of a DNS lookup. Default 20. */
-  readonly nameLookupMs?: number;
   /** Wall-clock time at the start, before clock skew. Default: 2026-01-01. */
   readonly startWallTimeMs?: number;
   /** How to hash synthetic content (see digests.ts). Default `modelled`. */
@@ -86,7 +84,6 @@ export class SimWorld {
     this.#networkWorld = {
       machineAt: (address) => this.#machines.get(address),
       addressesOf: (name) => (name === 'localhost' ? ['127.0.0.1'] : this.#names.get(name)),
-      nameLookupMs: options.nameLookupMs ?? 20,
       datagrams: new Datagrams({ ...components, paths, trace: this.#trace }),
     };
     const startWallTimeMs = options.startWallTimeMs ?? Date.UTC(2026, 0, 1);

@@ -58,7 +58,6 @@ export interface DhtStats extends DhtTraffic {
   readonly outstanding: number;
   /** Number of peers announced to this node. */
   readonly peersStored: number;
-  readonly infoHashesStored: number;
   readonly itemsStored: number;
 }
 
@@ -363,7 +362,6 @@ class SocketDht implements Dht {
       buckets: sum(({ table }) => table.bucketCount),
       outstanding: sum(({ outstanding }) => outstanding),
       peersStored: sum(({ peers }) => peers.peerCount),
-      infoHashesStored: sum(({ peers }) => peers.infoHashCount),
       itemsStored: items.count,
     };
   }

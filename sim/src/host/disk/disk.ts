@@ -32,9 +32,6 @@ const defaultDisk: DiskOptions = {};
 /** A 7,200 rpm hard disk. */
 export const hardDisk: DiskOptions = { latencyMs: 0.1, seekMs: 12, bytesPerSecond: 180e6 };
 
-/** A SATA solid-state disk. */
-export const solidStateDisk: DiskOptions = { latencyMs: 0.1, bytesPerSecond: 500e6 };
-
 /** The parts of the world that disks use. All disks share one instance. */
 export interface DiskWorld {
   readonly digests: Digests;

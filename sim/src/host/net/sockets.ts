@@ -16,11 +16,12 @@ import type { TcpComponents } from './tcp.ts';
 import { TcpEndpoint } from './tcp.ts';
 import { SimUdpSocket } from './udp.ts';
 
+const NAME_LOOKUP_MS = 20;
+
 /** The parts of the world that sockets use. */
 export interface NetworkWorld {
   machineAt(address: string): Machine | undefined;
   addressesOf(name: string): readonly string[] | undefined;
-  readonly nameLookupMs: number;
   readonly datagrams: Datagrams;
 }
 
@@ -104,7 +105,7 @@ export class SimNetwork implements Network {
     const { process } = this.#components;
     return process.promise((resolve, reject) => {
       const isLiteral = addressFamily(name) !== undefined;
-      process.later(isLiteral ? 0 : this.#networkWorld.nameLookupMs, () => {
+      process.later(isLiteral ? 0 : NAME_LOOKUP_MS, () => {
         const addresses = isLiteral ? [name] : this.#networkWorld.addressesOf(name);
         if (addresses !== undefined && addresses.length > 0) resolve(addresses);
         else reject(new HostError('name-not-found', `Cannot resolve ${name}. Check the name.`));
