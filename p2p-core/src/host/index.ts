@@ -1,6 +1,7 @@
 export * from './address.ts';
 export * from './conditions.ts';
 export * from './generate-file.ts';
+export * from './hash32.ts';
 export * from './host.ts';
 export * from './math.ts';
 export * from './merkle.ts';

@@ -2,6 +2,7 @@
  * Seeded random numbers. Each consumer has its own labelled stream, so an extra draw in one place does not
  * affect the others. The generator is sfc32 (Chris Doty-Humphrey, PractRand), seeded by splitmix32.
  */
+import { fnv1a } from './hash32.ts';
 import type { Random } from './host.ts';
 
 const TWO_TO_MINUS_53 = 2 ** -53;
@@ -68,10 +69,4 @@ function splitmix32(seed: number): () => number {
     mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
     return mixed ^ (mixed >>> 15);
   };
-}
-
-function fnv1a(text: string, basis: number): number {
-  let hash = basis;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  return hash;
 }

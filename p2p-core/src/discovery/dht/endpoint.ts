@@ -6,6 +6,7 @@
  * which is what one customer gets. The first 24 bits of a key identify the subnet: an IPv4 /24 or an IPv6 /48.
  */
 import { formatIp, parseIp } from '../../host/address.ts';
+import { mix } from '../../host/hash32.ts';
 import type { Address } from '../../host/host.ts';
 import { readWord, writeWord } from './node-id.ts';
 
@@ -69,14 +70,6 @@ export function isLocal(key: number): boolean {
   return (
     first === 10 || first === 127 || key >>> 20 === 0xac1 || key >>> 16 === 0xc0a8 || key >>> 16 === 0xa9fe
   );
-}
-
-/** The MurmurHash3 finalizer: every input bit affects every output bit. */
-export function mix(value: number): number {
-  let hash = value;
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return hash ^ (hash >>> 16);
 }
 
 function parseIpv4(host: string): number {

@@ -10,8 +10,10 @@
  * One limit applies per address and port. A higher one applies per IP address: many nodes may share an
  * address, but an attacker must not escape the limit by changing ports.
  */
+
+import { mix } from '../../host/hash32.ts';
 import type { Address, Random } from '../../host/host.ts';
-import { hostKeyOf, mix } from './endpoint.ts';
+import { hostKeyOf } from './endpoint.ts';
 
 const CELLS = 256;
 /**

@@ -8,6 +8,7 @@
  * By default, the simulator hashes this description instead of the bytes (see digests.ts). Synthetic content
  * must therefore travel from disk to disk as extents. A copy made with `bytes()` has a different digest.
  */
+import { fnv1a, mix } from '@skep/p2p-core/host';
 import type { DigestTable } from './digests.ts';
 
 export interface Extent {
@@ -105,9 +106,9 @@ export class SyntheticSource {
 
   /** Returns the 32-bit word at `index`: the index mixed with the MurmurHash3 finaliser (Appleby). */
   #word(index: number): number {
-    let word = mixed((index ^ this.#low) | 0);
-    word = mixed((word + Math.imul(Math.floor(index / 2 ** 32) + this.#high, 0x9e3779b1)) | 0);
-    return mixed(word ^ this.#last);
+    let word = mix((index ^ this.#low) | 0);
+    word = mix((word + Math.imul(Math.floor(index / 2 ** 32) + this.#high, 0x9e3779b1)) | 0);
+    return mix(word ^ this.#last);
   }
 }
 
@@ -263,16 +264,4 @@ export function joinSlices(slices: readonly Uint8Array[]): Uint8Array {
 
 function inverted(bytes: Uint8Array): Uint8Array {
   return bytes.map((byte) => byte ^ 0xff);
-}
-
-function mixed(word: number): number {
-  let bits = Math.imul(word ^ (word >>> 16), 0x85ebca6b);
-  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
-  return bits ^ (bits >>> 16);
-}
-
-function fnv1a(text: string, basis: number): number {
-  let hash = basis;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  return hash;
 }

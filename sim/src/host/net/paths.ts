@@ -5,7 +5,7 @@
  * Machines are identified by ordinal (creation order). Per-packet checks are cheap and need no per-pair
  * state.
  */
-import { RandomStream } from '@skep/p2p-core/host';
+import { mix, RandomStream } from '@skep/p2p-core/host';
 
 /**
  * One-way latency, in one of four forms:
@@ -172,10 +172,4 @@ function fractionOfPair(seed: number, one: number, other: number): number {
   const low = Math.min(one, other);
   const high = Math.max(one, other);
   return (mix(mix(seed ^ Math.imul(low + 1, 0x9e3779b1)) ^ Math.imul(high + 1, 0x85ebca77)) >>> 0) / 2 ** 32;
-}
-
-function mix(value: number): number {
-  let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return hash ^ (hash >>> 16);
 }
