@@ -35,6 +35,9 @@ export class CliError extends Error {
   }
 }
 
+/** An error for an invalid argument or option. */
+export const usageError = (message: string) => new CliError('usage', exitCodes.usage, message);
+
 export interface Failure {
   readonly code: string;
   readonly exitCode: number;

@@ -1,7 +1,6 @@
 /** Context values for the CDK app, from `--context KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
 import { InvalidArgumentError } from 'commander';
-import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { usageError } from '../failure.ts';
 import type { Architecture } from './cost/deployment-size.ts';
 
 export type AppContext = Readonly<Record<string, string>>;
@@ -38,7 +37,7 @@ export function costSettings(context: AppContext): {
 } {
   const { architecture = 'arm64', domain, cluster = 'true' } = context;
   if (architecture !== 'arm64' && architecture !== 'x86_64') {
-    throw new CliError('usage', exitCodes.usage, 'The architecture must be arm64 or x86_64.');
+    throw usageError('The architecture must be arm64 or x86_64.');
   }
   return { architecture, loadBalancer: domain !== undefined, hasCluster: cluster !== 'false' };
 }

@@ -11,7 +11,7 @@ import type { Context } from '../context.ts';
 import { saveClusterLogs } from '../daemon/cluster-logs.ts';
 import type { DemoContent } from '../demo/content.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError, describeFailure, isTransient } from '../failure.ts';
+import { CliError, describeFailure, isTransient, usageError } from '../failure.ts';
 import { until } from '../timing.ts';
 import type { AppContext } from './app-context.ts';
 import { type UploadedContent, uploadContent } from './content-upload.ts';
@@ -117,7 +117,7 @@ export class AwsSession {
     const { info } = metainfo;
     const [file, ...others] = info.files;
     if (file === undefined || others.length > 0) {
-      throw new CliError('usage', exitCodes.usage, 'On AWS, --content must be a single file.');
+      throw usageError('On AWS, --content must be a single file.');
     }
     this.#uploaded = await uploadContent(this.#deployment!.account, {
       bucket: this.#outputs!.BundlesBucket,

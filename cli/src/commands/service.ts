@@ -9,7 +9,7 @@ import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { CliError, usageError } from '../failure.ts';
 import { runService } from '../service/run.ts';
 import {
   publicAddresses,
@@ -177,7 +177,7 @@ function accountOf(env: Context['env'], { runAs }: InstallFlags): string {
   if (account !== undefined && spawnSync('id', ['--', account]).status === 0) return account;
   const problem =
     account === undefined ? 'The service needs an account' : `The account ${account} does not exist`;
-  throw new CliError('usage', exitCodes.usage, `${problem}. Choose one with --run-as.`);
+  throw usageError(`${problem}. Choose one with --run-as.`);
 }
 
 /** Makes user units start at boot. Asks only if needed, because the request may require root. */

@@ -7,7 +7,7 @@ import { type Command, Option } from 'commander';
 import { absolutePath, parseHttpUrl } from '../arguments.ts';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { CliError, usageError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
 import { readSharedApis } from './shared-apis.ts';
@@ -73,7 +73,7 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
     return connectTo(flags.api, token);
   }
   if (flags.tokenFile !== undefined) {
-    throw new CliError('usage', exitCodes.usage, '--token-file requires --api.');
+    throw usageError('--token-file requires --api.');
   }
   const [only] = known;
   if (only === undefined) {
@@ -84,9 +84,7 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
     );
   }
   if (known.length > 1) {
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
+    throw usageError(
       `${known.length} control APIs are running. Choose one with --api ${known.map(({ url }) => url).join(' or --api ')}.`,
     );
   }
@@ -174,9 +172,7 @@ export async function chooseCluster({ api }: Connection, name: string | undefine
   }
   if (clusters.length > 1) {
     const names = clusters.map((cluster) => cluster.name).join(', ');
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
+    throw usageError(
       `There are several clusters (${names}). Choose one with --cluster NAME (to delete one: \`skep down NAME\`).`,
     );
   }
@@ -192,7 +188,7 @@ function readToken(path: string): string {
   }
   const token = text.trim();
   if (!/^[\x21-\x7e]{1,1000}$/.test(token)) {
-    throw new CliError('usage', exitCodes.usage, `The file ${path} must contain a token and nothing else.`);
+    throw usageError(`The file ${path} must contain a token and nothing else.`);
   }
   return token;
 }

@@ -28,8 +28,7 @@ import {
 } from '@skep/p2p-core/process-identity';
 import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
-import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { type CliError, usageError } from '../failure.ts';
 import { builtFile } from '../programs.ts';
 import { RunnerChoice, runnerEnvironment } from '../runners/choice.ts';
 import { startControlApi, stopControlApi } from './control-api-process.ts';
@@ -177,13 +176,11 @@ function readRunner(directory: string): RunnerChoice | undefined {
 function otherRunner({ name, image, content = [], seedbox }: RunnerChoice): CliError {
   if (seedbox !== undefined) {
     const message = 'The seedbox is running with other network options. Run `skep ui --stop` first.';
-    return new CliError('usage', exitCodes.usage, message);
+    return usageError(message);
   }
   const paths = content.map((path) => ` with ${path}`).join('');
   const how = image === undefined ? `on the ${name} runner` : `as containers of ${image}${paths}`;
-  return new CliError(
-    'usage',
-    exitCodes.usage,
+  return usageError(
     `Your existing clusters run ${how}. Omit --runner, --image and --content, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
   );
 }

@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
-import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { usageError } from '../failure.ts';
 import { awsRunner } from './aws.ts';
 import { DEFAULT_IMAGE, dockerRunner } from './docker.ts';
 import { processRunner } from './process.ts';
@@ -37,7 +36,7 @@ export function withRunnerOptions(command: Command, use: Use): Command {
 export function chosenRunner<U extends Use>(use: U, { runner, image }: RunnerFlags): RunnerFor<U> {
   const chosen = runnersFor(use).find(({ name }) => runner === undefined || name === runner)!;
   if (image !== undefined && !chosen.usesImage) {
-    throw new CliError('usage', exitCodes.usage, '--image requires --runner docker.');
+    throw usageError('--image requires --runner docker.');
   }
   return chosen;
 }

@@ -2,8 +2,7 @@
 import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { HostAndPort } from '../arguments.ts';
-import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { usageError } from '../failure.ts';
 
 export const serviceKinds = ['ring', 'seedbox'] as const;
 export type ServiceKind = (typeof serviceKinds)[number];
@@ -27,22 +26,20 @@ export interface Service extends ServiceFlags {
   readonly nodes: number;
 }
 
-const usage = (message: string) => new CliError('usage', exitCodes.usage, message);
-
 /** Applies the defaults. Throws `CliError` if the options do not suit the kind of service. */
 export function serviceOf(kind: ServiceKind, flags: ServiceFlags): Service {
   const { address, dhtBootstrap, dht, lsd } = flags;
   const common = { kind, address, dhtBootstrap, dht, lsd };
   if (kind === 'seedbox') {
-    if (flags.nodes !== undefined) throw usage('--nodes applies only to a ring. Omit it.');
+    if (flags.nodes !== undefined) throw usageError('--nodes applies only to a ring. Omit it.');
     const { host = '0.0.0.0', port = 51413, apiPort = 7702 } = flags;
     requireOwn(host, ['0.0.0.0', '::', ...ownAddresses()]);
     requireApart(apiPort, 1, [port]);
     return { ...common, host, port, apiPort, nodes: 1 };
   }
   if (dhtBootstrap || !dht || !lsd)
-    throw usage('--dht-bootstrap, --no-dht and --no-lsd apply only to a seedbox. Omit them.');
-  if (address === undefined) throw usage('A ring needs a public address. Set it with --address.');
+    throw usageError('--dht-bootstrap, --no-dht and --no-lsd apply only to a seedbox. Omit them.');
+  if (address === undefined) throw usageError('A ring needs a public address. Set it with --address.');
   const { host = address, port = 6881, apiPort = 7701, nodes = 3 } = flags;
   // The nodes also contact each other at this address, so 0.0.0.0 is not possible.
   requireOwn(host, ownAddresses().filter(isIPv4));
@@ -56,13 +53,15 @@ const ownAddresses = () =>
 
 function requireOwn(host: string, own: readonly string[]): void {
   if (!own.includes(host))
-    throw usage(`The service cannot listen on ${host}. Set --host to one of ${own.join(', ')}.`);
+    throw usageError(`The service cannot listen on ${host}. Set --host to one of ${own.join(', ')}.`);
 }
 
 /** The nodes use `count` ports from each of `firstPorts` on. */
 function requireApart(apiPort: number, count: number, firstPorts: readonly number[]): void {
   if (firstPorts.some((first) => apiPort >= first && apiPort < first + count))
-    throw usage(`A node and the control API would both use port ${apiPort}. Change --port or --api-port.`);
+    throw usageError(
+      `A node and the control API would both use port ${apiPort}. Change --port or --api-port.`,
+    );
 }
 
 /** The arguments of `skep` that run the service. They include the defaults, so an upgrade moves no port. */

@@ -14,8 +14,7 @@ import { readBundle, StudyFolder } from '@skep/experiments/node';
 import { absolutePath } from '../arguments.ts';
 import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
-import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { usageError } from '../failure.ts';
 import { loadStudy, runnerIssues } from '../run/scenario-file.ts';
 import type { RunEstimate } from '../runners/estimates.ts';
 import { chosenRunner, type RunnerFlags, type RunnerFor } from '../runners/registry.ts';
@@ -50,8 +49,6 @@ export interface Assignment {
   readonly flags: RunFlags;
 }
 
-const refuse = (message: string) => new CliError('usage', exitCodes.usage, message);
-
 /** `source` is a scenario file, a bundle or a study's folder. Writes nothing. Rejects with `CliError`. */
 export async function assign(context: Context, source: string, given: RunFlags): Promise<Assignment> {
   const isFolder = existsSync(source) && statSync(source).isDirectory();
@@ -67,7 +64,8 @@ export async function assign(context: Context, source: string, given: RunFlags):
   });
   const names = study.variants.map(({ name }) => name);
   const unknown = patterns?.find((pattern) => !names.some((name) => matchesVariant(name, pattern)));
-  if (unknown !== undefined) throw refuse(`There is no variant ${unknown}. Choose from: ${names.join('; ')}`);
+  if (unknown !== undefined)
+    throw usageError(`There is no variant ${unknown}. Choose from: ${names.join('; ')}`);
 
   const picked = study.runs.filter(({ variant }) => isPicked(variant.name));
   const isSingle = study.runs.length === 1 && !isStudy && shard === undefined;
@@ -106,16 +104,18 @@ function requireCompatible(
   isSingle: boolean,
 ): void {
   if ((stack ?? region ?? profile) !== undefined && !runner.usesStack) {
-    throw refuse('--stack, --region and --profile require --runner aws.');
+    throw usageError('--stack, --region and --profile require --runner aws.');
   }
   if (trace !== undefined && !runner.hasTrace) {
-    throw refuse(`The ${runner.name} runner does not record traces. Remove --trace.`);
+    throw usageError(`The ${runner.name} runner does not record traces. Remove --trace.`);
   }
   if (trace !== undefined && !isSingle) {
-    throw refuse('A trace records only one run. Run the study first, then use skep run BUNDLE --trace FILE.');
+    throw usageError(
+      'A trace records only one run. Run the study first, then use skep run BUNDLE --trace FILE.',
+    );
   }
   if (jobs > 1 && runner.worker === undefined) {
-    throw refuse(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
+    throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
   }
 }
 

@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { CliError, usageError } from '../failure.ts';
 
 export interface Question {
   readonly text: string;
@@ -14,11 +14,7 @@ export interface Question {
 export async function confirm({ interrupts }: Context, { text, yes }: Question): Promise<void> {
   if (yes) return;
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) {
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      'Cannot ask for confirmation without a terminal. Use --yes to proceed.',
-    );
+    throw usageError('Cannot ask for confirmation without a terminal. Use --yes to proceed.');
   }
   const dialogue = createInterface({ input: process.stdin, output: process.stderr });
   try {

@@ -2,8 +2,8 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { usageError } from '../../failure.ts';
 import { readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface BlockFlags extends ClusterFlags {
@@ -36,7 +36,7 @@ async function block(context: Context, text: string, flags: BlockFlags): Promise
 }
 
 async function list(context: Context, flags: BlockFlags): Promise<undefined> {
-  if (flags.undo) throw new CliError('usage', exitCodes.usage, '--undo needs the torrent to unblock.');
+  if (flags.undo) throw usageError('--undo needs the torrent to unblock.');
   const connection = await connect(context, flags);
   const { name: cluster } = await chooseCluster(connection, flags.cluster);
   const blocked = await connection.api.listBlocked({ params: { cluster } });

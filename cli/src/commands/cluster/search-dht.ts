@@ -18,7 +18,7 @@ import {
 } from '@skep/p2p-core/search';
 import type { Context } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { countOf } from '../../terminal/format.ts';
 import { bootstrapNodes } from '../torrent/torrent-options.ts';
 import { checkNames } from '../torrent/torrent-source.ts';
@@ -75,11 +75,7 @@ async function crawl(
   const { signal } = context.interrupts;
   const bootstrap = bootstrapNodes(env, flags);
   if (bootstrap.length === 0)
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      'SKEP_OFFLINE disables the public DHT. Name a node with --dht-bootstrap.',
-    );
+    throw usageError('SKEP_OFFLINE disables the public DHT. Name a node with --dht-bootstrap.');
   checkNames(context, flags.dhtBootstrap, '--dht-bootstrap');
   output.note(
     `Searching the DHT for up to ${flags.timeout} s. This is slower than an index node and sees fewer torrents.`,

@@ -2,8 +2,7 @@
 import { basename, resolve } from 'node:path';
 import { Script, type SelfTestResult, scriptLimits } from '@skep/contract';
 import type { Files } from '@skep/p2p-core/host';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { usageError } from '../../failure.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
 export const SCRIPT_HELP = `
@@ -16,8 +15,7 @@ SKEP_GENERATION, SKEP_DATA, SKEP_ADDRESS, SKEP_PORT and SKEP_HEALTH_URL.
 export async function readScript(files: Files, path: string, limitMs: number): Promise<Script> {
   const source = new TextDecoder().decode(await files.read(resolve(path), scriptLimits.sourceBytes));
   const { data, error } = Script.safeParse({ file: basename(path), source, limitMs });
-  if (error !== undefined)
-    throw new CliError('usage', exitCodes.usage, `${path}: ${error.issues[0]?.message}`);
+  if (error !== undefined) throw usageError(`${path}: ${error.issues[0]?.message}`);
   return data;
 }
 

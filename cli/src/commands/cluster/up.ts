@@ -20,8 +20,8 @@ import {
 } from '../../daemon/connect.ts';
 import { ensureDaemon, stopDaemon } from '../../daemon/daemon.ts';
 import { deleteCluster } from '../../daemon/delete-cluster.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { usageError } from '../../failure.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../spec-file.ts';
 import { stateDirectory } from '../../state-directory.ts';
@@ -127,9 +127,7 @@ async function connectOrStart(context: Context, flags: UpFlags): Promise<Target>
   const { host, interrupts, env } = context;
   if (flags.api !== undefined || flags.tokenFile !== undefined) {
     if (flags.runner !== undefined || flags.image !== undefined || flags.content !== undefined) {
-      throw new CliError(
-        'usage',
-        exitCodes.usage,
+      throw usageError(
         '--runner, --image and --content cannot be used with --api, because that control API is already configured.',
       );
     }

@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { type Comparison, compareLines, type Difference } from '../../run/line-diff.ts';
 import { printable } from '../../terminal/format.ts';
 
@@ -52,11 +52,7 @@ async function diff({ output }: Context, a: string, b: string): Promise<number |
 function pairsOf(a: string, b: string): Pair[] {
   const [isBundleA, isBundleB] = [isDirectory(a), isDirectory(b)];
   if (isBundleA !== isBundleB) {
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      'Cannot compare a folder with a file. Use two traces or two bundles.',
-    );
+    throw usageError('Cannot compare a folder with a file. Use two traces or two bundles.');
   }
   if (!isBundleA) return [{ name: basename(a), a, b }];
   const { scenario, events, samples, run } = bundleFiles;

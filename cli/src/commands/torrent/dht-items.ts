@@ -19,9 +19,9 @@ import { decodeBencode, encodeBencode, textOf } from '@skep/p2p-core/wire';
 import { InvalidArgumentError } from 'commander';
 import type { Context } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { countOf, printable } from '../../terminal/format.ts';
-import { type SessionFlags, usageError, withDht } from './dht-session.ts';
+import { type SessionFlags, withDht } from './dht-session.ts';
 import { readTorrentSource } from './torrent-source.ts';
 
 export interface GetItemFlags extends SessionFlags {

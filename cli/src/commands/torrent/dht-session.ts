@@ -4,7 +4,7 @@ import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { addressFamily, formatAddress } from '@skep/p2p-core/host';
 import type { Context } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { aborted } from '../../timing.ts';
 import { bootstrapNodes, dhtNodesFile, type NodeFlags } from './torrent-options.ts';
 import { checkNames } from './torrent-source.ts';
@@ -25,8 +25,6 @@ export interface DhtSession {
   /** Like `attempt`, but also rejects if the time runs out. */
   run<T>(operation: Operation<T>): Promise<T>;
 }
-
-export const usageError = (message: string) => new CliError('usage', exitCodes.usage, message);
 
 /** Joins the DHT, calls `use` and leaves again. */
 export async function withDht<T>(

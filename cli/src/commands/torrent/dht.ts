@@ -12,11 +12,11 @@ import {
 } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { countOf } from '../../terminal/format.ts';
 import { aborted } from '../../timing.ts';
 import { type GetItemFlags, getItem, type PutItemFlags, parseSalt, putItem } from './dht-items.ts';
-import { type SessionFlags, usageError, withDht } from './dht-session.ts';
+import { type SessionFlags, withDht } from './dht-session.ts';
 import { resolveMutableMagnet } from './mutable-magnet.ts';
 import { parseIpLiteral } from './torrent-options.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';

@@ -9,7 +9,7 @@ import { absolutePath, collected, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { realPath } from '../../exact-names.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, describeFailure } from '../../failure.ts';
+import { CliError, describeFailure, usageError } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type Board, type BoardRow, createBoard } from '../../terminal/board.ts';
 import {
@@ -296,7 +296,7 @@ async function waitForContent(session: Session, download: Download): Promise<Tor
     }
     if (status.error?.code === 'content-exists') throw contentExistsError(status.error.message);
     if (status.error?.code === 'nothing-selected')
-      throw new CliError('usage', exitCodes.usage, `${status.error.message} ${someFilesOf(torrent)}`);
+      throw usageError(`${status.error.message} ${someFilesOf(torrent)}`);
     if (status.state === 'error') throw torrentFailure(status);
     if (host.clock.now() > giveUpAt)
       throw timeoutError(status, problems.describe(status), flags.timeout ?? 0);

@@ -3,8 +3,8 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { parseMutableLink, resolveMutableLink } from '@skep/p2p-core/discovery/dht';
 import type { Context } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
-import { type SessionFlags, usageError, withDht } from './dht-session.ts';
+import { CliError, usageError } from '../../failure.ts';
+import { type SessionFlags, withDht } from './dht-session.ts';
 import { isMutableLink } from './torrent-source.ts';
 
 const DEFAULT_TIMEOUT_SECONDS = 60;

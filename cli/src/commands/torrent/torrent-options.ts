@@ -14,8 +14,7 @@ import {
   parseTracker,
 } from '../../arguments.ts';
 import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { usageError } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';
@@ -123,7 +122,7 @@ export async function openNode(
   const foreign = flags.peer?.find((peer) => addressFamily(peer.host) === otherFamily);
   if (flags.transport === 'utp' && flags.host !== '::' && foreign !== undefined) {
     const message = `uTP cannot reach ${foreign.host} from ${flags.host}. Add --host :: to use both IP families.`;
-    throw new CliError('usage', exitCodes.usage, message);
+    throw usageError(message);
   }
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
   // Connect from --host, because trackers record the source address of an announce.

@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { collected, parseInteger, parseTracker } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { usageError } from '../../failure.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 
@@ -39,8 +39,7 @@ async function scrapeAll(
   const infoHash = infoHashOf(source);
   const own = source.kind === 'magnet' ? source.magnet.trackers : source.metainfo.trackers.flat();
   const urls = [...new Set([...(flags.tracker ?? []), ...own])];
-  if (urls.length === 0)
-    throw new CliError('usage', exitCodes.usage, 'The torrent names no tracker. Add one with --tracker.');
+  if (urls.length === 0) throw usageError('The torrent names no tracker. Add one with --tracker.');
   const options = { timeoutMs: flags.timeout * 1_000, signal: interrupts.signal };
   const trackers = await Promise.all(
     urls.map(async (url) => {

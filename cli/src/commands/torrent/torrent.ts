@@ -17,7 +17,7 @@ import { absolutePath, collected, parseHttpUrl, parsePieceLength, parseTracker }
 import type { Context, Perform } from '../../context.ts';
 import { realPath } from '../../exact-names.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { formatBytes, printable } from '../../terminal/format.ts';
 import type { Output } from '../../terminal/output.ts';
@@ -165,11 +165,7 @@ export async function createWithProgress(
 async function createTorrent(context: Context, path: string, flags: CreateFlags): Promise<undefined> {
   const { host, output } = context;
   if (flags.private && flags.tracker === undefined) {
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      'A private torrent needs a tracker to find peers. Add one with --tracker.',
-    );
+    throw usageError('A private torrent needs a tracker to find peers. Add one with --tracker.');
   }
   const file = await prepareOutput(host, path, flags);
   const leaveOut = await pathInside(host, path, file);
@@ -201,18 +197,10 @@ async function prepareOutput(host: Host, source: string, flags: CreateFlags): Pr
   const stat = await host.files.stat(file);
   // Saving replaces the name itself, which would destroy /dev/null or /dev/stdout.
   if ((stat && stat.kind !== 'file') || (await host.files.readLink(file).catch(() => false)))
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      `${file} is a link or not a regular file. Choose another output file with -o.`,
-    );
+    throw usageError(`${file} is a link or not a regular file. Choose another output file with -o.`);
   const isExisting = stat && (await host.files.stat(source));
   if (isExisting && realPath(file) === realPath(source))
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      `${file} is the file to share. Choose another output file with -o.`,
-    );
+    throw usageError(`${file} is the file to share. Choose another output file with -o.`);
   await host.files.makeDirectory(dirname(file));
   const trial = flags.force ? join(dirname(file), `.skep-${toHex(host.random.bytes(8))}`) : file;
   await createNew(host, trial, new Uint8Array());
