@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ApiClient, ApiError, type ClusterView, createApiClient, type Fetch } from '@skep/contract';
 import { type Host, HostError, type HttpInit } from '@skep/p2p-core/host';
-import { type Command, Option } from 'commander';
+import { Command, Option } from 'commander';
 import { absolutePath, parseHttpUrl } from '../arguments.ts';
 import type { Context } from '../context.ts';
-import { exitCodes } from '../exit-codes.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
 import { CliError, usageError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
@@ -15,6 +15,7 @@ import { readSharedApis } from './shared-apis.ts';
 export interface ApiFlags {
   readonly api?: string;
   readonly tokenFile?: string;
+  readonly json?: boolean;
 }
 
 export interface ClusterFlags extends ApiFlags {
@@ -45,11 +46,12 @@ export function withApiOptions(command: Command): Command {
     .option('--json', 'print the result as JSON');
 }
 
-/** Adds --cluster and the API options. */
-export function withClusterOptions(command: Command): Command {
-  return withApiOptions(
-    command.option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster'),
-  );
+/** Creates a command with --cluster and the API options. `help` comes before the list of exit statuses. */
+export function clusterCommand(name: string, help = ''): Command {
+  const command = new Command(name)
+    .option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster')
+    .addHelpText('after', help + EXIT_CODE_HELP);
+  return withApiOptions(command);
 }
 
 /** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. */
@@ -177,6 +179,12 @@ export async function chooseCluster({ api }: Connection, name: string | undefine
     );
   }
   return only;
+}
+
+/** Returns a client of the control API, and the name of the cluster that the flags select. */
+export async function connectToCluster(context: Context, flags: ClusterFlags) {
+  const connection = await connect(context, flags);
+  return { api: connection.api, cluster: (await chooseCluster(connection, flags.cluster)).name };
 }
 
 function readToken(path: string): string {

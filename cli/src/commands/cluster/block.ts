@@ -1,22 +1,19 @@
 import { toHex } from '@skep/p2p-core/bytes';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { Context, Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { usageError } from '../../failure.ts';
 import { readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface BlockFlags extends ClusterFlags {
-  readonly json?: boolean;
   readonly undo?: boolean;
 }
 
 export function blockCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('block'))
+  return clusterCommand('block')
     .description('Hide a torrent from searches, or list the hidden torrents')
     .argument('[torrent]', 'infohash, magnet link or .torrent file')
     .option('--undo', 'let searches find the torrent again')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string | undefined, flags: BlockFlags) =>
       perform(flags, (context) => (text === undefined ? list(context, flags) : block(context, text, flags))),
     );
@@ -25,9 +22,8 @@ export function blockCommand(perform: Perform): Command {
 async function block(context: Context, text: string, flags: BlockFlags): Promise<undefined> {
   const source = await readTorrentSource(context.host, text);
   const infoHash = toHex((source.kind === 'magnet' ? source.magnet : source.metainfo.info).infoHash);
-  const connection = await connect(context, flags);
-  const { name: cluster } = await chooseCluster(connection, flags.cluster);
-  await connection.api[flags.undo ? 'unblockTorrent' : 'blockTorrent']({ params: { cluster, infoHash } });
+  const { api, cluster } = await connectToCluster(context, flags);
+  await api[flags.undo ? 'unblockTorrent' : 'blockTorrent']({ params: { cluster, infoHash } });
   context.output.result({ infoHash, isBlocked: !flags.undo });
   context.output.line(
     flags.undo ? `Unblocked ${infoHash}.` : `Searches now hide ${infoHash}. Its peers keep sharing it.`,
@@ -37,9 +33,8 @@ async function block(context: Context, text: string, flags: BlockFlags): Promise
 
 async function list(context: Context, flags: BlockFlags): Promise<undefined> {
   if (flags.undo) throw usageError('--undo needs the torrent to unblock.');
-  const connection = await connect(context, flags);
-  const { name: cluster } = await chooseCluster(connection, flags.cluster);
-  const blocked = await connection.api.listBlocked({ params: { cluster } });
+  const { api, cluster } = await connectToCluster(context, flags);
+  const blocked = await api.listBlocked({ params: { cluster } });
   context.output.result(blocked);
   for (const line of blocked.length > 0 ? blocked : ['No torrent is blocked.']) context.output.line(line);
   return undefined;

@@ -10,7 +10,6 @@ import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { stateDirectory } from '../../state-directory.ts';
 
 interface DownFlags extends ApiFlags {
-  readonly json?: boolean;
   readonly timeout: number;
 }
 

@@ -1,16 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import { type ApiClient, type ClusterEvent, causesOf, mergedOrder, originOf } from '@skep/contract';
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { absolutePath, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { followEvents } from '../../daemon/event-stream.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { printable } from '../../terminal/format.ts';
 import type { Output } from '../../terminal/output.ts';
 
 interface EventsFlags extends ClusterFlags {
-  readonly json?: boolean;
   readonly follow?: boolean;
   readonly merged?: boolean;
   readonly svg?: string;
@@ -21,7 +19,7 @@ const PAGE_SIZE = 1_000;
 const MAX_DRAWN = 2_000;
 
 export function eventsCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('events'))
+  return clusterCommand('events')
     .description("Show a cluster's events (with --json, one object per line)")
     .option('-f, --follow', 'keep printing new events until Ctrl-C')
     .option(
@@ -40,15 +38,12 @@ export function eventsCommand(perform: Perform): Command {
         .argParser(absolutePath)
         .conflicts('follow'),
     )
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: EventsFlags) => perform(flags, (context) => showEvents(context, flags)));
 }
 
 async function showEvents(context: Context, flags: EventsFlags): Promise<undefined> {
   const { output, host, interrupts } = context;
-  const connection = await connect(context, flags);
-  const { api } = connection;
-  const { name: cluster } = await chooseCluster(connection, flags.cluster);
+  const { api, cluster } = await connectToCluster(context, flags);
   const after = flags.after ?? 0;
   if (flags.follow) {
     const { clock } = host;

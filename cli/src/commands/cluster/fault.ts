@@ -1,11 +1,11 @@
 /** `skep fault` injects a fault. Its subcommands list and cancel faults. */
 import { Fault, type FaultView } from '@skep/contract';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import * as yaml from 'yaml';
 import { parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
+import { exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
 import { readInputFile } from '../../input-file.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
@@ -26,19 +26,17 @@ The last four kinds require a \`network\` field in the cluster spec; \`network: 
 `;
 
 export function faultCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('fault'))
+  return clusterCommand('fault', FAULT_HELP)
     .description('Inject a fault, such as a crash or a network partition, or list or cancel faults')
     .argument('<fault>', "for example '{kind: pause, nodes: [peer-1], forMs: 5000}'")
-    .addHelpText('after', FAULT_HELP + EXIT_CODE_HELP)
     .enablePositionalOptions()
     .addCommand(listCommand(perform))
     .addCommand(cancelCommand(perform))
-    .action((text: string, flags: ClusterFlags & { json?: boolean }) =>
+    .action((text: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
         const body = await readFault(context, text);
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const view = await connection.api.injectFault({ params: { cluster }, body });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const view = await api.injectFault({ params: { cluster }, body });
         context.output.result(view);
         const end =
           view.state === 'active'
@@ -51,15 +49,13 @@ export function faultCommand(perform: Perform): Command {
 }
 
 function listCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('list'))
+  return clusterCommand('list')
     .description('List the faults of a cluster, newest first')
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((flags: ClusterFlags & { json?: boolean }) =>
+    .action((flags: ClusterFlags) =>
       perform(flags, async (context) => {
         const { output, host } = context;
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const views = await connection.api.listFaults({ params: { cluster } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const views = await api.listFaults({ params: { cluster } });
         output.result(views);
         if (views.length === 0) output.line('No faults. Inject one with `skep fault`.');
         else
@@ -74,15 +70,13 @@ function listCommand(perform: Perform): Command {
 }
 
 function cancelCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('cancel'))
+  return clusterCommand('cancel')
     .description('End a fault early')
     .argument('<id>', 'the id that `skep fault list` shows', parseInteger(1, 999_999_999))
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((id: number, flags: ClusterFlags & { json?: boolean }) =>
+    .action((id: number, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const view = await connection.api.cancelFault({ params: { cluster, fault: String(id) } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const view = await api.cancelFault({ params: { cluster, fault: String(id) } });
         context.output.result(view);
         context.output.line(`fault ${view.id} is ${view.state}`);
         return undefined;

@@ -1,12 +1,10 @@
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { printable } from '../../terminal/format.ts';
 
 interface LogsFlags extends ClusterFlags {
-  readonly json?: boolean;
   readonly tail: number;
   readonly generation?: number;
 }
@@ -14,7 +12,7 @@ interface LogsFlags extends ClusterFlags {
 const MAX_TAIL_BYTES = 4_194_304;
 
 export function logsCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('logs'))
+  return clusterCommand('logs')
     .description("Show the end of a node's log")
     .argument('<node>', 'node name, such as peer-1')
     .addOption(
@@ -27,13 +25,11 @@ export function logsCommand(perform: Perform): Command {
       'show the log of an earlier generation of this node',
       parseInteger(1, 1_000_000_000),
     )
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((slot: string, flags: LogsFlags) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const cluster = await chooseCluster(connection, flags.cluster);
-        const response = await connection.api.nodeLogs({
-          params: { cluster: cluster.name, slot },
+        const { api, cluster } = await connectToCluster(context, flags);
+        const response = await api.nodeLogs({
+          params: { cluster, slot },
           query: {
             tailBytes: flags.tail,
             ...(flags.generation === undefined ? {} : { generation: flags.generation }),

@@ -1,20 +1,17 @@
 /** `skep nodes add` and `skep nodes remove`. */
 import { Role } from '@skep/contract';
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 
 export function addNodeCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('add'))
+  return clusterCommand('add')
     .description('Add a node (bootstrap nodes join the ring one at a time)')
     .addOption(new Option('--role <role>', 'role of the new node').choices(Role.options).default('peer'))
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((flags: ClusterFlags & { json?: boolean; role: Role }) =>
+    .action((flags: ClusterFlags & { role: Role }) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const node = await connection.api.addNode({ params: { cluster }, body: { role: flags.role } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const node = await api.addNode({ params: { cluster }, body: { role: flags.role } });
         context.output.result(node);
         const votes =
           node.role === 'bootstrap'
@@ -27,15 +24,13 @@ export function addNodeCommand(perform: Perform): Command {
 }
 
 export function removeNodeCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('remove'))
+  return clusterCommand('remove')
     .description('Stop a node gracefully and remove its slot (bootstrap nodes leave the ring one at a time)')
     .argument('<node>', 'node name, such as bootstrap-4')
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((slot: string, flags: ClusterFlags & { json?: boolean }) =>
+    .action((slot: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const node = await connection.api.removeNode({ params: { cluster, slot } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const node = await api.removeNode({ params: { cluster, slot } });
         context.output.result(node);
         context.output.line(`Removing ${slot}. Watch the progress with \`skep events -f\`.`);
         return undefined;

@@ -1,9 +1,8 @@
 import type { NodeView } from '@skep/contract';
 import { formatAddress } from '@skep/p2p-core/host';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, chooseCluster, clusterCommand, connect } from '../../daemon/connect.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../terminal/format.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';
@@ -11,9 +10,8 @@ import { reputationCommand } from './reputation.ts';
 
 export function nodesCommand(perform: Perform): Command {
   return (
-    withClusterOptions(new Command('nodes'))
+    clusterCommand('nodes')
       .description('List, inspect, add, remove or redeploy the nodes of a cluster')
-      .addHelpText('after', EXIT_CODE_HELP)
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))
@@ -21,7 +19,7 @@ export function nodesCommand(perform: Perform): Command {
       .addCommand(redeployNodeCommand(perform))
       .addCommand(redeploymentsCommand(perform))
       .addCommand(reputationCommand(perform))
-      .action((flags: ClusterFlags & { json?: boolean }) =>
+      .action((flags: ClusterFlags) =>
         perform(flags, async (context) => {
           const cluster = await chooseCluster(await connect(context, flags), flags.cluster);
           context.output.result(cluster.nodes);

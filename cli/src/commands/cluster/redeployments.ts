@@ -1,27 +1,22 @@
 /** `skep nodes redeployments` lists and cancels redeployments. `skep nodes redeploy` requests one. */
 import type { RedeploymentTimes, RedeploymentView } from '@skep/contract';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
-
-type Flags = ClusterFlags & { json?: boolean };
 
 export function redeploymentsCommand(perform: Perform): Command {
   return (
-    withClusterOptions(new Command('redeployments'))
+    clusterCommand('redeployments')
       .description('List machine replacements, newest first, or cancel one')
-      .addHelpText('after', EXIT_CODE_HELP)
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(cancelCommand(perform))
-      .action((flags: Flags) =>
+      .action((flags: ClusterFlags) =>
         perform(flags, async (context) => {
           const { output, host } = context;
-          const connection = await connect(context, flags);
-          const { name: cluster } = await chooseCluster(connection, flags.cluster);
-          const views = await connection.api.listRedeployments({ params: { cluster } });
+          const { api, cluster } = await connectToCluster(context, flags);
+          const views = await api.listRedeployments({ params: { cluster } });
           output.result(views);
           if (views.length === 0) output.line('No redeployments.');
           else {
@@ -35,15 +30,13 @@ export function redeploymentsCommand(perform: Perform): Command {
 }
 
 function cancelCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('cancel'))
+  return clusterCommand('cancel')
     .description('Cancel an unfinished redeployment and leave the slot empty')
     .argument('<id>', 'redeployment id, such as bootstrap-2@3')
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((redeployment: string, flags: Flags) =>
+    .action((redeployment: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const view = await connection.api.cancelRedeployment({ params: { cluster, redeployment } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const view = await api.cancelRedeployment({ params: { cluster, redeployment } });
         context.output.result(view);
         context.output.line(
           view.state === 'cancelled'
@@ -56,15 +49,13 @@ function cancelCommand(perform: Perform): Command {
 }
 
 export function redeployNodeCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('redeploy'))
+  return clusterCommand('redeploy')
     .description("Replace a node's machine, stopping it first if it is running")
     .argument('<node>', 'node name, such as bootstrap-2')
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((slot: string, flags: Flags) =>
+    .action((slot: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        const view = await connection.api.redeployNode({ params: { cluster, slot } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const view = await api.redeployNode({ params: { cluster, slot } });
         context.output.result(view);
         context.output.line(
           `Redeployment ${view.id} has started (step: ${view.state}). Check its progress with \`skep nodes redeployments\`.`,

@@ -1,20 +1,17 @@
 import type { ReputationView } from '@skep/contract';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { countOf, formatBytes, formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
 export function reputationCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('reputation'))
+  return clusterCommand('reputation')
     .description('Show which peers a node trusts or has banned, and why')
     .argument('<node>', 'node name, such as peer-1')
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((slot: string, flags: ClusterFlags & { json?: boolean }) =>
+    .action((slot: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const connection = await connect(context, flags);
-        const cluster = await chooseCluster(connection, flags.cluster);
-        const view = await connection.api.getReputation({ params: { cluster: cluster.name, slot } });
+        const { api, cluster } = await connectToCluster(context, flags);
+        const view = await api.getReputation({ params: { cluster, slot } });
         context.output.result({ node: slot, ...view });
         for (const line of reputationLines(slot, view)) context.output.line(line);
         return undefined;

@@ -1,21 +1,19 @@
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
-import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { printable } from '../../terminal/format.ts';
 import type { DhtSearchFlags } from './search-dht.ts';
 import { printResults } from './search-results.ts';
 
 interface SearchFlags extends ClusterFlags, DhtSearchFlags {
   readonly dht?: boolean;
-  readonly json?: boolean;
   readonly node?: string;
   readonly page?: string;
 }
 
 export function searchCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('search'))
+  return clusterCommand('search')
     .description('Find torrents by words in their names and file names')
     .argument('<words...>', 'up to 8 words that must all match; the last may be the start of a word')
     .option('--node <node>', 'ask only this index node, such as index-2')
@@ -37,7 +35,6 @@ export function searchCommand(perform: Perform): Command {
         .implies({ dht: true }),
     )
     .option('--timeout <seconds>', 'with --dht, stop searching after this time', parseInteger(1, 86_400), 30)
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((words: string[], flags: SearchFlags) =>
       perform(flags, async (context) => {
         const search = flags.dht ? (await import('./search-dht.ts')).searchDht : searchCluster;
@@ -48,10 +45,9 @@ export function searchCommand(perform: Perform): Command {
 
 async function searchCluster(context: Context, words: string[], flags: SearchFlags): Promise<undefined> {
   const { output } = context;
-  const connection = await connect(context, flags);
-  const { name: cluster } = await chooseCluster(connection, flags.cluster);
+  const { api, cluster } = await connectToCluster(context, flags);
   const query = { q: words.join(' '), node: flags.node, page: flags.page };
-  const answer = await connection.api.search({ params: { cluster }, query });
+  const answer = await api.search({ params: { cluster }, query });
   output.result(answer);
   printResults(output, answer.results);
   if (answer.isPartial) output.note(`${answer.answeredBy.slot} is new, so some results may be missing.`);

@@ -20,7 +20,7 @@ export function statusCommand(perform: Perform): Command {
     .description('Show the leader and the node states of each cluster')
     .argument('[name]', 'show only this cluster')
     .addHelpText('after', EXIT_CODE_HELP)
-    .action((name: string | undefined, flags: ApiFlags & { json?: boolean }) =>
+    .action((name: string | undefined, flags: ApiFlags) =>
       perform(flags, async (context) => {
         if (flags.api === undefined) warnIfDiskIsFull(context);
         const connection = await connect(context, flags);

@@ -8,7 +8,7 @@ import {
   scriptLimits,
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { parseInteger } from '../../arguments.ts';
 import { resolveDeployment } from '../../aws/deployment.ts';
 import { type AwsFlags, withOptionalStack } from '../../aws/flags.ts';
@@ -18,10 +18,10 @@ import {
   type ClusterFlags,
   type Connection,
   chooseCluster,
+  clusterCommand,
   connect,
-  withClusterOptions,
 } from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
+import { exitCodes } from '../../exit-codes.ts';
 import { isTransient } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
@@ -31,7 +31,6 @@ import { readScript, SCRIPT_HELP, scriptLines } from './test-script.ts';
 interface TestFlags extends ClusterFlags, AwsFlags {
   /** Runs the tests through this AWS stack's Lambda function, without `skep aws connect`. */
   readonly stack?: string;
-  readonly json?: boolean;
   readonly timeout: number;
   readonly script?: string;
   readonly limit: number;
@@ -41,7 +40,7 @@ const checkNames = ['ring', 'dht', 'transfer', 'disk', 'clock'] as const satisfi
 const header = ['NODE', 'GEN', ...checkNames.map((name) => name.toUpperCase())];
 
 export function testCommand(perform: Perform): Command {
-  return withOptionalStack(withClusterOptions(new Command('test')))
+  return withOptionalStack(clusterCommand('test', CHECK_HELP + SCRIPT_HELP))
     .description('Run self-tests on every node: ring, DHT, transfer, disk and clock, or your own script')
     .option('--script <file>', 'run this .sh, .py or .ts file instead of the built-in checks')
     .option(
@@ -56,7 +55,6 @@ export function testCommand(perform: Perform): Command {
       parseInteger(1, 86_400),
       120,
     )
-    .addHelpText('after', CHECK_HELP + SCRIPT_HELP + EXIT_CODE_HELP)
     .action((flags: TestFlags) =>
       perform(flags, async (context) => {
         const { output } = context;

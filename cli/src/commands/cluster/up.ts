@@ -34,7 +34,6 @@ const REMOVAL_MS = 30_000;
 
 interface UpFlags extends ApiFlags, RunnerFlags {
   readonly content?: readonly string[];
-  readonly json?: boolean;
   readonly name?: string;
   readonly bootstrap?: number;
   readonly index?: number;
