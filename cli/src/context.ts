@@ -13,8 +13,8 @@ export interface Context {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** Resolves with the exit status. Undefined means 0. */
-export type Action = (context: Context) => Promise<number | undefined>;
+/** Resolves with the exit status. No value means 0. */
+export type Action = (context: Context) => Promise<number | undefined> | Promise<void>;
 
 /** Runs the action of a command. Never rejects. */
 export type Perform = (options: { readonly json?: boolean }, action: Action) => Promise<void>;

@@ -80,7 +80,6 @@ export function serviceCommand(perform: Perform): Command {
                 transport: 'both',
               });
         await runService(context, settings, { ...choice, apiPort });
-        return undefined;
       }),
   );
   return service;

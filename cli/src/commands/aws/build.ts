@@ -28,7 +28,7 @@ export function buildCommand(perform: Perform): Command {
     .action((flags: BuildFlags) => perform(flags, (context) => build(context, flags)));
 }
 
-async function build(context: Context, flags: BuildFlags): Promise<undefined> {
+async function build(context: Context, flags: BuildFlags): Promise<void> {
   const { host, output, interrupts } = context;
   const { account, stack } = await resolveDeployment(context, flags);
   const { BuildFunction, SourceHash } = await account.outputs(stack);
@@ -72,5 +72,4 @@ async function build(context: Context, flags: BuildFlags): Promise<undefined> {
       ? `The image is ${answer.image}`
       : `The build is running${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}. Use --wait to follow its log.`,
   );
-  return undefined;
 }

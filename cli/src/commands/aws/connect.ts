@@ -31,7 +31,7 @@ export function connectCommand(perform: Perform): Command {
     .action((flags: ConnectFlags) => perform(flags, (context) => runTunnel(context, flags)));
 }
 
-async function runTunnel(context: Context, flags: ConnectFlags): Promise<undefined> {
+async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   const { env, output, interrupts } = context;
   requireSessionManager(env.PATH ?? '');
   const deployment = await resolveDeployment(context, flags);
@@ -62,7 +62,6 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<undefin
       'Other skep commands can now use this API. Press Ctrl-C to disconnect; the cluster keeps running.',
     );
     await remote.hold(interrupts.signal);
-    return undefined;
   } finally {
     unshareApi(directory, 'connect', remote.url);
     await remote.close();

@@ -47,7 +47,6 @@ export function costCommand(perform: Perform): Command {
         context.output.result({ region: size.region, currency, prices: { compiled, source }, ...cost });
         context.output.line(`${spec.name} in ${size.region}`);
         for (const line of costLines(cost, priceTable)) context.output.line(line);
-        return undefined;
       }),
     );
 }

@@ -42,11 +42,7 @@ export function deployCommand(perform: Perform): Command {
     );
 }
 
-async function deploy(
-  context: Context,
-  specPath: string | undefined,
-  flags: DeployFlags,
-): Promise<undefined> {
+async function deploy(context: Context, specPath: string | undefined, flags: DeployFlags): Promise<void> {
   const { host, output } = context;
   // Report a missing CDK before asking for credentials or confirmation.
   findCdk();
@@ -79,7 +75,6 @@ async function deploy(
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
   report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost });
-  return undefined;
 }
 
 interface Report {

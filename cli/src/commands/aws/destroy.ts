@@ -30,7 +30,7 @@ export function destroyCommand(perform: Perform): Command {
     .action((flags: DestroyFlags) => perform(flags, (context) => destroy(context, flags)));
 }
 
-async function destroy(context: Context, flags: DestroyFlags): Promise<undefined> {
+async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
   const { host, env, output } = context;
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
@@ -68,5 +68,4 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<undefined
   output.line(
     `Destroyed ${stack} in ${formatDuration(tookMs)}. No resources with its tag remain in ${region}.`,
   );
-  return undefined;
 }

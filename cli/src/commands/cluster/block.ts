@@ -19,7 +19,7 @@ export function blockCommand(perform: Perform): Command {
     );
 }
 
-async function block(context: Context, text: string, flags: BlockFlags): Promise<undefined> {
+async function block(context: Context, text: string, flags: BlockFlags): Promise<void> {
   const source = await readTorrentSource(context.host, text);
   const infoHash = toHex((source.kind === 'magnet' ? source.magnet : source.metainfo.info).infoHash);
   const { api, cluster } = await connectToCluster(context, flags);
@@ -28,14 +28,12 @@ async function block(context: Context, text: string, flags: BlockFlags): Promise
   context.output.line(
     flags.undo ? `Unblocked ${infoHash}.` : `Searches now hide ${infoHash}. Its peers keep sharing it.`,
   );
-  return undefined;
 }
 
-async function list(context: Context, flags: BlockFlags): Promise<undefined> {
+async function list(context: Context, flags: BlockFlags): Promise<void> {
   if (flags.undo) throw usageError('--undo needs the torrent to unblock.');
   const { api, cluster } = await connectToCluster(context, flags);
   const blocked = await api.listBlocked({ params: { cluster } });
   context.output.result(blocked);
   for (const line of blocked.length > 0 ? blocked : ['No torrent is blocked.']) context.output.line(line);
-  return undefined;
 }

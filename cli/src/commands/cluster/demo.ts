@@ -52,7 +52,7 @@ With --runner aws, the demo deploys a temporary stack and destroys it afterwards
 Add --stack to run it as a separate cluster in an existing deployment.
 `;
 
-async function demonstrate(context: Context, flags: DemoFlags): Promise<undefined> {
+async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
   const { host, output, interrupts } = context;
   const contentPath = requireContent(flags.content ?? process.execPath);
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
@@ -77,7 +77,6 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<undefine
       'The demo succeeded: every download was verified, and the cluster replaced its failed nodes.',
     );
     if (!flags.exit) await stayUp(context, stage, signal);
-    return undefined;
   } catch (error) {
     board.settle();
     failure = describeFailure(error);

@@ -52,7 +52,6 @@ export function downCommand(perform: Perform): Command {
               : `The control API keeps running and continues ${studies}.`,
           );
         }
-        return undefined;
       }),
     );
 }

@@ -41,7 +41,7 @@ export function eventsCommand(perform: Perform): Command {
     .action((flags: EventsFlags) => perform(flags, (context) => showEvents(context, flags)));
 }
 
-async function showEvents(context: Context, flags: EventsFlags): Promise<undefined> {
+async function showEvents(context: Context, flags: EventsFlags): Promise<void> {
   const { output, host, interrupts } = context;
   const { api, cluster } = await connectToCluster(context, flags);
   const after = flags.after ?? 0;
@@ -49,7 +49,7 @@ async function showEvents(context: Context, flags: EventsFlags): Promise<undefin
     const { clock } = host;
     const onEvent = (event: ClusterEvent) => show(output, event);
     await followEvents({ api, cluster, clock, signal: interrupts.signal, after, onEvent });
-    return undefined;
+    return;
   }
   if (flags.svg !== undefined) {
     await drawEvents(api, cluster, flags.after, flags.svg);
@@ -67,7 +67,6 @@ async function showEvents(context: Context, flags: EventsFlags): Promise<undefin
   } else {
     for await (const event of eventsAfter(api, cluster, after)) show(output, event);
   }
-  return undefined;
 }
 
 function show(output: Output, event: ClusterEvent): void {

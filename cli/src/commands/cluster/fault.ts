@@ -43,7 +43,6 @@ export function faultCommand(perform: Perform): Command {
             ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`skep fault cancel ${view.id}\`.`
             : 'Watch the effects with `skep events -f`.';
         context.output.line(`Injected fault ${view.id} (${describe(view)}). ${end}`);
-        return undefined;
       }),
     );
 }
@@ -64,7 +63,6 @@ function listCommand(perform: Perform): Command {
             views.map((view) => rowOf(view, host.clock.wallTime())),
           ))
             output.line(line);
-        return undefined;
       }),
     );
 }
@@ -79,7 +77,6 @@ function cancelCommand(perform: Perform): Command {
         const view = await api.cancelFault({ params: { cluster, fault: String(id) } });
         context.output.result(view);
         context.output.line(`fault ${view.id} is ${view.state}`);
-        return undefined;
       }),
     );
 }

@@ -14,7 +14,6 @@ export function killCommand(perform: Perform): Command {
         context.output.line(
           `Killed ${slot} (generation ${node.generation}). Watch the effects with \`skep events -f\`.`,
         );
-        return undefined;
       }),
     );
 }

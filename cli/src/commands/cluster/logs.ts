@@ -38,7 +38,6 @@ export function logsCommand(perform: Perform): Command {
         const log = await response.text();
         context.output.result({ node: slot, log });
         for (const line of log.replace(/\n$/, '').split('\n')) context.output.line(printable(line));
-        return undefined;
       }),
     );
 }

@@ -18,7 +18,6 @@ export function addNodeCommand(perform: Perform): Command {
             ? " It can vote once it is serving and has the ring's configuration."
             : '';
         context.output.line(`Launching ${node.slot}.${votes} Watch the progress with \`skep events -f\`.`);
-        return undefined;
       }),
     );
 }
@@ -33,7 +32,6 @@ export function removeNodeCommand(perform: Perform): Command {
         const node = await api.removeNode({ params: { cluster, slot } });
         context.output.result(node);
         context.output.line(`Removing ${slot}. Watch the progress with \`skep events -f\`.`);
-        return undefined;
       }),
     );
 }

@@ -25,7 +25,6 @@ export function nodesCommand(perform: Perform): Command {
           context.output.result(cluster.nodes);
           const rows = cluster.nodes.map(rowOf);
           for (const line of formatTable(header, rows)) context.output.line(line);
-          return undefined;
         }),
       )
   );

@@ -23,7 +23,7 @@ export function playgroundCommand(perform: Perform): Command {
           output.result({ url });
           output.line(`The playground is at ${url} until you press Ctrl-C.`);
           await aborted(interrupts.signal);
-          return undefined;
+          return;
         }
         const files = playgroundFiles();
         mkdirSync(flags.build, { recursive: true });
@@ -31,7 +31,6 @@ export function playgroundCommand(perform: Perform): Command {
         output.result({ folder: flags.build, files: [...files.keys()] });
         output.line(`Wrote the playground to ${printable(flags.build)}.`);
         output.line('Open its index.html in a browser, or copy the folder to any web server.');
-        return undefined;
       }),
     );
 }

@@ -23,7 +23,6 @@ export function redeploymentsCommand(perform: Perform): Command {
             const rows = views.map((view) => rowOf(view, host.clock.wallTime()));
             for (const line of formatTable(header, rows)) output.line(line);
           }
-          return undefined;
         }),
       )
   );
@@ -43,7 +42,6 @@ function cancelCommand(perform: Perform): Command {
             ? `Cancelled ${view.id}. To fill the slot again, run \`skep nodes redeploy ${view.slot}\`.`
             : `${view.id} is already ${view.state}.`,
         );
-        return undefined;
       }),
     );
 }
@@ -60,7 +58,6 @@ export function redeployNodeCommand(perform: Perform): Command {
         context.output.line(
           `Redeployment ${view.id} has started (step: ${view.state}). Check its progress with \`skep nodes redeployments\`.`,
         );
-        return undefined;
       }),
     );
 }

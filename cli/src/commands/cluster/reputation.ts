@@ -14,7 +14,6 @@ export function reputationCommand(perform: Perform): Command {
         const view = await api.getReputation({ params: { cluster, slot } });
         context.output.result({ node: slot, ...view });
         for (const line of reputationLines(slot, view)) context.output.line(line);
-        return undefined;
       }),
     );
 }

@@ -31,11 +31,7 @@ export interface DhtSearchFlags {
 }
 
 /** Prints the matches. An interrupt ends the crawl, and the matches so far are still printed. */
-export async function searchDht(
-  context: Context,
-  words: string[],
-  flags: DhtSearchFlags,
-): Promise<undefined> {
+export async function searchDht(context: Context, words: string[], flags: DhtSearchFlags): Promise<void> {
   const { output, interrupts } = context;
   const query = words.join(' ');
   checkQuery(query);
@@ -54,7 +50,6 @@ export async function searchDht(
     interrupts.signal.throwIfAborted();
     if (!dht.isFinished) output.note('The time ran out. To see more of the DHT, increase --timeout.');
   });
-  return undefined;
 }
 
 /** Rejects a bad query before the user has waited for a crawl. */

@@ -43,7 +43,7 @@ export function searchCommand(perform: Perform): Command {
     );
 }
 
-async function searchCluster(context: Context, words: string[], flags: SearchFlags): Promise<undefined> {
+async function searchCluster(context: Context, words: string[], flags: SearchFlags): Promise<void> {
   const { output } = context;
   const { api, cluster } = await connectToCluster(context, flags);
   const query = { q: words.join(' '), node: flags.node, page: flags.page };
@@ -52,5 +52,4 @@ async function searchCluster(context: Context, words: string[], flags: SearchFla
   printResults(output, answer.results);
   if (answer.isPartial) output.note(`${answer.answeredBy.slot} is new, so some results may be missing.`);
   if (answer.nextPage) output.note(`For older results, add --page ${printable(answer.nextPage)}`);
-  return undefined;
 }

@@ -40,7 +40,6 @@ export function statusCommand(perform: Perform): Command {
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
         }
-        return undefined;
       }),
     );
 }

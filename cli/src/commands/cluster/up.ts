@@ -76,7 +76,6 @@ export function upCommand(perform: Perform): Command {
         context.output.line(`Cluster ${name} is up: ${countOf(cluster.nodes.length, 'node')} serving`);
         context.output.line(`control API  ${connection.url}`);
         context.output.line(`dashboard    ${page}`);
-        return undefined;
       }),
     );
 }

@@ -41,7 +41,7 @@ export function parseSalt(text: string): Uint8Array {
   return salt;
 }
 
-export async function getItem(context: Context, name: string, flags: GetItemFlags): Promise<undefined> {
+export async function getItem(context: Context, name: string, flags: GetItemFlags): Promise<void> {
   const key = itemKeyOf(name, flags.salt);
   const item = await withDht(context, flags, ({ dht, run }) =>
     run<DhtItem | undefined>((done) => dht.getItem(key, done)),
@@ -55,7 +55,6 @@ export async function getItem(context: Context, name: string, flags: GetItemFlag
   context.output.result(fields);
   const text = fields.text ?? fields.infoHash ?? new TextDecoder().decode(item.value);
   context.output.line(text.replace(/[^\t\n]+/g, printable));
-  return undefined;
 }
 
 function itemKeyOf(name: string, salt: Uint8Array | undefined): ItemKey {
@@ -70,7 +69,7 @@ function itemKeyOf(name: string, salt: Uint8Array | undefined): ItemKey {
   return key;
 }
 
-export async function putItem(context: Context, text: string, flags: PutItemFlags): Promise<undefined> {
+export async function putItem(context: Context, text: string, flags: PutItemFlags): Promise<void> {
   const { salt } = flags;
   if (flags.key === undefined && (salt !== undefined || flags.seq !== undefined || flags.torrent))
     throw usageError('--salt, --seq and --torrent need a signed item. Add --key.');
@@ -100,7 +99,6 @@ export async function putItem(context: Context, text: string, flags: PutItemFlag
   context.output.note(`${countOf(accepted, 'node')} stored ${version}. Put it again every hour to keep it.`);
   if (!flags.torrent && /^magnet:|\.torrent$/i.test(text))
     context.output.note('Skep stored this as a text. To publish a torrent, add --torrent and --key.');
-  return undefined;
 }
 
 /** Throws CliError if `value` must not replace `old`. libtorrent confirms a put even if it keeps its own value. */

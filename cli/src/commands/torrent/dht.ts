@@ -79,7 +79,7 @@ export function dhtCommand(perform: Perform): Command {
   return dht;
 }
 
-async function lookUp(context: Context, torrent: string, flags: LookupFlags): Promise<undefined> {
+async function lookUp(context: Context, torrent: string, flags: LookupFlags): Promise<void> {
   const { host, output } = context;
   const source = await readTorrentSource(host, await resolveMutableMagnet(context, torrent, flags));
   if (source.kind === 'metainfo' && source.metainfo.info.private)
@@ -100,13 +100,12 @@ async function lookUp(context: Context, torrent: string, flags: LookupFlags): Pr
     if (outcome === undefined) output.note('The time ran out. To find more peers, increase --timeout.');
     else if (peers.length === 0) output.note('The DHT knows no peers for this torrent.');
   });
-  return undefined;
 }
 
 async function pingNode(
   { host, output, interrupts }: Context,
   { host: name, port }: HostAndPort,
-): Promise<undefined> {
+): Promise<void> {
   const [ip = name] = await host.net.resolve(name);
   const address = formatAddress({ host: ip, port });
   if (host.net.isBlocked?.(ip))
@@ -132,5 +131,4 @@ async function pingNode(
   output.line(`${address} answered in ${roundTripMs} ms. Its id is ${id}.`);
   if (!isIdValid) output.line('That id does not match its address (BEP 42).');
   if (seenAs !== undefined) output.line(`It sees this computer as ${seenAs}.`);
-  return undefined;
 }

@@ -162,7 +162,7 @@ export async function createWithProgress(
   }
 }
 
-async function createTorrent(context: Context, path: string, flags: CreateFlags): Promise<undefined> {
+async function createTorrent(context: Context, path: string, flags: CreateFlags): Promise<void> {
   const { host, output } = context;
   if (flags.private && flags.tracker === undefined) {
     throw usageError('A private torrent needs a tracker to find peers. Add one with --tracker.');
@@ -179,7 +179,6 @@ async function createTorrent(context: Context, path: string, flags: CreateFlags)
   output.line(printable(file));
   printInfoHashes(output, summary);
   output.line(`magnet    ${summary.magnet}`);
-  return undefined;
 }
 
 /** A slash at the end means a folder, which need not exist. */
@@ -241,7 +240,7 @@ function warnIfInside(file: string | undefined): string[] {
   ];
 }
 
-async function showTorrent({ host, output, interrupts }: Context, text: string): Promise<undefined> {
+async function showTorrent({ host, output, interrupts }: Context, text: string): Promise<void> {
   const source = await readTorrentSource(host, text, { signal: interrupts.signal });
   if (source.kind === 'magnet') {
     const { displayName, trackers, webSeeds = [], selection, peers, warnings } = source.magnet;
@@ -262,7 +261,7 @@ async function showTorrent({ host, output, interrupts }: Context, text: string):
     for (const tracker of trackers) output.line(`tracker   ${printable(tracker)}`);
     for (const url of webSeeds) output.line(`web seed  ${printable(url)}`);
     for (const peer of peers) output.line(`peer      ${formatAddress(peer)}`);
-    return undefined;
+    return;
   }
   const { metainfo } = source;
   const { info } = metainfo;
@@ -287,7 +286,6 @@ async function showTorrent({ host, output, interrupts }: Context, text: string):
   for (const file of files) output.line(`  ${formatBytes(file.length).padStart(9)}  ${printable(file.path)}`);
   if (info.links.length > 0) output.line(`links     ${info.links.length}`);
   for (const { path, target } of info.links) output.line(`  ${printable(path)} -> ${printable(target)}`);
-  return undefined;
 }
 
 /** `infoHash` has the 20 bytes that peers use, also for a v2 torrent. */

@@ -35,7 +35,7 @@ export function trackerCommand(perform: Perform): Command {
     .action((flags: TrackerFlags) => perform(flags, (context) => serve(context, flags)));
 }
 
-async function serve({ host, output, interrupts }: Context, flags: TrackerFlags): Promise<undefined> {
+async function serve({ host, output, interrupts }: Context, flags: TrackerFlags): Promise<void> {
   const sources =
     flags.allow && (await Promise.all(flags.allow.map((text) => readTorrentSource(host, text))));
   const tracker = await startTracker(
@@ -58,5 +58,4 @@ async function serve({ host, output, interrupts }: Context, flags: TrackerFlags)
   await tracker.close();
   if (!output.json)
     output.note(`Stopped. It knew ${countOf(peers, 'peer')} of ${countOf(torrents, 'torrent')}.`);
-  return undefined;
 }

@@ -58,7 +58,6 @@ export function uiCommand(perform: Perform): Command {
         const directory = join(stateDirectory(context.env), 'ui');
         const setsNetwork = networkFlags.some((name) => command.getOptionValueSource(name) === 'cli');
         await (flags.stop ? stop(context, directory) : start(context, directory, flags, setsNetwork));
-        return undefined;
       }),
     );
 }
