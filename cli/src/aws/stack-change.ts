@@ -6,16 +6,15 @@ import { createBoard } from '../terminal/board.ts';
 import { runCdk } from './cdk.ts';
 import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
+import type { TargetDeployment } from './deployment.ts';
 
 /** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
 export const STACK_ID = 'Skep';
 
 export interface StackChange {
   readonly args: readonly string[];
-  readonly stack: string;
+  readonly deployment: TargetDeployment;
   readonly account: string;
-  readonly region: string;
-  readonly profile: string | undefined;
   /** Context values for the CDK app. */
   readonly context: Readonly<Record<string, string>>;
 }
@@ -23,7 +22,8 @@ export interface StackChange {
 /** Resolves when CloudFormation is done. Rejects with `CliError`, or `Interrupted` after the CDK exits. */
 export async function changeStack(context: Context, change: StackChange): Promise<void> {
   const { host, output, interrupts, env } = context;
-  const { stack, account, region, profile } = change;
+  const { account, deployment } = change;
+  const { stack, region, profile } = deployment;
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const logFile = join(stateDirectory(env), 'deployments', `${stack}.log`);
   let progress = noProgress;

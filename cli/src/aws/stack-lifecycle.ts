@@ -40,10 +40,8 @@ export async function deployStack(
         ...['deploy', STACK_ID, '--require-approval', 'never', '--progress', 'events'],
         ...['--outputs-file', outputsFile],
       ],
-      stack,
+      deployment,
       account,
-      region,
-      profile,
       context: { ...more.context, stack, expiresAt },
     });
     const written: unknown = JSON.parse(readFileSync(outputsFile, 'utf8'));
@@ -67,13 +65,11 @@ export async function destroyStack(
   context: Context,
   { deployment, account, ...more }: DestroyOptions,
 ): Promise<Leftovers> {
-  const { stack, region, profile } = deployment;
+  const { stack } = deployment;
   await changeStack(context, {
     args: ['destroy', STACK_ID, '--force', '--progress', 'events'],
-    stack,
+    deployment,
     account,
-    region,
-    profile,
     context: { stack },
   });
   const left = await waitForCleanup(context, deployment, more);

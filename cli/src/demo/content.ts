@@ -16,19 +16,10 @@ export interface DemoContent {
   readonly sha256: string;
 }
 
-export interface ReadContentOptions {
-  readonly onProgress: (doneBytes: number, totalBytes: number) => void;
-  readonly signal: AbortSignal;
-}
-
 /** Rejects with `MetainfoError` or `HostError` if the content is empty, or changes while it is read. */
-export async function readContent(
-  host: Host,
-  path: string,
-  { onProgress, signal }: ReadContentOptions,
-): Promise<DemoContent> {
-  const realPath = realPathOf(path);
-  const metainfo = await createMetainfo(host, realPath, { createdBy: 'Skep', onProgress, signal });
+export async function readContent(host: Host, path: string, signal: AbortSignal): Promise<DemoContent> {
+  const realPath = requireContent(path);
+  const metainfo = await createMetainfo(host, realPath, { createdBy: 'Skep', signal });
   const contentRoot = dirname(realPath);
   const { files, length } = metainfo.info;
   const content = await host.payload.openContent({ root: contentRoot, files, readOnly: true });
@@ -38,11 +29,6 @@ export async function readContent(
   } finally {
     await content.close();
   }
-}
-
-/** Resolves symbolic links. Throws `CliError` if the path does not exist. */
-export function requireContent(path: string): string {
-  return realPathOf(path);
 }
 
 /** Throws `CliError` unless the path is world-readable. Nodes in containers run as another user. */
@@ -56,8 +42,8 @@ export function requireReadable(path: string): void {
   );
 }
 
-/** A Host does not follow symbolic links to content, so resolve them first. */
-function realPathOf(path: string): string {
+/** Resolves symbolic links, which a Host does not follow. Throws `CliError` if the path does not exist. */
+export function requireContent(path: string): string {
   try {
     return realpathSync(path);
   } catch {

@@ -156,10 +156,7 @@ export class Demo {
 
   async #prepareContent(): Promise<DemoContent> {
     const { host, signal } = this.#parts;
-    const content = await readContent(host, this.#options.contentPath, {
-      signal,
-      onProgress: () => undefined,
-    });
+    const content = await readContent(host, this.#options.contentPath, signal);
     const { info } = content.metainfo;
     // One copy per leech: `peers - 1` initial leeches, plus the leech that joins later.
     this.#offered = await this.#stage.offer(content, this.#options.peers);
