@@ -38,6 +38,9 @@ export class CliError extends Error {
 /** An error for an invalid argument or option. */
 export const usageError = (message: string) => new CliError('usage', exitCodes.usage, message);
 
+/** An error for a missing file, cluster, stack or DHT item. */
+export const notFoundError = (message: string) => new CliError('not-found', exitCodes.notFound, message);
+
 export interface Failure {
   readonly code: string;
   readonly exitCode: number;

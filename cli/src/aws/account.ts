@@ -3,7 +3,7 @@ import type { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { jsonOf } from '@skep/contract/unknown-values';
 import type * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { CliError, notFoundError } from '../failure.ts';
 import { callAws } from './aws-failure.ts';
 import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
@@ -77,9 +77,7 @@ export class AwsAccount {
   async outputs(stack: string): Promise<StackOutputs> {
     const found = await this.#describe(stack);
     if (found === undefined) {
-      throw new CliError(
-        'not-found',
-        exitCodes.notFound,
+      throw notFoundError(
         `There is no stack ${stack} in ${await this.region()}. Check --stack and --region, or create it with \`skep aws deploy\`.`,
       );
     }

@@ -9,7 +9,7 @@ import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
-import { CliError, usageError } from '../failure.ts';
+import { CliError, notFoundError, usageError } from '../failure.ts';
 import { runService } from '../service/run.ts';
 import {
   publicAddresses,
@@ -167,7 +167,7 @@ function installedUnit(env: Context['env'], kind: ServiceKind, { user = false }:
   const path = unitPath(kind, user, env);
   if (existsSync(path)) return path;
   const advice = `${user ? 'Omit' : 'Add'} --user, or run \`skep service install ${kind}\`.`;
-  throw new CliError('not-found', exitCodes.notFound, `${path} does not exist. ${advice}`);
+  throw notFoundError(`${path} does not exist. ${advice}`);
 }
 
 /** A service faces the internet, so it runs as root only on request. */

@@ -7,7 +7,7 @@ import { Command, Option } from 'commander';
 import { absolutePath, parseHttpUrl } from '../arguments.ts';
 import type { Context } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
-import { CliError, usageError } from '../failure.ts';
+import { CliError, notFoundError, usageError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
 import { readSharedApis } from './shared-apis.ts';
@@ -170,7 +170,7 @@ export async function chooseCluster({ api }: Connection, name: string | undefine
   const clusters = await api.listClusters({});
   const [only] = clusters;
   if (only === undefined) {
-    throw new CliError('not-found', exitCodes.notFound, 'There is no cluster. Create one with `skep up`.');
+    throw notFoundError('There is no cluster. Create one with `skep up`.');
   }
   if (clusters.length > 1) {
     const names = clusters.map((cluster) => cluster.name).join(', ');
@@ -192,7 +192,7 @@ function readToken(path: string): string {
   try {
     text = readFileSync(path, 'utf8');
   } catch {
-    throw new CliError('not-found', exitCodes.notFound, `The token file ${path} cannot be read.`);
+    throw notFoundError(`The token file ${path} cannot be read.`);
   }
   const token = text.trim();
   if (!/^[\x21-\x7e]{1,1000}$/.test(token)) {

@@ -5,7 +5,7 @@ import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { CliError, notFoundError } from '../failure.ts';
 import { formatBytes } from '../terminal/format.ts';
 
 export interface DemoContent {
@@ -47,7 +47,7 @@ export function requireContent(path: string): string {
   try {
     return realpathSync(path);
   } catch {
-    throw new CliError('not-found', exitCodes.notFound, `There is no file or folder ${path}.`);
+    throw notFoundError(`There is no file or folder ${path}.`);
   }
 }
 

@@ -6,7 +6,7 @@ import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
 import { destroyStack } from '../../aws/stack-lifecycle.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, notFoundError } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration } from '../../terminal/format.ts';
@@ -38,9 +38,7 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
   const found = await account.stack(stack);
   if (found === undefined) {
     forgetDeployment(stateDirectory(env), stack);
-    throw new CliError(
-      'not-found',
-      exitCodes.notFound,
+    throw notFoundError(
       `There is no stack ${stack} in ${region} (account ${identity.account}). Check --stack, --region and --profile.`,
     );
   }

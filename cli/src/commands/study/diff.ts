@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import { notFoundError, usageError } from '../../failure.ts';
 import { type Comparison, compareLines, type Difference } from '../../run/line-diff.ts';
 import { printable } from '../../terminal/format.ts';
 
@@ -65,8 +65,7 @@ function pairsOf(a: string, b: string): Pair[] {
 
 function isDirectory(path: string): boolean {
   const stat = statSync(path, { throwIfNoEntry: false });
-  if (stat === undefined)
-    throw new CliError('not-found', exitCodes.notFound, `There is no trace or bundle ${path}.`);
+  if (stat === undefined) throw notFoundError(`There is no trace or bundle ${path}.`);
   return stat.isDirectory();
 }
 

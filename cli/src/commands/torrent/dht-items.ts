@@ -19,7 +19,7 @@ import { decodeBencode, encodeBencode, textOf } from '@skep/p2p-core/wire';
 import { InvalidArgumentError } from 'commander';
 import type { Context } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import { CliError, notFoundError, usageError } from '../../failure.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { readTorrentSource } from './torrent-source.ts';
@@ -49,7 +49,7 @@ export async function getItem(context: Context, name: string, flags: GetItemFlag
   if (item === undefined) {
     const message =
       'The DHT has no such item. Items expire after about two hours. For a signed item, check --salt.';
-    throw new CliError('not-found', exitCodes.notFound, message);
+    throw notFoundError(message);
   }
   const fields = describe(context, item);
   context.output.result(fields);

@@ -3,7 +3,7 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { parseMutableLink, resolveMutableLink } from '@skep/p2p-core/discovery/dht';
 import type { Context } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import { CliError, notFoundError, usageError } from '../../failure.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { isMutableLink } from './torrent-source.ts';
 
@@ -32,7 +32,7 @@ export async function resolveMutableMagnet(
   if (infoHash === undefined) {
     const message =
       'The DHT has no torrent under this key. Entries expire, so ask the publisher to put it again.';
-    throw new CliError('not-found', exitCodes.notFound, message);
+    throw notFoundError(message);
   }
   context.output.note(`The link now points to ${toHex(infoHash)}.`);
   return text.replace(/magnet:\?/i, `magnet:?xt=urn:btih:${toHex(infoHash)}&`);
