@@ -54,13 +54,12 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
-import { createControlApi, createPages, EngineError } from '@skep/control-api';
+import { createControlApi, createPages, EngineError, Heartbeat, Orders } from '@skep/control-api';
 import { StudyService } from '@skep/experiments/node';
 import { formatAddress, HostError, type HttpHandler } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { version } from '@skep/p2p-core/version';
 import { builtFile } from './built-file.ts';
-import { DeploymentTasks } from './deployment-tasks.ts';
 import { addressIn, stateDirectoryIn } from './environment.ts';
 import { openFiles } from './files.ts';
 import { openHome } from './home.ts';
@@ -187,8 +186,13 @@ async function main(): Promise<void> {
   await api.start();
   await studies?.start();
   started.resolve();
-  const tasks = new DeploymentTasks({ host, store, api }, { adminToken, version, onError: log });
-  if (home.isShared) tasks.start();
+  // On AWS, write a heartbeat for the Lambda functions and execute their orders.
+  const { clock } = host;
+  const tasks = [
+    new Heartbeat({ clock, store }, { version, onError: log, onReturn: () => api.refresh() }),
+    new Orders({ clock, store, client }, { onError: log }),
+  ];
+  if (home.isShared) for (const task of tasks) task.start();
   const following = runner.follow?.(client);
 
   let isShuttingDown = false;
@@ -196,7 +200,7 @@ async function main(): Promise<void> {
     if (isShuttingDown) return;
     isShuttingDown = true;
     log(`shutting down: ${why}`);
-    tasks.stop();
+    for (const task of tasks) task.stop();
     following?.stop();
     await studies?.stop();
     const left = await api.deleteEphemeralClusters(SHUTDOWN_TIMEOUT_MS);
