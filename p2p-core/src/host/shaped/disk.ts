@@ -68,6 +68,15 @@ export class DiskShape {
     return promise.finally(() => signal.removeEventListener('abort', cancel));
   }
 
+  /** Calls `write` after the time it takes to transfer `bytes`, or rejects with an injected error about `what`. */
+  async write<T>(what: string, bytes: number, write: () => Promise<T>): Promise<T> {
+    if (this.isPlain) return write();
+    const error = this.#drawWriteError(what);
+    await this.moved(error === undefined ? bytes : 0);
+    if (error !== undefined) throw error;
+    return write();
+  }
+
   /** Counts from `startMs` and not from now, so that late timers do not lower the rate. */
   #runWaiting(startMs: number): void {
     this.#isBusy = true;
@@ -88,7 +97,7 @@ export class DiskShape {
   }
 
   /** Returns the error to inject into a write, if any. Call it once per write. */
-  drawWriteError(what: string): HostError | undefined {
+  #drawWriteError(what: string): HostError | undefined {
     if (this.#conditions.full)
       return new HostError('disk-full', `${what}: no space left on the disk; free some and try again`);
     return this.#draw(this.#conditions.writeErrorRate) ? ioError('writing', what) : undefined;

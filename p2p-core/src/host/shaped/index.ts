@@ -1,22 +1,11 @@
 import { memoryBudget } from '../../memory-budget.ts';
 import type { Conditions } from '../conditions.ts';
 import { HeldMemory } from '../held-memory.ts';
-import type {
-  Clock,
-  Compute,
-  Databases,
-  Files,
-  Host,
-  Http,
-  Network,
-  Payload,
-  Random,
-  Timer,
-} from '../host.ts';
+import type { Clock, Compute, Databases, Files, Host, Http, Network, Payload, Random } from '../host.ts';
 import { ShapedHttp } from './http.ts';
 import { ShapedNetwork } from './network.ts';
 import { Shape } from './shape.ts';
-import { ShapedDatabases, ShapedFiles, ShapedPayload } from './storage.ts';
+import { ShapedFiles, shapedDatabases, shapedPayload } from './storage.ts';
 
 /**
  * Wraps a Host and applies network, clock and disk conditions, which can change at any time. It uses the
@@ -36,16 +25,21 @@ export class ShapedHost implements Host {
 
   /** Throws RangeError if a condition is out of range. `memoryBytes` is the number that `createNode` gets. */
   constructor(host: Host, conditions: Conditions = {}, memoryBytes?: number) {
+    const { clock } = host;
     const shape = new Shape(host);
     this.#shape = shape;
-    this.clock = new ShapedClock(host.clock, shape);
+    this.clock = {
+      now: () => clock.now(),
+      wallTime: () => clock.wallTime() + shape.skewMs,
+      setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+    };
     this.random = host.random;
     const memory = new HeldMemory(memoryBudget(memoryBytes).shapedLinkBytes);
     this.net = new ShapedNetwork({ net: host.net, shape, memory });
     this.http = new ShapedHttp({ http: host.http, net: host.net, shape });
     this.files = new ShapedFiles({ files: host.files, disk: shape.disk });
-    this.databases = new ShapedDatabases({ databases: host.databases, disk: shape.disk });
-    this.payload = new ShapedPayload({ payload: host.payload, disk: shape.disk });
+    this.databases = shapedDatabases(host.databases, shape.disk);
+    this.payload = shapedPayload(host.payload, shape.disk);
     this.compute = host.compute;
     shape.set(conditions);
   }
@@ -56,27 +50,5 @@ export class ShapedHost implements Host {
    */
   setConditions(conditions: Conditions): void {
     this.#shape.set(conditions);
-  }
-}
-
-class ShapedClock implements Clock {
-  readonly #clock: Clock;
-  readonly #shape: Shape;
-
-  constructor(clock: Clock, shape: Shape) {
-    this.#clock = clock;
-    this.#shape = shape;
-  }
-
-  now(): number {
-    return this.#clock.now();
-  }
-
-  wallTime(): number {
-    return this.#clock.wallTime() + this.#shape.skewMs;
-  }
-
-  setTimer(delayMs: number, callback: () => void): Timer {
-    return this.#clock.setTimer(delayMs, callback);
   }
 }

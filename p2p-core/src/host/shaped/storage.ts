@@ -1,9 +1,7 @@
 /** Applies disk conditions to Files, Databases and Payload. */
 import type {
   Content,
-  ContentLayout,
   CreateOptions,
-  Database,
   Databases,
   FileEntry,
   FileLock,
@@ -102,73 +100,39 @@ export class ShapedFiles implements Files {
     return result as T;
   }
 
-  async #writing(
-    path: string,
-    bytes: Uint8Array,
-    write: (bytes: Uint8Array) => Promise<void>,
-  ): Promise<void> {
-    if (this.#disk.isPlain) return write(bytes);
-    // Copy the bytes, because the caller may reuse them during the delay.
-    const own = bytes.slice();
-    const error = this.#disk.drawWriteError(path);
-    await this.#disk.moved(error === undefined ? own.length : 0);
-    if (error !== undefined) throw error;
-    return write(own);
+  #writing(path: string, bytes: Uint8Array, write: (bytes: Uint8Array) => Promise<void>): Promise<void> {
+    // Copy the bytes, because the caller may reuse them during a delay.
+    const own = this.#disk.isPlain ? bytes : bytes.slice();
+    return this.#disk.write(path, own.length, () => write(own));
   }
 }
 
 const nothing = new Uint8Array(0);
 
 /** Reads can fail, but they have no delay because they are synchronous. */
-export class ShapedDatabases implements Databases {
-  readonly #databases: Databases;
-  readonly #disk: DiskShape;
-
-  constructor(components: { databases: Databases; disk: DiskShape }) {
-    this.#databases = components.databases;
-    this.#disk = components.disk;
-  }
-
-  async open(path: string): Promise<Database> {
-    const database = await this.#databases.open(path);
-    return {
-      read: (sql, ...values) => {
-        const error = this.#disk.drawReadError(path);
-        if (error !== undefined) throw error;
-        return database.read(sql, ...values);
-      },
-      write: async (statements) => {
-        if (this.#disk.isPlain) return database.write(statements);
-        const error = this.#disk.drawWriteError(path);
-        await this.#disk.moved(error === undefined ? bytesWrittenBy(statements) : 0);
-        if (error !== undefined) throw error;
-        return database.write(statements);
-      },
-      close: () => database.close(),
-    };
-  }
+export function shapedDatabases(databases: Databases, disk: DiskShape): Databases {
+  return {
+    async open(path) {
+      const database = await databases.open(path);
+      return {
+        read: (sql, ...values) => {
+          const error = disk.drawReadError(path);
+          if (error !== undefined) throw error;
+          return database.read(sql, ...values);
+        },
+        write: (statements) => disk.write(path, bytesWrittenBy(statements), () => database.write(statements)),
+        close: () => database.close(),
+      };
+    },
+  };
 }
 
-export class ShapedPayload implements Payload {
-  readonly #payload: Payload;
-  readonly #disk: DiskShape;
-
-  constructor(components: { payload: Payload; disk: DiskShape }) {
-    this.#payload = components.payload;
-    this.#disk = components.disk;
-  }
-
-  async openContent(layout: ContentLayout): Promise<Content> {
-    return new ShapedContent(await this.#payload.openContent(layout), this.#disk, layout.root);
-  }
-
-  allocatePiece(length: number): PieceBuffer {
-    return this.#payload.allocatePiece(length);
-  }
-
-  fillPiece(piece: PieceBuffer, offset: number, bytes: Uint8Array): void {
-    this.#payload.fillPiece(piece, offset, bytes);
-  }
+export function shapedPayload(payload: Payload, disk: DiskShape): Payload {
+  return {
+    openContent: async (layout) => new ShapedContent(await payload.openContent(layout), disk, layout.root),
+    allocatePiece: (length) => payload.allocatePiece(length),
+    fillPiece: (piece, offset, bytes) => payload.fillPiece(piece, offset, bytes),
+  };
 }
 
 /** Exposes `inner` because the inner Host's sockets can send only from their own Content. */
@@ -245,11 +209,7 @@ export class ShapedContent implements Content {
     return this.inner.close();
   }
 
-  async #writing<T>(bytes: number, write: () => Promise<T>): Promise<T> {
-    if (this.#disk.isPlain) return write();
-    const error = this.#disk.drawWriteError(`the content in ${this.root}`);
-    await this.#disk.moved(error === undefined ? bytes : 0);
-    if (error !== undefined) throw error;
-    return write();
+  #writing<T>(bytes: number, write: () => Promise<T>): Promise<T> {
+    return this.#disk.write(`the content in ${this.root}`, bytes, write);
   }
 }
