@@ -9,6 +9,7 @@ import { ApiError } from '@skep/contract/api/api-error';
 import { createClient } from '@skep/contract/api/client';
 import { Problem } from '@skep/contract/api/problem';
 import { LAMPORT_HEADER, lamportOf } from '@skep/contract/events/lamport';
+import { messageOf } from '@skep/contract/unknown-values';
 import { toHex as hex } from '@skep/p2p-core/bytes';
 import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -284,10 +285,6 @@ export class ControlLink {
       ...(token === undefined ? {} : { token }),
     });
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 async function savedToken(files: Files, random: Random, path: string): Promise<string> {

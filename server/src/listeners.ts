@@ -11,6 +11,7 @@ import {
   type Host,
   type HttpHandler,
   type HttpServer,
+  isLoopback,
   type ServerIdentity,
 } from '@skep/p2p-core/host';
 import type { NodeHost } from '@skep/p2p-core/host/node';
@@ -86,8 +87,4 @@ export class Listeners {
     this.#servers.add(server);
     return server;
   }
-}
-
-function isLoopback(host: string): boolean {
-  return host === '::1' || host.startsWith('127.');
 }

@@ -2,6 +2,7 @@
  * The dashboard and the API reference (Swagger UI). Their Content Security Policy allows only their own
  * scripts, and connections only to this server.
  */
+import { toBase64 } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
 
 export interface Pages {
@@ -64,7 +65,7 @@ function page(
 ): () => Response {
   const hashes = (tag: string): string =>
     [...html.matchAll(new RegExp(`<${tag}>([\\s\\S]*?)</${tag}>`, 'g'))]
-      .map(([, text]) => `'sha256-${base64(compute.hash('sha256', new TextEncoder().encode(text)))}'`)
+      .map(([, text]) => `'sha256-${toBase64(compute.hash('sha256', new TextEncoder().encode(text)))}'`)
       .join(' ');
   const allowed = (tag: 'script' | 'style') =>
     [sources[tag], hashes(tag)].filter(Boolean).join(' ') || "'none'";
@@ -86,8 +87,4 @@ function page(
   };
   const bytes = new TextEncoder().encode(html);
   return () => new Response(inChunks(bytes), { headers });
-}
-
-function base64(bytes: Uint8Array): string {
-  return btoa(String.fromCharCode(...bytes));
 }

@@ -1,5 +1,5 @@
 /** Wraps an agent's host, so that invariants and faults can react to the agent's I/O as it happens. */
-import type { Files, Host, Http, Network } from '@skep/p2p-core/host';
+import { type Files, type Host, type Http, type Network, withNetwork } from '@skep/p2p-core/host';
 import { observePeerMessages, type PeerMessage } from './peer-wire.ts';
 import { type LeaderClaim, leaderClaimIn } from './ring-datagrams.ts';
 
@@ -47,20 +47,18 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
     },
     serve: (local, handler, options) => host.http.serve(local, handler, options),
   };
-  const net: Network = {
+  const net: Partial<Network> = {
     connectTcp: (remote, handler, options) => {
       const connection = host.net.connectTcp(remote, handler, options);
       observePeerMessages(connection, handler, watcher.onPeerMessage);
       return connection;
     },
-    joinMulticast: (group, at, onMessage) => host.net.joinMulticast(group, at, onMessage),
     listenTcp: (local, accept) =>
       host.net.listenTcp(local, (connection) => {
         const handler = accept(connection);
         observePeerMessages(connection, handler, watcher.onPeerMessage);
         return handler;
       }),
-    resolve: (name) => host.net.resolve(name),
     bindUdp: async (local, onMessage) => {
       if (local.port !== ringPort) return host.net.bindUdp(local, onMessage);
       const socket = await host.net.bindUdp(local, (datagram, from) => {
@@ -79,7 +77,7 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
       };
     },
   };
-  return { ...partsOf(host), net, files, http };
+  return { ...withNetwork(host, net), files, http };
 }
 
 /** Copies a host into a plain object. Spreading a class instance would lose its getters. */

@@ -2,7 +2,7 @@
  * SimWorld holds the state that simulated machines share: the event queue, the virtual clock, the random seed
  * and the network. The same seed always produces the same run. Compare `traceHash` values to verify this.
  */
-import { addressFamily, HostError, RandomStream } from '@skep/p2p-core/host';
+import { addressFamily, HostError, isLoopback, RandomStream } from '@skep/p2p-core/host';
 import type { Hashing } from './disk/digests.ts';
 import { Digests } from './disk/digests.ts';
 import type { DiskOptions, DiskWorld } from './disk/disk.ts';
@@ -15,7 +15,7 @@ import { Datagrams } from './net/datagrams.ts';
 import type { FabricOptions } from './net/fabric.ts';
 import { Fabric } from './net/fabric.ts';
 import type { LinkClock } from './net/links.ts';
-import { isLoopback, Machine } from './net/machine.ts';
+import { Machine } from './net/machine.ts';
 import type { NatKind, NatOptions } from './net/nat.ts';
 import { natOf } from './net/nat.ts';
 import type { NetworkWorld } from './net/sockets.ts';

@@ -5,7 +5,7 @@
  * `no-capacity`.
  */
 import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
+import { SerialQueue, sleep } from '@skep/p2p-core/timing';
 import {
   calledOffError,
   LaunchError,
@@ -56,8 +56,6 @@ const writeConfigCommand = [
 /** Succeeds while the container is waiting for a configuration. */
 const isWaitingCommand = ['test', '-e', '/config/waiting'];
 const SHOWN_ID_LENGTH = 12;
-/** All launches and stops use this key in the `KeyedQueue`, so they run one at a time. */
-const QUEUE_KEY = 'containers';
 const READY_POLL_MS = 100;
 const READY_MS = 30_000;
 /** Exit codes after SIGTERM: 0 from an agent, 143 from a waiting container. */
@@ -78,7 +76,7 @@ export class ComposeLauncher implements Launcher {
   /** Containers that this launcher stopped: maps the ID to the start time of the stopped run. */
   readonly #stoppedByUs = new Map<string, string>();
   /** Serializes launches and stops, so that two launches never pick the same container. */
-  readonly #queue = new KeyedQueue();
+  readonly #queue = new SerialQueue();
 
   constructor(components: { host: Host; engine: DockerEngine }, options: ComposeLauncherOptions) {
     const { host, engine } = components;
@@ -129,7 +127,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    return this.#queue.run(QUEUE_KEY, () => asLaunch(() => this.#launch(request)));
+    return this.#queue.run(() => asLaunch(() => this.#launch(request)));
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -242,7 +240,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#queue.run(QUEUE_KEY, async () => {
+    return this.#queue.run(async () => {
       for (;;) {
         const known = await this.#records.find(machine);
         if (known?.kind === 'called-off') return;

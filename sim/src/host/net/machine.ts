@@ -4,7 +4,7 @@
  */
 
 import type { RandomStream } from '@skep/p2p-core/host';
-import { HostError, isSpareAddress } from '@skep/p2p-core/host';
+import { HostError, isLoopback, isSpareAddress } from '@skep/p2p-core/host';
 import type { SimDisk } from '../disk/disk.ts';
 import type { TracedMachine } from '../trace.ts';
 import type { Datagram } from './datagrams.ts';
@@ -192,8 +192,4 @@ export function foreignAddress(host: string): HostError {
     'address-unavailable',
     `${host} is not an address of this machine. Use a local address.`,
   );
-}
-
-export function isLoopback(host: string): boolean {
-  return host === '::1' || host.startsWith('127.');
 }

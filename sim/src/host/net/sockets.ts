@@ -8,10 +8,10 @@ import type {
   TcpListener,
   UdpSocket,
 } from '@skep/p2p-core/host';
-import { addressFamily, HostError } from '@skep/p2p-core/host';
+import { addressFamily, HostError, isLoopback } from '@skep/p2p-core/host';
 import type { Datagrams } from './datagrams.ts';
 import type { ListenerBinding, Machine } from './machine.ts';
-import { foreignAddress, isLoopback } from './machine.ts';
+import { foreignAddress } from './machine.ts';
 import type { TcpComponents } from './tcp.ts';
 import { TcpEndpoint } from './tcp.ts';
 import { SimUdpSocket } from './udp.ts';

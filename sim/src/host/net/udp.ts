@@ -1,9 +1,8 @@
 /** A UDP socket on a simulated machine. See datagrams.ts for transport between machines. */
-import { type Address, isSpareAddress, type UdpSocket } from '@skep/p2p-core/host';
+import { type Address, isLoopback, isSpareAddress, type UdpSocket } from '@skep/p2p-core/host';
 import type { SimProcess } from '../sim-process.ts';
 import type { Datagram, Datagrams } from './datagrams.ts';
 import type { Machine, UdpBinding } from './machine.ts';
-import { isLoopback } from './machine.ts';
 
 export interface UdpComponents {
   readonly machine: Machine;
