@@ -15,6 +15,7 @@ import {
   GetItemCommand,
   QueryCommand,
   type QueryCommandInput,
+  type QueryCommandOutput,
   ScanCommand,
   TransactionCanceledException,
   TransactWriteItemsCommand,
@@ -190,44 +191,32 @@ export class DynamoDbStore implements Store, Journal {
   }
 
   /** Yields the matching items of one partition, sorted by `sk`. */
-  async *#query(pk: string, query: QueryOptions): AsyncGenerator<Item> {
-    let ExclusiveStartKey: Item | undefined;
-    do {
-      const page = await this.#withRetries(() =>
-        this.#client.send(
-          new QueryCommand({
-            TableName: this.#table,
-            ConsistentRead: true,
-            ...query,
-            KeyConditionExpression: ['pk = :pk', query.KeyConditionExpression].filter(Boolean).join(' AND '),
-            ExpressionAttributeValues: { ...query.ExpressionAttributeValues, ':pk': { S: pk } },
-            ...(ExclusiveStartKey && { ExclusiveStartKey }),
-          }),
-        ),
-      );
-      yield* page.Items ?? [];
-      ExclusiveStartKey = page.LastEvaluatedKey;
-    } while (ExclusiveStartKey !== undefined);
+  #query(pk: string, query: QueryOptions): AsyncGenerator<Item> {
+    const input = {
+      ...query,
+      KeyConditionExpression: ['pk = :pk', query.KeyConditionExpression].filter(Boolean).join(' AND '),
+      ExpressionAttributeValues: { ...query.ExpressionAttributeValues, ':pk': { S: pk } },
+    };
+    return this.#allPages((page) => this.#client.send(new QueryCommand({ ...input, ...page })));
   }
 
   /** Yields the rows with this prefix from all partitions. */
-  async *#scan(prefix: string): AsyncGenerator<Item> {
+  #scan(prefix: string): AsyncGenerator<Item> {
+    const input = {
+      FilterExpression: ['attribute_exists(#version)', prefix && 'begins_with(sk, :prefix)']
+        .filter(Boolean)
+        .join(' AND '),
+      ExpressionAttributeNames: { '#version': 'version' },
+      ...(prefix && { ExpressionAttributeValues: { ':prefix': { S: prefix } } }),
+    };
+    return this.#allPages((page) => this.#client.send(new ScanCommand({ ...input, ...page })));
+  }
+
+  async *#allPages(read: (page: PageInput) => Promise<QueryCommandOutput>): AsyncGenerator<Item> {
     let ExclusiveStartKey: Item | undefined;
     do {
-      const page = await this.#withRetries(() =>
-        this.#client.send(
-          new ScanCommand({
-            TableName: this.#table,
-            ConsistentRead: true,
-            FilterExpression: ['attribute_exists(#version)', prefix && 'begins_with(sk, :prefix)']
-              .filter(Boolean)
-              .join(' AND '),
-            ExpressionAttributeNames: { '#version': 'version' },
-            ...(prefix && { ExpressionAttributeValues: { ':prefix': { S: prefix } } }),
-            ...(ExclusiveStartKey && { ExclusiveStartKey }),
-          }),
-        ),
-      );
+      const input = { TableName: this.#table, ConsistentRead: true, ExclusiveStartKey };
+      const page = await this.#withRetries(() => read(input));
       yield* page.Items ?? [];
       ExclusiveStartKey = page.LastEvaluatedKey;
     } while (ExclusiveStartKey !== undefined);
@@ -292,6 +281,7 @@ export class DynamoDbStore implements Store, Journal {
 }
 
 type QueryOptions = Partial<QueryCommandInput>;
+type PageInput = Pick<QueryCommandInput, 'TableName' | 'ConsistentRead' | 'ExclusiveStartKey'>;
 
 const onlyKeys: QueryOptions = { ProjectionExpression: 'pk, sk' };
 
