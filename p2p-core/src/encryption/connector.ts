@@ -298,11 +298,7 @@ class EncryptionLayer implements TcpHandler {
     this.#initialBytes = initial.length;
     this.#next = this.#endpoint;
     if (ciphers !== undefined) {
-      const connection = overStream(
-        this.#host,
-        new EncryptingStream(this.#tcp, ciphers.sending),
-        this.#endpoint,
-      );
+      const connection = overStream(this.#host, encryptingStream(this.#tcp, ciphers.sending), this.#endpoint);
       this.#endpoint.attach(connection);
       this.#next = connection;
     }
@@ -334,38 +330,17 @@ function lengthUntil(marker: Uint8Array, view: Uint8Array): number {
   return Number.POSITIVE_INFINITY;
 }
 
-class EncryptingStream implements ByteStream {
-  readonly remote: Address;
-  readonly local: Address;
-  readonly highWaterBytes: number;
-  readonly #tcp: TcpConnection;
-  readonly #cipher: Rc4;
-
-  constructor(tcp: TcpConnection, cipher: Rc4) {
-    this.remote = tcp.remote;
-    this.local = tcp.local;
-    this.highWaterBytes = tcp.highWaterBytes;
-    this.#tcp = tcp;
-    this.#cipher = cipher;
-  }
-
-  get queuedBytes(): number {
-    return this.#tcp.queuedBytes;
-  }
-
-  send(bytes: Uint8Array): void {
-    this.#tcp.send(this.#cipher.apply(bytes));
-  }
-
-  holdInput(isHeld: boolean): void {
-    this.#tcp.holdInput(isHeld);
-  }
-
-  close(): void {
-    this.#tcp.close();
-  }
-
-  destroy(error?: HostError): void {
-    this.#tcp.destroy(error);
-  }
+function encryptingStream(tcp: TcpConnection, cipher: Rc4): ByteStream {
+  return {
+    remote: tcp.remote,
+    local: tcp.local,
+    highWaterBytes: tcp.highWaterBytes,
+    get queuedBytes() {
+      return tcp.queuedBytes;
+    },
+    send: (bytes) => tcp.send(cipher.apply(bytes)),
+    holdInput: (isHeld) => tcp.holdInput(isHeld),
+    close: () => tcp.close(),
+    destroy: (error) => tcp.destroy(error),
+  };
 }
