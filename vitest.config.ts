@@ -7,12 +7,12 @@ const notSources = ['**/node_modules/**', '**/dist/**'];
 /** The projects besides `unit`, which has all other tests. CONTRIBUTING.md says what each one needs. */
 const projects = {
   smoke: ['test/smoke/*.test.ts'],
-  simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
   system: [
     testsIn('test/api,test/aws,test/chaos,test/cli,test/containers'),
     testsIn('test/dashboard,test/engine,test/fuzz,test/packages,test/server'),
   ],
   interop: ['test/interop/**/*.test.ts'],
+  simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
 };
 
 export default defineConfig({
@@ -28,10 +28,10 @@ export default defineConfig({
           maxWorkers: 4,
         },
       },
-      ...Object.entries(projects).map(([name, include]) => ({
+      ...Object.entries(projects).map(([name, include], index) => ({
         extends: true as const,
-        // A real cluster needs a core in time, or it replaces its own nodes. So these projects run after `unit`.
-        test: { name, include, maxWorkers: 2, sequence: { groupOrder: 1 } },
+        // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
+        test: { name, include, maxWorkers: 2, sequence: { groupOrder: index + 1 } },
       })),
     ],
     exclude: notSources,

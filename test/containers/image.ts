@@ -8,10 +8,20 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomInt } from 'node:crypto';
-import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildSync } from 'esbuild';
 
 const root = join(import.meta.dirname, '../..');
 
@@ -22,8 +32,8 @@ const PRODUCT_REPOSITORY = 'skep-test';
 const FIXTURE_REPOSITORY = 'skep-test-fixture';
 const TEST_LABEL = 'skep.test=image';
 
-/** Directory of the fake agent for launcher tests. */
-const FIXTURE = 'control-api/src/launchers/fixtures';
+/** The fake agent for launcher tests. */
+const FIXTURE = 'control-api/src/launchers/fixtures/agent.ts';
 
 /** The npm version in node:24-slim. */
 const NPM_VERSION = '11.21.2';
@@ -77,18 +87,25 @@ export function productImage(flavor: Flavor = 'plain'): string {
 /** Returns the name of a Skep image in which the fake agent replaces the real one. */
 export function fixtureImage(): string {
   const product = productImage();
-  const content = readFileSync(join(root, FIXTURE, 'agent.ts'));
+  // The image contains no workspaces that the fake agent could import.
+  const options = { bundle: true, platform: 'node', format: 'esm', write: false } as const;
+  const content = buildSync({ ...options, entryPoints: [join(root, FIXTURE)] }).outputFiles[0]!.text;
   const image = `${FIXTURE_REPOSITORY}:${createHash('sha256').update(`${product}\0`).update(content).digest('hex').slice(0, 16)}`;
   if (imageExists(image)) return image;
   const dockerfile = [
     `FROM ${product}`,
-    'COPY --chown=0:0 agent.ts /skep/fake-agent.mts',
+    'COPY --chown=0:0 agent.mjs /skep/fake-agent.mjs',
     'USER 0',
-    'RUN chmod 755 /skep/fake-agent.mts && ln -sf /skep/fake-agent.mts /usr/local/bin/agent',
+    'RUN chmod 755 /skep/fake-agent.mjs && ln -sf /skep/fake-agent.mjs /usr/local/bin/agent',
     'USER 10001:10001',
   ];
-  const build = ['build', '--quiet', '--file', '-', '--tag', image, join(root, FIXTURE)];
-  run('docker', build, dockerfile.join('\n'));
+  const context = mkdtempSync(join(tmpdir(), 'skep-fixture-'));
+  try {
+    writeFileSync(join(context, 'agent.mjs'), content);
+    run('docker', ['build', '--quiet', '--file', '-', '--tag', image, context], dockerfile.join('\n'));
+  } finally {
+    rmSync(context, { recursive: true });
+  }
   return image;
 }
 
