@@ -1,4 +1,4 @@
-/** A rate limit. A token is whatever the caller counts, such as a byte or a request. */
+/** A rate limit. A token is the unit that the caller counts, such as a byte or a request. */
 export interface Rate {
   /** Tokens added per second. Infinity means unlimited. */
   readonly perSecond: number;

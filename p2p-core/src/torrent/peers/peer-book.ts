@@ -15,7 +15,7 @@ const MAX_RETRY_MS = 5 * 60_000;
  */
 const SMALL_SWARM_SIZE = 8;
 const SMALL_SWARM_MAX_RETRY_MS = 15_000;
-/** Bounds on the addresses of one torrent, whatever its share of the node's total is. */
+/** Bounds on the addresses of one torrent. They override its share of the node's total. */
 const MIN_KNOWN = 50;
 const MAX_KNOWN = 2_000;
 
