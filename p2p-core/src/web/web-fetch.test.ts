@@ -21,6 +21,7 @@ test.each([
   ['http://127.0.0.1/announce.php?a'],
   ['http://127.0.0.1/scrape?a'],
   ['http://10.0.0.1/passkey/announce?a'],
+  ['http://10.0.0.1/announce/passkey?a'],
   ['http://127.0.0.1/', 'http://10.0.0.1/', 'http://11.0.0.1/', 'http://11.0.0.2/?a'],
 ])('allows %s', async (...urls) => {
   expect(await follow(urls)).toHaveLength(urls.length);

@@ -68,8 +68,8 @@ function refusalOf(
   if (distance < redirectedFrom)
     return `the server redirects to ${distance === THIS_COMPUTER ? 'this computer' : 'the local network'}`;
   if (distance === INTERNET || url.search === '' || isFromUser) return undefined;
-  // Private trackers put a passkey before /announce. On this computer, the path must begin with /announce.
-  const trackerPath = distance === THIS_COMPUTER ? /^\/(announce|scrape)/ : /\/(announce|scrape)[^/]*$/;
+  // Private trackers put a passkey before or after /announce. On this computer, the path must begin with /announce.
+  const trackerPath = distance === THIS_COMPUTER ? /^\/(announce|scrape)/ : /\/(announce|scrape)/;
   // The server may resolve a spelling of `..` that `URL` does not, and so leave the tracker's path.
   if (trackerPath.test(url.pathname) && !/(\.|%2e){2}/i.test(url.pathname)) return undefined;
   return 'a local URL has a query, and its path does not begin with /announce or /scrape';
