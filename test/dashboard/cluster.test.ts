@@ -186,8 +186,15 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     await vi.waitFor(() => tab.sees('.verdict', 'All 2 runs passed.'), { timeout: 150_000 });
     await tab.click('Seed 2');
     await tab.sees('.which', 'Replay: leader-dies, seed 2');
-    await tab.page.evaluate(() => location.assign(location.hash.replace(/&t=[\d.]+|$/, '&t=6.2')));
-    await tab.sees('h1', /^The leader was killed\. bootstrap-\d leads now\.$/);
+    // A replay that keeps playing would show the next headline for less than a second.
+    await tab.click('Pause');
+    const nextHeadline = async () => {
+      await tab.page.keyboard.press('ArrowRight');
+      return (await tab.texts('h1'))[0];
+    };
+    await expect
+      .poll(nextHeadline, { interval: 500, timeout: 45_000 })
+      .toMatch(/^The leader was killed\. bootstrap-\d leads now\.$/);
     expect(await tab.texts('.toolbar button')).toEqual([]);
     await tab.page.select('.which', 'lab');
   });
