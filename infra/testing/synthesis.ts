@@ -1,4 +1,4 @@
-/** Synthesises stacks for tests. Skips bundling the functions, which bin/skep.test.ts covers. */
+/** Synthesises stacks for tests. Skips bundling the functions, which test/aws/cdk-app.test.ts covers. */
 import { App, Stack, type StackProps } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { vi } from 'vitest';

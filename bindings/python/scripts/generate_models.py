@@ -20,7 +20,7 @@ ROOTS = """
 """.split()
 
 PRINT_DOCUMENT = """
-    const { openApiDocument } = await import('./contract/src/openapi.ts');
+    const { openApiDocument } = await import('./contract/src/openapi/document.ts');
     console.log(JSON.stringify(openApiDocument('0')));
 """
 

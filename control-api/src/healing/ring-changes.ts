@@ -1,6 +1,6 @@
 /**
  * Drives slot removal and ring resizing by passing recent reports to the decisions in
- * decisions/ring-change.ts.
+ * decisions/healing/ring-change.ts.
  */
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import type { Liveness } from '../agents/liveness.ts';
