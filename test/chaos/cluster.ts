@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import {
   type ApiClient,
   ApiError,
@@ -100,9 +101,16 @@ export class ChaosCluster {
   /** Starts the control API. A restart uses the same state and port. */
   async startApi(): Promise<void> {
     const log = openSync(join(this.scratch, 'control-api.log'), 'a');
-    const program = join(await currentBuild(), 'control-api.mjs');
-    const before = this.#preload === undefined ? [] : ['--import', import.meta.resolve(this.#preload)];
-    const child = spawn(process.execPath, [...before, program], {
+    // A preloaded module can patch only the sources, because the bundle has its own copy of each class.
+    const args =
+      this.#preload === undefined
+        ? [join(await currentBuild(), 'control-api.mjs')]
+        : [
+            '--import',
+            import.meta.resolve(this.#preload),
+            fileURLToPath(import.meta.resolve('@skep/server/main')),
+          ];
+    const child = spawn(process.execPath, args, {
       stdio: ['pipe', 'pipe', log],
       env: {
         ...process.env,

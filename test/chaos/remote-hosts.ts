@@ -6,6 +6,7 @@
  * - Each generation gets its own data directory.
  */
 import { readFileSync } from 'node:fs';
+import { registerHooks } from 'node:module';
 import { join } from 'node:path';
 import { Clusters } from '@skep/control-api';
 import {
@@ -17,6 +18,14 @@ import {
 } from '@skep/control-api/decisions';
 import { findFreePorts, ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
 import { createNodeHost } from '@skep/p2p-core/host/node';
+import { currentBuild } from '../../tools/current-build.ts';
+
+// The control API runs from its sources here, but it still needs the agent and the pages of the build.
+const source = `export const builtFile = (name) => ${JSON.stringify(`${await currentBuild()}/`)} + name;`;
+registerHooks({
+  load: (url, context, next) =>
+    url.endsWith('/built-file.ts') ? { format: 'module', source, shortCircuit: true } : next(url, context),
+});
 
 const MAX_GENERATIONS = 200;
 /** Health checks are always served on 127.0.0.1, so each generation needs a different port. */
