@@ -17,12 +17,14 @@ describe('sizes and rates', () => {
   it.each([
     ['0', 0],
     ['512', 512],
+    ['64 KiB', 65_536],
+    ['2MB', 2_000_000],
     ['64K', 65_536],
     ['1.5M', 1_572_864],
     ['2g', 2_147_483_648],
   ])('%s is %d bytes', (text, bytes) => expect(parseSize(text)).toBe(bytes));
 
-  it.each(['', 'M', '-1', '1e3', '2MB', '2 M', '0x10', '.5M', '1.', '1,5M', 'Infinity', '9999999999999T'])(
+  it.each(['', 'M', '-1', '1e3', '2 MiBs', '2 M', '0x10', '.5M', '1.', '1,5M', 'Infinity', '9999999999999T'])(
     'rejects %j',
     (text) => expect(() => parseSize(text)).toThrow(),
   );

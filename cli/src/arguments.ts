@@ -1,5 +1,6 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
+import { rates, sizes } from '@skep/contract/scenario/units';
 import type { Address } from '@skep/p2p-core/host';
 import { parseAddress } from '@skep/p2p-core/host';
 import { InvalidArgumentError } from 'commander';
@@ -7,8 +8,9 @@ import { realPath, workingFolder } from './exact-names.ts';
 
 const suffixes: Record<string, number> = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4 };
 
-/** Parses `512`, `64K`, `1.5M` or `2G` into bytes. Suffixes are powers of 1024. */
+/** Parses `512`, `64K`, `1.5M`, or a size as in scenarios (`64 MiB`), into bytes. Suffixes are powers of 1024. */
 export function parseSize(text: string): number {
+  if (sizes.pattern.test(text)) return sizes.parse(text);
   const match = /^(\d{1,15}(?:\.\d{1,6})?)([KMGT]?)$/i.exec(text);
   if (match === null) throw new InvalidArgumentError('Use a size such as 512, 64K, 1.5M or 2G.');
   const bytes = Math.round(Number(match[1]) * (suffixes[match[2]?.toUpperCase() ?? ''] ?? 1));
@@ -16,9 +18,9 @@ export function parseSize(text: string): number {
   return bytes;
 }
 
-/** Parses a rate in bytes per second, written like a size. 0 means unlimited. */
+/** Parses a rate in bytes per second, written like a size or as in scenarios (`10 Mbit/s`). 0 means unlimited. */
 export function parseRate(text: string): number {
-  const rate = parseSize(text);
+  const rate = rates.pattern.test(text) ? rates.parse(text) : parseSize(text);
   // Below 2K per second, a 16K block takes more than 8 seconds, so the sender would appear dead.
   if (rate < 2048 && Number.parseFloat(text) !== 0) {
     throw new InvalidArgumentError('The minimum is 2K (bytes per second). Use 0 for no limit.');

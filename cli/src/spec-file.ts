@@ -1,4 +1,5 @@
 import { ClusterSpec } from '@skep/contract';
+import { yamlOptions } from '@skep/contract/yaml-options';
 import type { Host } from '@skep/p2p-core/host';
 import * as yaml from 'yaml';
 import { exitCodes } from './exit-codes.ts';
@@ -37,8 +38,7 @@ export async function readSpec(
 function parseSpec(path: string, bytes: Uint8Array): object {
   let value: unknown;
   try {
-    // Limit aliases, so that a small file cannot expand to a huge value.
-    value = yaml.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes), { maxAliasCount: 20 });
+    value = yaml.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes), yamlOptions);
   } catch (error) {
     const [reason] = String(error instanceof Error ? error.message : error).split('\n');
     throw new CliError('bad-spec', exitCodes.usage, `${path} is not valid YAML: ${reason}`);

@@ -15,6 +15,8 @@ interface Leech {
   isCorrupt: boolean;
   /** Share of the file in the leech's latest report, from 0 to 1. */
   progress: number;
+  /** The last generation that the scenario removed for good, or 0. A restart can bring the slot back. */
+  removedGeneration: number;
 }
 
 export interface DownloadStart {
@@ -31,9 +33,12 @@ export interface DownloadStart {
 export class DownloadTracker {
   readonly start: DownloadStart;
   readonly #leeches = new Map<string, Leech>();
+  /** When a leech last reported more progress than before. */
+  progressedAtMs: number;
 
   constructor(start: DownloadStart) {
     this.start = start;
+    this.progressedAtMs = start.addedAtMs;
   }
 
   /** The first call must have the time `addedAtMs`. */
@@ -47,6 +52,7 @@ export class DownloadTracker {
           generation: node.generation,
           sinceMs: nowMs,
           progress: 0,
+          removedGeneration: 0,
           finished: undefined,
           hasCopy: false,
           isCorrupt: false,
@@ -57,8 +63,15 @@ export class DownloadTracker {
     }
   }
 
+  /** Records that a leech left, or died without a replacement. Its unfinished download no longer counts. */
+  remove(slot: string, generation: number): void {
+    const leech = this.#leeches.get(slot);
+    if (leech !== undefined) leech.removedGeneration = generation;
+  }
+
+  /** The downloads that count: all except those that the scenario cut short. */
   get leeches(): readonly Readonly<Leech>[] {
-    return [...this.#leeches.values()];
+    return [...this.#leeches.values()].filter((leech) => !isAbandoned(leech));
   }
 
   leech(slot: string): Readonly<Leech> | undefined {
@@ -66,11 +79,14 @@ export class DownloadTracker {
   }
 
   get isComplete(): boolean {
-    return this.#leeches.size > 0 && this.leeches.every(({ finished }) => finished !== undefined);
+    return this.leeches.length > 0 && this.leeches.every(({ finished }) => finished !== undefined);
   }
 
   summary(): DownloadSummary {
-    const { plan, content, boundMs } = this.start;
+    const { plan, content, addedAtMs } = this.start;
+    const abandoned = [...this.#leeches.values()].filter(isAbandoned);
+    // The bound assumes that all of the first leeches get a copy.
+    const boundMs = abandoned.some(({ sinceMs }) => sinceMs === addedAtMs) ? undefined : this.start.boundMs;
     const finished = this.leeches
       .flatMap(({ slot, finished }) => (finished === undefined ? [] : [{ slot, ...finished }]))
       .sort((one, other) => one.tookMs - other.tookMs || (one.slot < other.slot ? -1 : 1));
@@ -79,8 +95,9 @@ export class DownloadTracker {
       content: plan.name,
       infoHash: content.infoHash,
       lengthBytes: content.lengthBytes,
-      addedAtMs: Math.round(this.start.addedAtMs),
-      leeches: this.#leeches.size,
+      addedAtMs: Math.round(addedAtMs),
+      leeches: times.length,
+      abandoned: abandoned.length || undefined,
       complete: finished.length,
       medianMs: timeQuantile(times, 0.5),
       p95Ms: timeQuantile(times, 0.95),
@@ -109,8 +126,10 @@ export class DownloadTracker {
 
   #observeOne(leech: Leech, node: NodeView, nowMs: number): void {
     const { sha256, infoHash, lengthBytes } = this.start.content;
+    if (node.generation > leech.removedGeneration) leech.removedGeneration = 0;
     const holding = node.torrents.find((torrent) => torrent.infoHash === infoHash);
     if (holding === undefined) return;
+    if (holding.haveBytes / lengthBytes > leech.progress) this.progressedAtMs = nowMs;
     leech.progress = holding.haveBytes / lengthBytes;
     leech.hasCopy = holding.sha256 === sha256;
     if (holding.sha256 === undefined || holding.seconds === undefined) return;
@@ -123,6 +142,11 @@ export class DownloadTracker {
     const tookMs = own ? holding.seconds * 1_000 : nowMs - leech.sinceMs;
     leech.finished ??= { generation: node.generation, tookMs: Math.round(tookMs) };
   }
+}
+
+/** Wrong bytes fail a run even if their leech has left. */
+function isAbandoned({ removedGeneration, finished, isCorrupt }: Leech): boolean {
+  return removedGeneration > 0 && finished === undefined && !isCorrupt;
 }
 
 /**

@@ -2,8 +2,16 @@
  * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation keeps the
  * run going. It stays undecided while its measurement lasts, so one node's false report cannot fail it early.
  */
-import type { ExpectationOutcome, Expectations, RunnerName, RunRecord, Verdict } from '@skep/contract';
-import { formatTime } from '@skep/contract';
+import type {
+  ExpectationOutcome,
+  Expectations,
+  RunMetricName,
+  RunnerName,
+  RunRecord,
+  ScenarioPlan,
+  Verdict,
+} from '@skep/contract';
+import { formatTime, isRunMetric } from '@skep/contract';
 import type { DownloadTracker } from './downloads.ts';
 import type { HealingWatch } from './healing-watch.ts';
 import { metricExpectation } from './metric-expectations.ts';
@@ -47,6 +55,19 @@ export function expectationsOf(expect: Expectations, runner: RunnerName): Expect
   return list;
 }
 
+/** The metrics that a scenario names in `measure` or judges in `expect`, most important first. */
+export function namedMetrics({ measure = [], expect }: ScenarioPlan): RunMetricName[] {
+  const names = [
+    ...measure,
+    ...(expect.variants ?? []).map(({ metric }) => metric),
+    ...(expect.downloads ? ['downloadMedian', 'downloadLast', 'shareComplete'] : []),
+    ...(expect.healed ? ['healingTime'] : []),
+    ...(expect.lastFinisher ? ['lastOverBound'] : []),
+    ...(expect.metrics ?? []).map(({ metric }) => metric),
+  ];
+  return [...new Set(names)].filter(isRunMetric);
+}
+
 /** The final outcome. An expectation that is still undecided at the end of the run fails. */
 export function outcomeOf(expectation: Expectation, observations: Observations): ExpectationOutcome {
   const { outcome, detail } = expectation.evaluate(observations);
@@ -79,7 +100,7 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
           else if (finished === undefined && !isCorrupt && nowMs <= sinceMs + withinMs) open += 1;
         }
         const count = tracker.leeches.length;
-        const needed = Math.ceil(share * count);
+        const needed = Math.ceil(share * count - 1e-9);
         if (good + open < needed) failed = true;
         inTime += good;
         pending += open;
@@ -131,7 +152,10 @@ function lastFinisherNearBound({ timesBound }: { timesBound: number }): Expectat
       });
       const known = ratios.filter((ratio) => ratio !== undefined);
       if (known.length === 0)
-        return { outcome: 'not-judged', detail: 'the links have no limits, so there is no bound' };
+        return {
+          outcome: 'not-judged',
+          detail: 'there is no bound, because the links have no limits or leeches left',
+        };
       const worst = Math.max(...known);
       return {
         outcome: worst <= timesBound ? 'passed' : 'failed',

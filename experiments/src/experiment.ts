@@ -19,9 +19,10 @@ import { sleep } from '@skep/p2p-core/timing';
 import { type ContentPort, seedersOf } from './content.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { MACHINE_TIMEOUT_MS } from './observe/audit.ts';
+import { causeOfFailure } from './observe/cause.ts';
 import { measurementsOf, noMeasurements, runMetricsOf } from './observe/measurements.ts';
 import { type Collector, Observer } from './observe/observer.ts';
-import { drawBySeed, leaderSlot } from './selectors.ts';
+import { drawBySeed, leaderSlot, SelectorError } from './selectors.ts';
 import { InconclusiveRun, Subject } from './subject.ts';
 import { Timeline } from './timeline/timeline.ts';
 
@@ -97,6 +98,7 @@ class Experiment {
   readonly #subject: Subject;
   #startupMs: number | undefined;
   #startProblem: string | undefined;
+  #cause: string | undefined;
   #outcomes: ExpectationOutcome[] = [];
   #measurements = noMeasurements();
 
@@ -117,7 +119,7 @@ class Experiment {
       // The cluster stays, so that the runner can save its logs before it cleans up.
       this.#options.signal.throwIfAborted();
       return this.#record(
-        error instanceof InconclusiveRun
+        error instanceof InconclusiveRun || error instanceof SelectorError
           ? error.message
           : `Unexpected error during the run: ${messageOf(error)}`,
       );
@@ -181,6 +183,7 @@ class Experiment {
       observer.emit({ kind: 'cluster-serving', data: { nodes: view.nodes.length } });
       timeline.start();
       this.#outcomes = await this.#watch(observer, timeline);
+      this.#cause = causeOfFailure(observer, this.#outcomes);
     } finally {
       this.#measurements = measurementsOf(observer);
       await timeline.stop();
@@ -255,6 +258,7 @@ class Experiment {
       // A violated invariant is a finding, even if it also broke the run.
       verdict: violations.length > 0 ? 'failed' : judged,
       ...(judged === 'inconclusive' ? { problem } : {}),
+      ...(this.#cause === undefined ? {} : { cause: this.#cause }),
       expectations: this.#outcomes,
       ...(this.#startupMs === undefined ? {} : { startupMs: this.#startupMs }),
       ...this.#measurements,

@@ -98,6 +98,7 @@ describe('the minimum distribution time', () => {
 });
 
 describe('choosing nodes', () => {
+  const files = [{ seeders: ['peer-1'], leeches: 'all' as const }];
   const cluster = view([
     node('bootstrap-1'),
     node('bootstrap-2'),
@@ -109,7 +110,7 @@ describe('choosing nodes', () => {
   /** Ranks higher slot numbers first. */
   const draw: Draw = (label) => String(9 - Number(label.at(-1)));
   const chosen = (nodes: Extract<Parameters<typeof resolveFault>[0], { kind: 'crash' }>['nodes']) =>
-    resolveFault({ kind: 'crash', nodes }, cluster, draw, 'x');
+    resolveFault({ kind: 'crash', nodes }, { ...cluster, files }, draw, 'x');
 
   it.each([
     ['peer-2', ['peer-2']],
@@ -118,12 +119,20 @@ describe('choosing nodes', () => {
     ['leader', ['bootstrap-1']],
     ['control-api', ['control-api']],
     [{ some: 2, of: 'peer' as const }, ['peer-3', 'peer-2']],
+    ['seeder', ['peer-1']],
+    ['leech', ['peer-2', 'peer-3']],
+    [{ some: '50%', of: 'leech' as const }, ['peer-3']],
+    [{ some: '1%', of: 'peer' as const }, ['peer-3']],
     [
       ['leader', 'bootstrap', 'peer-1'],
       ['bootstrap-1', 'bootstrap-2', 'peer-1'],
     ],
   ])('%j', (nodes, slots) => {
     expect(chosen(nodes)).toEqual({ kind: 'crash', nodes: slots });
+  });
+
+  it('refuses to choose more nodes than there are', () => {
+    expect(() => chosen({ some: 3, of: 'leech' })).toThrow('has only 2');
   });
 
   it('needs a leader if any selector names it', () => {

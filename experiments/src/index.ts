@@ -13,6 +13,7 @@ export { renderFigures } from './report/standalone.ts';
 export { metricsTable } from './report/tables.ts';
 export { analyse } from './statistics/analyse.ts';
 export { estimate } from './statistics/bootstrap.ts';
+export { describeChanges } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
 export { overviewText } from './statistics/overview.ts';

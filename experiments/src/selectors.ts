@@ -1,16 +1,18 @@
-/** Resolves a fault's node selectors at injection time. The run's seed determines random choices. */
+/** Resolves node selectors for runs and for the command line. In a run, the seed determines random choices. */
 
 import {
   type ClusterView,
   CONTROL_API_NODE,
   choicesOf,
+  countOfShare,
   Fault,
   type FaultPlan,
   type NodeChoice,
   type NodeSelector,
   type NodeView,
   parseMachineId,
-  Role,
+  type Role,
+  scenarioIssues,
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
@@ -45,46 +47,73 @@ export function needsLeader(plan: FaultPlan): boolean {
   return selectorsOf(plan).some((selector) => choicesOf(selector).includes('leader'));
 }
 
+/** The parts of a cluster that selectors read. */
+export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease'> {
+  /** `all` means every peer that is not a seeder of that file. */
+  readonly files: readonly {
+    readonly seeders: readonly string[];
+    readonly leeches: 'all' | readonly string[];
+  }[];
+}
+
+/** A selector matches fewer nodes than it asks for. */
+export class SelectorError extends Error {
+  override readonly name = 'SelectorError';
+}
+
+/** True if a word of a selector, such as `peer-3`, `index` or `leech`, includes the slot. */
+export function isNamed(word: NodeChoice, slot: string, swarm: Swarm): boolean {
+  if (word === 'leader') return slot === leaderSlot(swarm);
+  if (word === 'seeder') return swarm.files.some(({ seeders }) => seeders.includes(slot));
+  if (word !== 'leech') return slot === word || slot.startsWith(`${word}-`);
+  return swarm.files.some(({ seeders, leeches }) =>
+    leeches === 'all' ? slot.startsWith('peer-') && !seeders.includes(slot) : leeches.includes(slot),
+  );
+}
+
 /**
  * Replaces a fault's selectors with node names. `label` makes its random choices independent of other faults.
- * Throws ZodError if the result is invalid, such as a clock fault on the control API.
+ * Throws SelectorError, also if the result is invalid, such as a clock fault on the control API.
  */
-export function resolveFault(plan: FaultPlan, view: ClusterView, draw: Draw, label: string): Fault {
+export function resolveFault(plan: FaultPlan, swarm: Swarm, draw: Draw, label: string): Fault {
   const named = Object.fromEntries(
     Object.entries(plan).map(([key, value]) =>
       isSelectorField(key)
-        ? [key, resolve(value as NodeSelector, view, draw, `${label}/${key}`)]
+        ? [key, resolveNodes(value as NodeSelector, swarm, draw, `${label}/${key}`)]
         : [key, value],
     ),
   );
-  return Fault.parse(named);
+  const { data, error } = Fault.safeParse(named);
+  if (data !== undefined) return data;
+  const { path, message } = scenarioIssues(error)[0]!;
+  throw new SelectorError(`Invalid fault${path.length > 0 ? ` at ${path[0]}` : ''}: ${message}`);
 }
 
-function resolve(selector: NodeSelector, view: ClusterView, draw: Draw, label: string): string[] {
+/** Returns the names of the selected nodes. Throws SelectorError. */
+export function resolveNodes(selector: NodeSelector, swarm: Swarm, draw: Draw, label: string): string[] {
   const chosen = choicesOf(selector).flatMap((choice, index) =>
-    nodesOf(choice, view, draw, `${label}/${index}`),
+    nodesOf(choice, swarm, draw, `${label}/${index}`),
   );
   return [...new Set(chosen)];
 }
 
-function nodesOf(choice: NodeChoice, view: ClusterView, draw: Draw, label: string): string[] {
-  if (typeof choice === 'object') {
-    // Running nodes come first, so that a repeated fault does not hit the dead again.
-    const running = new Set(view.nodes.filter(isRunning).map(({ slot }) => slot));
-    return slotsOf(view, choice.of)
-      .map((slot) => ({ slot, key: `${running.has(slot) ? 0 : 1}${draw(`${label}/${slot}`)}` }))
-      .sort((one, other) => (one.key < other.key ? -1 : 1))
-      .slice(0, choice.some)
-      .map(({ slot }) => slot);
+function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): string[] {
+  const word = typeof choice === 'object' ? choice.of : choice;
+  // The control API checks the name of a single node.
+  if (word.includes('-')) return [word];
+  const nodes = swarm.nodes.filter(({ slot, moving }) => moving !== 'leaving' && isNamed(word, slot, swarm));
+  if (nodes.length === 0) throw new SelectorError(`The cluster has no ${word} at this time.`);
+  if (typeof choice !== 'object') return nodes.map(({ slot }) => slot);
+  const count = countOfShare(choice.some, nodes.length);
+  if (count > nodes.length) {
+    throw new SelectorError(`Cannot choose ${count} of ${word}: the cluster has only ${nodes.length}.`);
   }
-  if (isRole(choice)) return slotsOf(view, choice);
-  if (choice !== 'leader') return [choice];
-  const leader = leaderSlot(view);
-  return leader === undefined ? [] : [leader];
-}
-
-function isRole(choice: string): choice is Role {
-  return Role.safeParse(choice).success;
+  // Running nodes come first, so that a repeated fault does not hit the dead again.
+  return nodes
+    .map((node) => ({ slot: node.slot, key: `${isRunning(node) ? 0 : 1}${draw(`${label}/${node.slot}`)}` }))
+    .sort((one, other) => (one.key < other.key ? -1 : 1))
+    .slice(0, count)
+    .map(({ slot }) => slot);
 }
 
 /** The slots of a role, except those that are leaving. */

@@ -121,7 +121,7 @@ export function readDeployment(
 function parseSpec(path: string, text: string): unknown {
   try {
     // Limit aliases so that a small file cannot expand into a huge value.
-    return parse(text, { maxAliasCount: 20 }) ?? {};
+    return parse(text, { merge: true, maxAliasCount: 20_000 }) ?? {};
   } catch (error) {
     throw new Error(
       `${path} is not valid YAML: ${String(error instanceof Error ? error.message : error).split('\n')[0]}`,

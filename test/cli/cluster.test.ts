@@ -163,12 +163,12 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect((await run('nodes', 'redeployments', 'cancel', 'bootstrap-2@9')).code).toBe(3);
       const logs = await run('logs', 'bootstrap-2', '--generation', '1', '--json');
       expect(JSON.parse(logs.stdout).log).toContain('listening');
-      const fault = await run('fault', '{kind: pause, nodes: [peer-1], forMs: 600000}', '--json');
+      const fault = await run('fault', '{kind: pause, nodes: peer-1, for: 10m}', '--json');
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
       const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');
       while (!(await paused()));
       // Rejected: a partition needs a cluster in which each machine has its own address.
-      expect((await run('fault', '{kind: partition, nodes: [peer-1], way: both, forMs: 9}')).code).toBe(5);
+      expect((await run('fault', '{kind: partition, nodes: peer-1, for: 9ms}')).code).toBe(5);
       expect((await run('fault', 'list')).stdout).toMatch(/1 +pause of peer-1 +active, 9 min/);
       expect((await run('fault', 'cancel', '1')).stdout).toBe('fault 1 is cancelled\n');
       expect((await run('fault', 'cancel', '2')).code).toBe(3);
@@ -197,9 +197,9 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       const summarise = (each: { slot: string; checks: { outcome: string }[] }) =>
         [each.slot, ...each.checks.map(({ outcome }) => outcome)].join(' ');
       expect(results.map(summarise)).toEqual(slots.map((slot) => `${slot}${' passed'.repeat(5)}`));
-      expect((await run('fault', '{kind: clock, nodes: [peer-1], skewMs: -60000, forMs: 600000}')).code).toBe(
-        0,
-      );
+      expect(
+        (await run('fault', '{kind: clock, nodes: {some: 50%, of: peer}, skew: -1m, for: 10m}')).code,
+      ).toBe(0);
       const skewed = await run('test', '-c', 'lab');
       expect({ code: skewed.code, stdout: skewed.stdout }).toEqual({
         code: 1,

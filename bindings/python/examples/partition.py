@@ -15,9 +15,7 @@ with tempfile.TemporaryDirectory() as scratch, Cluster.start(bootstrap=1, peers=
 
     # The new peer can still reach the control API, so it reports its progress.
     late = cluster.add_node()["slot"]
-    partition = cluster.inject(
-        {"kind": "partition", "nodes": [late], "from": ["peer-1", "peer-2"], "way": "both", "forMs": 600_000}
-    )
+    partition = cluster.inject({"kind": "partition", "nodes": late, "from": "peer", "for": "10m"})
     cluster.wait_for("node-serving", slot=late)
     with suppress(SkepTimeout):
         cluster.wait_for_downloads(torrent, [late], timeout=2)

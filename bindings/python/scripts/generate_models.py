@@ -15,7 +15,7 @@ TARGET = PROJECT / "src/skep_swarm/models.pyi"
 
 # The schemas that the bindings use. The rest of the document is mostly the protocol of the agents.
 ROOTS = """
-    Cluster ClusterEvent ClusterSpecInput Download FaultInput FaultView Redeployment RunEvent RunRecord
+    Cluster ClusterEvent ClusterSpecInput Download FaultView Redeployment RunEvent RunRecord
     RunSample SearchAnswer Torrent
 """.split()
 

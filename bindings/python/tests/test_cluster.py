@@ -90,8 +90,10 @@ def test_errors_have_codes(cluster: Cluster) -> None:
     with pytest.raises(SkepError, match="peer-9") as raised:
         cluster.kill("peer-9")
     assert raised.value.code == "node-not-found"
-    with pytest.raises(SkepError, match="not the name of a slot"):
+    with pytest.raises(SkepError, match="Name a slot"):
         cluster.kill("../x")
+    with pytest.raises(SkepError, match="not the name of a slot"):
+        cluster.remove_node("../x")
     with pytest.raises(SkepError, match="not a role"):
         cluster.nodes("peers")  # type: ignore[arg-type]
     with pytest.raises(SkepError, match="Pass one of these names: skep"):

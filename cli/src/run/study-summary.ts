@@ -6,12 +6,13 @@ import { marks } from './summary.ts';
 
 /** The question, a table, the expectations, the warnings and the answer. */
 export function studySummaryLines(summary: StudySummary, table = variantTable(summary)): string[] {
-  const { question, expectations, warnings, sentence, headline } = summary;
+  const { question, expectations, warnings, sentence, headline, changes } = summary;
   return [
     question,
     '',
     ...table,
     '',
+    ...(changes === '' ? [] : [changes]),
     ...expectations.map(({ expectation, outcome, detail }) => `${marks[outcome]} ${expectation}: ${detail}`),
     ...warnings.map((warning) => `! ${warning}`),
     '',

@@ -1,14 +1,17 @@
 /** Formats the summary of a finished run. */
 import type { DownloadSummary, RunRecord } from '@skep/contract';
+import { describeChanges } from '@skep/experiments';
 import { countOf, formatBytes, formatDuration } from '../terminal/format.ts';
 
 export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
 
 export function summaryLines(record: RunRecord): string[] {
-  const { scenario, seed, runner, verdict, problem } = record;
+  const { scenario, seed, runner, verdict, problem, cause } = record;
+  const changes = describeChanges([record]);
   return [
     `${scenario}  ${runner}, seed ${seed}`,
     ...record.downloads.flatMap(downloadLines),
+    ...(changes === '' ? [] : [`  nodes         ${changes}`]),
     ...healingLines(record),
     ...record.violations
       .slice(0, 3)
@@ -16,6 +19,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...record.expectations.map(
       ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
     ),
+    ...(cause === undefined ? [] : [`  cause         ${cause}`]),
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
     ...(problem === undefined ? [] : [`  ${problem}`]),
     verdict,
@@ -40,10 +44,12 @@ function downloadLines(download: DownloadSummary): string[] {
 
 function healingLines({ healing }: RunRecord): string[] {
   if (healing === undefined) return [];
-  const { faults, healedAfterMs, redeployments } = healing;
+  const { faults, healedAfterMs, awaited, redeployments } = healing;
   const healed =
     healedAfterMs === undefined
-      ? 'no full recovery observed'
+      ? awaited
+        ? 'no full recovery observed'
+        : 'the run did not wait for the recovery'
       : `recovered ${formatDuration(healedAfterMs)} after the last fault`;
   return [
     `  healing       ${countOf(faults, 'fault')}, ${countOf(redeployments, 'redeployment')}, ${healed}`,

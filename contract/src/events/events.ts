@@ -172,7 +172,7 @@ const runEvents = {
   }),
   'peers-added': event('The run added peers.', { count: number }),
   'peer-arrived': event('Churn added a peer.', { slot: text }),
-  'peer-left': event('Churn removed a peer.', { slot: text, finished: z.boolean() }),
+  'peer-left': event('A peer left, because of `leave` or `churn`.', { slot: text, finished: z.boolean() }),
   'condition-met': event('The condition of a timeline entry became true.', { condition: text }),
   'script-result': event('A script ended on one node.', {
     script: text,

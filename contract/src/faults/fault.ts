@@ -66,6 +66,7 @@ const PartitionFault = z.strictObject({
   ),
   way: z
     .enum(['both', 'in', 'out'])
+    .default('both')
     .describe('The direction to block: traffic from `nodes` (`out`), traffic to `nodes` (`in`), or `both`.'),
   forMs: ForMs,
 });

@@ -2,7 +2,6 @@
 
 import * as z from 'zod';
 import { clientFaultRefusal } from '../cluster/client-support.ts';
-import type { Role } from '../cluster/identity.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isRunMetric, metrics } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
@@ -10,6 +9,7 @@ import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import { type ContentPlan, countPeers, ScenarioForm, type ScenarioPlan } from './scenario.ts';
 import {
   choicesOf,
+  countOfShare,
   type FaultPlan,
   type NodeChoice,
   type NodeSelector,
@@ -129,7 +129,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
       if (unknown !== undefined) problem('seeders', `${unknown} is not one of the initial peers`);
     }
     const peers = cluster.peers + peersAdded(timeline);
-    const seederCount = typeof seeders === 'number' ? seeders : seeders.length;
+    const seederCount = countSeeders({ seeders });
     const left = Math.max(0, cluster.peers + peersAddedBefore(name, atMs, timeline) - seederCount);
     if (typeof leeches === 'number' && leeches > left) {
       problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
@@ -150,7 +150,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
 const MAX_PER_ENTRY = 10_000;
 
 function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { atMs, everyMs, untilMs, afterMs, when, fault, addContent, churn } = entry;
+  const { atMs, everyMs, untilMs, afterMs, when, fault, leave, addContent, churn } = entry;
   const actions = actionNames.filter((name) => entry[name] !== undefined).length;
   const repeats = everyMs !== undefined;
   const count = countActions(entry);
@@ -178,7 +178,15 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ),
     ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
     ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
+    ...choicesOf(leave ?? []).flatMap((choice) => leaveProblems(plan, choice)),
   ];
+}
+
+function leaveProblems(plan: ScenarioPlan, choice: NodeChoice): Contradiction[] {
+  const message = /^(peer|seeder|leech)/.test(typeof choice === 'string' ? choice : choice.of)
+    ? choiceProblem(choice, countNodes(plan))
+    : 'only peers can leave: use a crash fault for other nodes';
+  return message === undefined ? [] : [{ path: ['leave'], message }];
 }
 
 function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Contradiction[] {
@@ -190,7 +198,9 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
   });
   for (const choice of choicesOf(condition.of ?? [])) {
     const isMeasurable = typeof choice === 'string' && choice !== CONTROL_API_NODE;
-    const message = isMeasurable ? choiceProblem(choice, countNodes(plan)) : 'name a slot, a role or leader';
+    const message = isMeasurable
+      ? choiceProblem(choice, countNodes(plan))
+      : 'name a slot, a role, seeder, leech or leader';
     if (message !== undefined) found.push({ path: ['of'], message });
   }
   return found.concat(
@@ -230,8 +240,19 @@ function windowProblems({ limitMs }: ScenarioPlan, expectation: MetricExpectatio
   );
 }
 
-function countNodes({ cluster, timeline }: ScenarioPlan): Record<Role, number> {
-  return { bootstrap: cluster.bootstrap, index: cluster.index, peer: cluster.peers + peersAdded(timeline) };
+/** The largest possible number of nodes of each kind. */
+function countNodes({ cluster, timeline, content }: ScenarioPlan): Record<string, number> {
+  const peer = cluster.peers + peersAdded(timeline);
+  const inAllFiles = (count: (file: ContentPlan) => number) =>
+    Math.min(
+      peer,
+      content.reduce((sum, file) => sum + count(file), 0),
+    );
+  return {
+    ...{ bootstrap: cluster.bootstrap, index: cluster.index, peer },
+    seeder: inAllFiles(countSeeders),
+    leech: inAllFiles((file) => countLeeches(file, peer)),
+  };
 }
 
 function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
@@ -247,7 +268,8 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
     const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
     if (selector === undefined) continue;
     for (const choice of choicesOf(selector)) {
-      const problem = choiceProblem(choice, counts);
+      const isEmpty = typeof choice === 'object' && countOfShare(choice.some, 1) === 0;
+      const problem = isEmpty ? 'a fault needs at least one node' : choiceProblem(choice, counts);
       if (problem !== undefined) found.push({ path: [key], message: problem });
     }
   }
@@ -276,15 +298,16 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
   return found;
 }
 
-function choiceProblem(choice: NodeChoice, counts: Readonly<Record<Role, number>>): string | undefined {
+function choiceProblem(choice: NodeChoice, counts: Readonly<Record<string, number>>): string | undefined {
   if (typeof choice === 'object') {
-    if (choice.some <= counts[choice.of]) return undefined;
-    return `there are only ${counts[choice.of]} ${choice.of} nodes`;
+    const count = counts[choice.of]!;
+    const isTooMany = countOfShare(choice.some, count) > count;
+    return isTooMany ? `there are only ${count} ${choice.of} nodes` : choiceProblem(choice.of, counts);
   }
   const [role, ordinal] = choice.split('-');
-  if (counts[choice as Role] === 0) return `there are no ${choice} nodes in this scenario`;
+  if (counts[choice] === 0) return `there are no ${choice} nodes in this scenario`;
   if (ordinal === undefined || choice === CONTROL_API_NODE) return undefined;
-  return Number(ordinal) <= counts[role as Role] ? undefined : `there is no ${choice} in this scenario`;
+  return Number(ordinal) <= counts[role!]! ? undefined : `there is no ${choice} in this scenario`;
 }
 
 /** The number of peers that the timeline has certainly added when it adds a file. */
@@ -298,9 +321,13 @@ function peersAddedBefore(name: string, atMs: number, timeline: readonly Timelin
   }, 0);
 }
 
+function countSeeders({ seeders }: Pick<ContentPlan, 'seeders'>): number {
+  return typeof seeders === 'number' ? seeders : seeders.length;
+}
+
 /** `peers` includes the peers that the timeline adds. */
 function countLeeches({ seeders, leeches }: ContentPlan, peers: number): number {
-  if (leeches === 'all') return Math.max(0, peers - (typeof seeders === 'number' ? seeders : seeders.length));
+  if (leeches === 'all') return Math.max(0, peers - countSeeders({ seeders }));
   return typeof leeches === 'number' ? leeches : leeches.length;
 }
 

@@ -26,7 +26,7 @@ export const boundSchemas: Readonly<Record<MetricUnit, z.ZodType<number>>> = {
 export const Condition = z.strictObject({
   metric: z.enum(sampledMetricNames).describe('The metric to watch.'),
   of: NodeSelector.optional().describe(
-    'The nodes to measure: a slot, a role, `leader` or a list of these. By default, all nodes.',
+    'The nodes to measure: a slot, a role, `seeder`, `leech`, `leader` or a list of these. By default, all nodes.',
   ),
   atLeast: Bound.optional().describe('Lower bound in the unit of the metric, such as 3, 50%, 20s or 1 MB/s.'),
   atMost: Bound.optional().describe('Upper bound in the unit of the metric.'),

@@ -1,10 +1,10 @@
 /**
  * Derives the form of a schema that scenario files use. For example, `graceMs: 6000` becomes `grace: 6s`, and
- * `upBytesPerSecond: 1250000` becomes `up: 10 Mbit/s`. Parsing returns the original form, but errors use the
- * field names in the file.
+ * `upBytesPerSecond: 1250000` becomes `up: 10 Mbit/s`. A number from 0 to 1 may be a percentage. Parsing returns
+ * the original form, but errors use the field names in the file.
  */
 import * as z from 'zod';
-import { Duration, Rate, SignedDuration, Size } from './quantities.ts';
+import { Duration, Rate, Share, SignedDuration, Size } from './quantities.ts';
 
 /** Unit suffixes, longest first. Files omit the suffix and put the unit in the value. */
 const suffixes: readonly (readonly [suffix: string, quantity: z.ZodType<number>])[] = [
@@ -38,7 +38,10 @@ function convert(schema: z.ZodType, quantity: z.ZodType<number> | undefined): z.
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) {
     return convert(schema.unwrap() as z.ZodType, quantity).optional();
   }
-  if (schema instanceof z.ZodNumber) return quantity === undefined ? schema : within(quantity, schema);
+  if (schema instanceof z.ZodNumber) {
+    if (quantity !== undefined) return within(quantity, schema);
+    return schema.minValue === 0 && schema.maxValue === 1 ? Share : schema;
+  }
   // Pipe into the original schema to apply its limits, refinements and defaults.
   if (schema instanceof z.ZodObject) return convertObject(schema).pipe(schema);
   if (schema instanceof z.ZodRecord) {

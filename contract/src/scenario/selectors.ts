@@ -1,25 +1,42 @@
-/** Selectors name the nodes that a scenario's actions affect. */
+/** Selectors name nodes in scenarios, on the command line and in Python. */
 import * as z from 'zod';
 import { Role } from '../cluster/identity.ts';
 import { Fault } from '../faults/fault.ts';
 
-const NODE_HINT = 'Name a slot such as peer-3, or use bootstrap, index, peer, leader or control-api.';
+const NODE_HINT =
+  'Name a slot such as peer-3, or use bootstrap, index, peer, seeder, leech, leader or control-api.';
+const SOME_HINT = 'Write a number of nodes, or a share such as 30%.';
 
-/** A slot, a role (all its slots), the current leader, or the control API. */
+/** A role, the peers that start with a file, or the peers that download one, also after they have finished. */
+const NodeKind = z.enum([...Role.options, 'seeder', 'leech']);
+
+/** A slot, all nodes of a kind, the current leader, or the control API. */
 const NodeWord = z
   .string()
-  .regex(new RegExp(`^((${Role.options.join('|')})(-[1-9][0-9]{0,5})?|leader|control-api)$`), NODE_HINT);
+  .regex(
+    new RegExp(
+      `^((${Role.options.join('|')})-[1-9][0-9]{0,5}|${NodeKind.options.join('|')}|leader|control-api)$`,
+    ),
+    NODE_HINT,
+  );
 
 const SomeNodes = z.strictObject({
   some: z
-    .int()
-    .min(1)
-    .max(10_000)
-    .describe("Number of nodes to choose at random. The run's seed determines the choice."),
-  of: Role.describe('The role to choose from.'),
+    .union([z.int().min(0).max(10_000), z.string().regex(/^(100|\d{1,2}(\.\d{1,6})?) ?%$/, SOME_HINT)], {
+      error: SOME_HINT,
+    })
+    .describe("Number or share of the nodes to choose at random. The run's seed determines the choice."),
+  of: NodeKind.describe('The nodes to choose from.'),
 });
 
-/** Selects a fault's nodes. It is resolved at injection time because the leader can change. */
+/** Converts a number or a share such as `30%` into a number of nodes. A share above 0 gives at least one. */
+export function countOfShare(amount: number | string, total: number): number {
+  if (typeof amount === 'number') return amount;
+  const exact = (Number.parseFloat(amount) * total) / 100;
+  return exact < 1 ? Math.ceil(exact) : Math.round(exact);
+}
+
+/** Selects nodes. It is resolved at the time of the action, because the leader can change. */
 export const NodeSelector = z
   .union(
     [
@@ -30,10 +47,10 @@ export const NodeSelector = z
         .min(1)
         .max(1_000),
     ],
-    { error: `${NODE_HINT} For random nodes, write {some: 3, of: peer}.` },
+    { error: `${NODE_HINT} For random nodes, write {some: 3, of: peer} or {some: 30%, of: leech}.` },
   )
   .describe(
-    'Use a slot, a role, `leader`, `control-api`, a random choice such as `{some: 3, of: peer}`, or a list of these.',
+    'Use a slot, a role, `seeder`, `leech`, `leader`, `control-api`, a random choice such as `{some: 30%, of: leech}`, or a list of these.',
   );
 export type NodeSelector = z.infer<typeof NodeSelector>;
 export type NodeChoice = z.infer<typeof NodeWord> | z.infer<typeof SomeNodes>;

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { Script } from '../cluster/script.ts';
 import { Condition, TimeMs } from './conditions.ts';
-import { FaultPlans } from './selectors.ts';
+import { FaultPlans, NodeSelector } from './selectors.ts';
 
 export const ContentName = z
   .string()
@@ -30,6 +30,9 @@ export type ScriptPlan = z.infer<typeof ScriptPlan>;
 const Actions = z.strictObject({
   fault: FaultPlans.optional().describe('A fault to inject.'),
   addPeers: z.int().min(1).max(10_000).optional().describe('Number of peers to add.'),
+  leave: NodeSelector.optional().describe(
+    'Peers that shut down gracefully. The cluster does not replace them.',
+  ),
   addContent: ContentName.optional().describe(
     'Name of a file in `content` to add at this time instead of at the start. ' +
       'Omit `at` in its `content` entry.',

@@ -73,13 +73,16 @@ export const DownloadSummary = z.strictObject({
   lengthBytes: z.number(),
   /** When the file was added. */
   addedAtMs: RunTimeMs.optional(),
+  /** The downloads that count. They exclude the abandoned ones. */
   leeches: z.int(),
+  /** Unfinished downloads of peers that the scenario removed. Absent if there are none. */
+  abandoned: z.int().optional(),
   complete: z.int(),
   /** Percentiles of all leeches. A percentile that falls on an unfinished download is absent. */
   medianMs: z.number().optional(),
   p95Ms: z.number().optional(),
   lastMs: z.number().optional(),
-  /** Theoretical minimum for `lastMs`, given the link rates. Absent if the rates are unlimited. */
+  /** Theoretical minimum for `lastMs`, given the link rates. Absent if they are unlimited or leeches left. */
   boundMs: z.number().optional(),
   /** Finished leeches, fastest first. A leech that was added later is timed from its arrival. */
   finished: z.array(z.strictObject({ slot: SlotName, generation: Generation, tookMs: z.number() })),
@@ -149,6 +152,8 @@ export const RunRecord = z
     verdict: Verdict,
     /** The reason for an `inconclusive` verdict. */
     problem: z.string().optional(),
+    /** Why the downloads of a failed run did not finish in time, if Skep can tell. */
+    cause: z.string().optional(),
     expectations: z.array(ExpectationOutcome),
     /** Time from the start of the run until the cluster was ready. */
     startupMs: z.number().optional(),
@@ -166,12 +171,16 @@ export const RunRecord = z
     shaping: Shaping.optional(),
     faults: z.array(FaultRecord),
     redeployments: z.array(RedeploymentRecord),
+    /** The peers that the scenario told to leave. Absent if there are none. */
+    left: z.array(SlotName).optional(),
     healing: z
       .strictObject({
         faults: z.int(),
         lastFaultEndedMs: RunTimeMs,
         /** Time from the end of the last fault until the cluster was healthy. Absent if it did not heal. */
         healedAfterMs: z.number().optional(),
+        /** True if the scenario measures the healing. Only then does a run wait for it. */
+        awaited: z.boolean().optional(),
         redeployments: z.int(),
       })
       .optional(),

@@ -181,6 +181,12 @@ export const runMetrics = {
   downloadP99: metric('Download time, p99', 'ms', 'lower', 'Time in which 99 % of all downloads finished.'),
   downloadLast: metric('Slowest download', 'ms', 'lower', 'Time in which all downloads finished.'),
   shareComplete: metric('Downloads complete', 'share', 'higher', 'Share of all downloads that finished.'),
+  shareAbandoned: metric(
+    'Downloads abandoned',
+    'share',
+    'neither',
+    'Share of the started downloads that ended because the scenario removed their peer. Other metrics omit them.',
+  ),
   finalProgress: metric(
     'Final progress',
     'share',

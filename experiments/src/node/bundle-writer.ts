@@ -14,21 +14,29 @@ export interface SavedRun {
   readonly path?: string;
 }
 
+/** The place of a finished bundle, if others may write the same one. */
+export interface Destination {
+  /** Moves the draft to its place, and returns its path. */
+  place(draft: string): string;
+  /** The result that another process has saved for the same run, if any. That process removes our draft. */
+  saved?(): SavedRun | undefined;
+}
+
 /** No method throws. `finish` reports the first write error, such as a full disk, in the verdict. */
 export class BundleWriter {
   /** The temporary folder. */
   readonly draft: string;
   readonly #scenario: string;
-  readonly #place: (draft: string) => string;
+  readonly #destination: Destination;
   #events: LineFile | undefined;
   #samples: LineFile | undefined;
   #failure: string | undefined;
 
-  /** `directory` is the path of the finished bundle. `place` moves the draft there and returns its path. */
-  constructor(directory: string, scenario: string, place = (draft: string) => placeBundle(draft, directory)) {
+  /** `directory` is the path of the finished bundle. */
+  constructor(directory: string, scenario: string, destination?: Destination) {
     this.draft = draftOf(directory);
     this.#scenario = scenario;
-    this.#place = place;
+    this.#destination = destination ?? { place: (draft) => placeBundle(draft, directory) };
     this.#attempt(() => {
       mkdirSync(this.draft, { recursive: true });
       this.#write(bundleFiles.scenario, this.#scenario);
@@ -60,11 +68,15 @@ export class BundleWriter {
       }
       this.#write(studyFiles.report, renderReport(resultsOfRun(this.#scenario, record)));
       this.#write(bundleFiles.run, jsonText(record));
-      return this.#place(this.draft);
+      return this.#destination.place(this.draft);
     });
     this.discard();
     if (path !== undefined) return { record, path };
-    return { record: { ...record, verdict: 'inconclusive', problem: this.#failure } };
+    return (
+      this.#destination.saved?.() ?? {
+        record: { ...record, verdict: 'inconclusive', problem: this.#failure },
+      }
+    );
   }
 
   /** Removes the temporary folder. Safe to call after `finish`. */
@@ -98,7 +110,11 @@ export class BundleWriter {
 
 /** Describes an error of the file system for the user. */
 export function writeFailure(error: unknown): string {
-  return `Could not save the results (${messageOf(error)}). Free some space or choose another folder.`;
+  const message = messageOf(error);
+  const advice = /ENOSPC|EDQUOT|EFBIG/.test(message)
+    ? 'Free some space'
+    : 'Check that the folder is writable,';
+  return `Could not save the results (${message}). ${advice} or choose another folder.`;
 }
 
 /**

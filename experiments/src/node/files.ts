@@ -59,6 +59,17 @@ export function moveIfFree(from: string, to: string): boolean {
   }
 }
 
+/** Removes a draft of `path` that its owner may still fill. The rename stops the owner from adding files. */
+export function takeAndRemove(draft: string, path: string): void {
+  const own = draftOf(path);
+  try {
+    renameSync(draft, own);
+    remove(own);
+  } catch (error) {
+    if (!hasCode(error, 'ENOENT')) throw error;
+  }
+}
+
 /** Returns undefined if the file is missing or does not match the schema. */
 export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
   try {

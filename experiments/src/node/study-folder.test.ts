@@ -116,6 +116,21 @@ it('two shards share one folder and one table, wherever one overtakes the other'
   }
 });
 
+it('two starts perform the same run, and both succeed, wherever one overtakes the other', () => {
+  for (let step = 1; ; step++) {
+    const start = () => {
+      const folder = open(`${step}/a`);
+      const { record, path } = save(folder, 0, 'passed');
+      folder.publish();
+      expect([record.verdict, path]).toEqual(['passed', folder.bundleOf(folder.study.runs[0]!)]);
+    };
+    Object.assign(trap, { countdown: step, act: start });
+    start();
+    if (trap.countdown > 0) return expect(step).toBeGreaterThan(20);
+    expect(readdirSync(join(root, `${step}/a/runs`))).toHaveLength(1);
+  }
+});
+
 it('the table has parameters and metrics, but no metrics of inconclusive runs', () => {
   const folder = open();
   save(folder, 0, 'passed');

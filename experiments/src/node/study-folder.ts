@@ -21,6 +21,7 @@ import {
   readJson,
   remove,
   replaceFile,
+  takeAndRemove,
 } from './files.ts';
 
 /** Methods throw the system's error if the disk fails. */
@@ -99,7 +100,11 @@ export class StudyFolder {
 
   /** Starts the bundle of a run. */
   begin(run: PlannedRun): BundleWriter {
-    return new BundleWriter(this.bundleOf(run), run.variant.scenario, (draft) => this.#place(run, draft));
+    const path = this.bundleOf(run);
+    return new BundleWriter(path, run.variant.scenario, {
+      place: (draft) => this.#place(run, draft),
+      saved: () => (this.isDecided(run) ? { record: this.recordOf(run)!, path } : undefined),
+    });
   }
 
   /**
@@ -157,7 +162,7 @@ export class StudyFolder {
     const runs = new Map(this.study.runs.map((run) => [run.name, run]));
     for (const name of existsSync(bundles) ? readdirSync(bundles) : []) {
       const run = runs.get(finalName(name) ?? '');
-      if (run !== undefined && this.isDecided(run)) remove(join(bundles, name));
+      if (run !== undefined && this.isDecided(run)) takeAndRemove(join(bundles, name), this.bundleOf(run));
     }
   }
 

@@ -24,7 +24,7 @@ interface Sources {
 
 export class AttackWatch {
   readonly #sources: Sources;
-  readonly #riderDownloads: DownloadTracker[] = [];
+  readonly riderDownloads: DownloadTracker[] = [];
   /** The latest tally of each machine. */
   readonly #tallies = new Map<string, ReputationTally>();
   /** Totals of the times when honest leeches were waiting. At other times, attackers take only spare upload. */
@@ -47,13 +47,13 @@ export class AttackWatch {
     );
     const tracker = new DownloadTracker({ ...start, leeches });
     tracker.observe(view.nodes, start.addedAtMs);
-    this.#riderDownloads.push(tracker);
+    this.riderDownloads.push(tracker);
   }
 
   /** Call this with each new view, before the honest downloads see it. */
   observe(atMs: number): void {
     const { view, downloads } = this.#sources;
-    for (const tracker of this.#riderDownloads) tracker.observe(view.nodes, atMs);
+    for (const tracker of this.riderDownloads) tracker.observe(view.nodes, atMs);
     for (const { slot, generation, tally } of view.nodes) {
       if (tally !== undefined && this.isHonest(slot)) this.#tallies.set(`${slot}@${generation}`, tally);
     }
@@ -78,7 +78,7 @@ export class AttackWatch {
 
   /** True if no free rider that can still finish is downloading. */
   get isAtRest(): boolean {
-    return !this.#isDownloading(this.#riderDownloads);
+    return !this.#isDownloading(this.riderDownloads);
   }
 
   /** The number of downloads behind each median. Undefined if the run has no policy and no attackers. */
@@ -127,7 +127,7 @@ export class AttackWatch {
     return {
       honest: timesOf(honest, 'early'),
       late: timesOf(honest, 'late'),
-      attacker: timesOf(this.#riderDownloads, 'early'),
+      attacker: timesOf(this.riderDownloads, 'early'),
     };
   }
 

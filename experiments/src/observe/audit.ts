@@ -39,7 +39,8 @@ export class Audit {
   /** A node whose last report is older than this is silent. Allows for one lost and one delayed report. */
   readonly #silenceMs: number;
   readonly #slots = new Map<string, Watched>();
-  readonly #departed = new Set<string>();
+  /** The peers that the scenario told to leave. */
+  readonly departed = new Set<string>();
   #faults: { readonly fault: Fault; readonly untilMs: number }[] = [];
   #effects: Effect[] = [];
   #nodeDoubt: string | undefined;
@@ -68,7 +69,7 @@ export class Audit {
   }
 
   expectDeparture(slot: string): void {
-    this.#departed.add(slot);
+    this.departed.add(slot);
     this.#slots.delete(slot);
   }
 
@@ -109,7 +110,7 @@ export class Audit {
   /** Flags a problem as soon as it is certain. */
   observe(nodes: readonly NodeView[], nowMs: number): void {
     const present = new Map(
-      nodes.filter(({ slot }) => !this.#departed.has(slot)).map((node) => [node.slot, node]),
+      nodes.filter(({ slot }) => !this.departed.has(slot)).map((node) => [node.slot, node]),
     );
     const missing = [...this.#slots.keys()].find((slot) => !present.has(slot));
     if (missing !== undefined) this.flag(unplanned(`${missing} left the cluster`));

@@ -2,7 +2,9 @@
 
 import type { RunMetricName, RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
+import { namedMetrics } from '../expectations.ts';
 import { quantile } from '../statistics/bootstrap.ts';
+import { isHealingMetric } from '../statistics/values.ts';
 import { clientMetricsOf, clientOfSlot, clientRecords } from './clients.ts';
 import type { Observer } from './observer.ts';
 import { mean } from './sampled-metrics.ts';
@@ -15,6 +17,7 @@ export type Measurements = Pick<
   | 'peers'
   | 'faults'
   | 'redeployments'
+  | 'left'
   | 'healing'
   | 'clients'
   | 'shaping'
@@ -48,6 +51,7 @@ export function measurementsOf(observer: Observer): Measurements {
     shaping: observer.view.spec.shaping,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,
+    left: observer.audit.departed.size === 0 ? undefined : [...observer.audit.departed],
     healing:
       healing.lastEndMs === undefined
         ? undefined
@@ -55,6 +59,7 @@ export function measurementsOf(observer: Observer): Measurements {
             faults: faults.length,
             lastFaultEndedMs: Math.round(healing.lastEndMs),
             healedAfterMs: metrics.healingTime,
+            awaited: namedMetrics(observer.plan).some(isHealingMetric),
             redeployments: metrics.redeployments!,
           }),
   });
@@ -64,9 +69,11 @@ export function measurementsOf(observer: Observer): Measurements {
 export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
   const { downloads, traffic, population } = observer;
   const times = downloads.flatMap(({ leeches }) => leeches.map(({ finished }) => finished?.tookMs));
-  const overBound = downloads
-    .map((tracker) => tracker.summary())
-    .flatMap(({ lastMs = Infinity, boundMs }) => (boundMs === undefined ? [] : lastMs / boundMs));
+  const summaries = downloads.map((tracker) => tracker.summary());
+  const abandoned = summaries.reduce((sum, file) => sum + (file.abandoned ?? 0), 0);
+  const overBound = summaries.flatMap(({ lastMs = Infinity, boundMs }) =>
+    boundMs === undefined ? [] : lastMs / boundMs,
+  );
   const isSeeder = (slot: string, infoHash: string) =>
     downloads.some(({ start }) => start.content.infoHash === infoHash && start.seeders.includes(slot));
   const redeployments = observer.redeployments();
@@ -89,6 +96,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     downloadLast: timeQuantile(times, 1),
     finalProgress: observer.measure({ metric: 'progress' }),
     shareComplete: mean(times.map((time) => Number(Number.isFinite(time)))),
+    shareAbandoned: abandoned + times.length === 0 ? undefined : abandoned / (abandoned + times.length),
     lastOverBound: timeQuantile(overBound, 1),
     seederUpload:
       downloads.length === 0 || hasCustomSeeder ? undefined : traffic.total('uploadedBytes', isSeeder),

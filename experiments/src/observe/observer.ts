@@ -20,6 +20,7 @@ import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
 import { samplesOf } from '../samples.ts';
+import { slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
@@ -57,7 +58,7 @@ export class Observer {
   readonly population = { leeches: [] as number[], seeders: [] as number[] };
   readonly healing: HealingWatch;
   readonly audit: Audit;
-  readonly #plan: ScenarioPlan;
+  readonly plan: ScenarioPlan;
   readonly #parts: ObserverParts;
   readonly #zeroMs: number;
   readonly #zeroWallMs: number;
@@ -70,7 +71,7 @@ export class Observer {
 
   /** `view` shows the cluster that has just become ready. The run's times count from now. */
   constructor(plan: ScenarioPlan, parts: ObserverParts, view: ClusterView) {
-    this.#plan = plan;
+    this.plan = plan;
     this.#parts = parts;
     this.#view = view;
     this.#zeroMs = parts.clock.now();
@@ -113,7 +114,7 @@ export class Observer {
   async sample(): Promise<number | undefined> {
     const isFresh = (await this.readEvents()) && (await this.poll());
     const atMs = Math.round(this.now());
-    if (atMs - this.#sampledAtMs > this.#plan.sampleIntervalMs + MAX_SAMPLE_DELAY_MS) {
+    if (atMs - this.#sampledAtMs > this.plan.sampleIntervalMs + MAX_SAMPLE_DELAY_MS) {
       throw new InconclusiveRun(
         `Samples and events are missing after ${formatMetric(this.#sampledAtMs, 'ms')}, because the control API did not respond in time.`,
       );
@@ -122,7 +123,7 @@ export class Observer {
     this.#sampledAtMs = atMs;
     for (const sample of samplesOf(this.#view.nodes, atMs))
       this.#store((collector) => collector.onSample(sample));
-    if (this.#plan.timeline.some(({ churn }) => churn !== undefined)) {
+    if (this.plan.timeline.some(({ churn }) => churn !== undefined)) {
       for (const metric of ['leeches', 'seeders'] as const)
         this.population[metric].push(this.measure({ metric })!);
     }
@@ -177,11 +178,28 @@ export class Observer {
     this.attacks.trackDownloads(start);
   }
 
+  /** Call this just before a peer is told to leave. */
+  trackDeparture(slot: string): void {
+    if (this.audit.departed.has(slot)) return;
+    this.emit({ kind: 'peer-left', data: { slot, finished: this.hasFinished(slot) } });
+    this.audit.expectDeparture(slot);
+    this.#removeLeech(slot, Infinity);
+  }
+
+  #removeLeech(slot: string, generation: number): void {
+    for (const tracker of [...this.downloads, ...this.attacks.riderDownloads])
+      tracker.remove(slot, generation);
+  }
+
   /** Call this just before the injection. */
   trackFault(fault: Fault): void {
     const atMs = this.now();
     this.audit.expectFault(fault, this.#view.nodes, atMs);
     this.healing.injected(fault, this.#view.nodes, atMs);
+    if (fault.kind === 'crash' && !this.plan.cluster.heal.includes('peer')) {
+      for (const { slot, generation } of this.#view.nodes)
+        if (slotsKilled(fault).includes(slot)) this.#removeLeech(slot, generation);
+    }
     const forMs = 'forMs' in fault ? fault.forMs : 0;
     this.faults.push({ atMs: Math.floor(atMs), kind: fault.kind, nodes: fault.nodes, forMs });
   }

@@ -7,7 +7,7 @@ import {
   type SampledMetricName,
 } from '@skep/contract';
 import type { DownloadTracker } from '../downloads.ts';
-import { isRunning, leaderSlot } from '../selectors.ts';
+import { isNamed, isRunning, type Swarm } from '../selectors.ts';
 import type { Audit } from './audit.ts';
 import type { Traffic } from './traffic.ts';
 
@@ -16,6 +16,11 @@ export interface Sources {
   readonly view: ClusterView;
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
+}
+
+/** The nodes and files of a run, for selectors. */
+export function swarmOf({ view, downloads }: Pick<Sources, 'view' | 'downloads'>): Swarm {
+  return { ...view, files: downloads.map(({ start }) => start) };
 }
 
 /** The part of the cluster that a condition selects. */
@@ -82,8 +87,8 @@ export function isStale(condition: Condition, sources: Sources): boolean {
 }
 
 function scopeOf({ of }: Condition, { view, downloads, traffic }: Sources): Scope {
-  const names = of && choicesOf(of).map((choice) => (choice === 'leader' ? leaderSlot(view) : choice));
-  const includes = (slot: string) => !names || names.includes(slot) || names.includes(slot.split('-')[0]);
+  const swarm = swarmOf({ view, downloads });
+  const includes = (slot: string) => !of || choicesOf(of).some((word) => isNamed(word, slot, swarm));
   const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
   return {
     includes,

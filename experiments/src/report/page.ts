@@ -99,6 +99,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
   return h(
     'div',
     { class: 'facts' },
+    summary.changes && section('What happened', h('p', null, summary.changes)),
     expectations.length > 0 && section('What was expected', h('ul', null, expectations)),
     section('Run it again', h('pre', null, command)),
   );

@@ -22,7 +22,8 @@ export function studyAnswer(
   // The cases of an overview have different workloads, so the report compares neither curves nor medians.
   const isComparable = summary.overview === undefined;
   return {
-    ...{ question, verdict, headline, sentence, scenario },
+    ...{ question, verdict, headline, scenario },
+    sentence: `${sentence} ${summary.changes}`.trim(),
     warnings: [...summary.warnings],
     expectations: [...summary.expectations],
     command: results.command,

@@ -140,3 +140,13 @@ test('free riders that never finish stay in the statistics', () => {
   const { variants } = analyse(madeUpStudy({ calm: [run(0)], attacked: [run(1)] }));
   expect(variants.map(({ metrics }) => metrics.attackerSlowdown?.unfinished)).toEqual([undefined, 1]);
 });
+
+test('a healing counts as unfinished only if the run waited for it', () => {
+  const healingOf = (awaited: boolean) => {
+    const healing = { faults: 1, lastFaultEndedMs: 0, redeployments: 1, awaited };
+    const runs = [madeUpRun(1, { healing, metrics: { healingTime: 5 } }), madeUpRun(1, { healing })];
+    return analyse(madeUpStudy({ runs })).variants[0]!.metrics.healingTime;
+  };
+  expect(healingOf(true)).toMatchObject({ n: 2, unfinished: 1 });
+  expect(healingOf(false)).toBeUndefined();
+});

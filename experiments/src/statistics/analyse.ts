@@ -7,6 +7,7 @@ import {
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
+import { describeChanges } from './changes.ts';
 import { clientSentences } from './clients.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
@@ -34,12 +35,18 @@ export function analyse(results: StudyResults): StudySummary {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
     sentence: [answer, ...clientSentences(variants)].join(' '),
+    changes: describeChanges(results.variants.flatMap(conclusiveRuns)),
     runs,
     keyMetrics,
     variants,
     ...(overview && { overview }),
     expectations: [...comparisons, ...tallyExpectations(results)],
-    warnings: [...gapsOf(results), ...unfinishedWarning(results), ...fewRunsWarning(variants, keyMetrics)],
+    warnings: [
+      ...causeWarnings(results),
+      ...gapsOf(results),
+      ...unfinishedWarning(results),
+      ...fewRunsWarning(variants, keyMetrics),
+    ],
   };
 }
 
@@ -115,6 +122,13 @@ function countOutcomes(comparisons: readonly ExpectationOutcome[]): string {
     },
   );
   return counts.length > 0 ? `Expectations of the variants: ${counts.join(', ')}.` : '';
+}
+
+function causeWarnings({ variants }: StudyResults): string[] {
+  const causes = variants.flatMap(conclusiveRuns).flatMap(({ cause }) => cause ?? []);
+  return [...Map.groupBy(causes, (cause) => cause)].map(
+    ([cause, { length }]) => `${length} ${length === 1 ? 'run' : 'runs'} failed because ${cause}.`,
+  );
 }
 
 function unfinishedWarning({ variants }: StudyResults): string[] {

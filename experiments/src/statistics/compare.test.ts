@@ -59,3 +59,39 @@ test('equal systems rarely raise an alarm, although every metric is noisy', () =
   const verdicts = Array.from({ length: 100 }, () => compared(runs(), runs(), 0).verdict);
   expect(verdicts.filter((verdict) => verdict !== 'passed').length).toBeLessThanOrEqual(5);
 }, 60_000);
+
+test('five repeats decide the named metrics of several variants, although the runs have many more', () => {
+  const study = (shareComplete: number) => {
+    const metrics = { ...Object.fromEntries(comparableMetrics.map((name) => [name, 1])), shareComplete };
+    const runs = Array(5).fill(madeUpRun(1, { metrics }));
+    return madeUpStudy({ x: runs, y: runs, z: runs });
+  };
+  const { changes } = compare(study(1), study(0.7), { tolerance: 0.05 });
+  const rows = ['downloadMedian same', 'downloadLast same', 'shareComplete worse'];
+  expect(changes.map(({ metric, outcome }) => `${metric} ${outcome}`)).toEqual([...rows, ...rows, ...rows]);
+});
+
+test('the result, the interval and the p-value agree', () => {
+  const random = new RandomStream(1, 'agreement');
+  const outcomes = new Set<string>();
+  for (let trial = 0; trial < 300; trial++) {
+    // Whole seconds give ties.
+    const runs = (from: number) =>
+      Array.from({ length: 5 + (trial % 20) }, () => madeUpRun(Math.round(from + 8 * random.float())));
+    const { outcome, p, difference, before } = compared(runs(40), runs(32 + 16 * random.float())).changes[0]!;
+    const [low, high] = difference.interval!;
+    const margin = before * 0.05;
+    expect([low > margin, high < -margin]).toEqual([outcome === 'worse', outcome === 'better']);
+    expect(p <= 0.05).toBe(outcome === 'worse' || outcome === 'better');
+    outcomes.add(outcome);
+  }
+  expect(outcomes.size).toBe(4);
+});
+
+test('the repeats that an unclear change asks for decide it', () => {
+  const runs = (from: number, length: number) =>
+    Array.from({ length }, (_, index) => madeUpRun(from + (10 * (index + 0.5)) / length));
+  const { outcome, repeats } = compared(runs(30, 5), runs(34, 5)).changes[0]!;
+  expect(outcome).toBe('unclear');
+  expect(compared(runs(30, repeats!), runs(34, repeats!)).verdict).toBe('failed');
+});

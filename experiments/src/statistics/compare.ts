@@ -1,17 +1,20 @@
 /** Finds the metrics that became better or worse between two studies. See docs/explanation/statistics.md. */
 import { formatMetric, type RunMetricName, runMetricNames, runMetrics, type Verdict } from '@skep/contract';
+import { namedMetrics } from '../expectations.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
-import { difference, type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
-import { holm, pGreater, smallestP } from './rank-test.ts';
+import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
+import { pOfExceptions, shiftBetween } from './rank-test.ts';
 import { conclusiveRuns, gapsOf, valuesOf } from './values.ts';
 
-/** The accepted chance that a comparison of equal systems reports any metric as better or worse. */
+/** The accepted chance that a comparison of equal systems reports any metric of a variant as changed. */
 const FALSE_ALARMS = 0.05;
+/** Skep advises no more repeats than this. */
+const MAX_ADVISED = 1_000;
 
 export interface CompareOptions {
   /** Changes up to this share of the earlier value do not count. From 0 to below 1. */
   readonly tolerance: number;
-  /** By default, all of `comparableMetrics`. */
+  /** By default, the metrics that the scenarios name. */
   readonly metrics?: readonly RunMetricName[];
 }
 
@@ -25,11 +28,14 @@ export interface Change {
   /** The medians. */
   readonly before: number;
   readonly after: number;
+  /** The typical difference between a run of B and a run of A, with its interval. */
   readonly difference: Estimate;
-  /** The p-value for a change beyond the tolerance, adjusted for the number of comparisons. */
+  /** The p-value for a change beyond the tolerance. Like the interval, it allows for the number of metrics. */
   readonly p: number;
-  /** `same`: within the tolerance. `unclear`: a change is neither shown nor ruled out. */
+  /** The interval is beyond the tolerance, within it (`same`), across its edge (`unclear`), or missing. */
   readonly outcome: 'better' | 'worse' | 'same' | 'unclear' | 'too few runs';
+  /** For an undecided change, about how many repeats would decide it. Absent if no sensible number would. */
+  readonly repeats?: number;
 }
 
 export interface Comparison {
@@ -57,20 +63,16 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
     if (match === undefined) gaps.push(`B has no variant ${variant.name}.`);
     return match === undefined ? [] : [{ before: variant, after: match }];
   });
-  const tests = pairs.flatMap((pair) =>
-    [...new Set(options.metrics ?? comparableMetrics)].flatMap((metric) => {
+  const changes = pairs.flatMap((pair) => {
+    const variant = pair.after.name;
+    const measured = [...new Set(options.metrics ?? metricsOf(pair))].flatMap((metric) => {
       const [a, b] = [valuesOf(pair.before, metric), valuesOf(pair.after, metric)];
-      const variant = pair.after.name;
-      if (a.length > 0 && b.length > 0) return [{ variant, ...testMetric(metric, a, b, options.tolerance) }];
+      if (a.length > 0 && b.length > 0) return [{ variant, metric, a, b }];
       if (a.length > 0 || options.metrics)
         gaps.push(`${a.length > 0 ? 'B' : 'A'} has no ${metric} for ${variant}.`);
       return [];
-    }),
-  );
-  const changes = holm(tests.map(({ p }) => p)).map((p, index): Change => {
-    const { direction, isSame, ...change } = tests[index]!;
-    const otherwise = !canDetect(change.runs, tests.length) ? 'too few runs' : isSame ? 'same' : 'unclear';
-    return { ...change, p, outcome: p <= FALSE_ALARMS ? direction : otherwise };
+    });
+    return measured.map((each) => testMetric(each, measured.length, options.tolerance));
   });
   gaps.push(...powerGaps(changes));
   for (const { metric, variant, before, after } of changes) {
@@ -81,37 +83,61 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
   return { ...conclude(findings, options.tolerance), ...findings };
 }
 
-function testMetric(metric: RunMetricName, a: readonly number[], b: readonly number[], tolerance: number) {
-  const scaled = (factor: number) => a.map((value) => value * factor);
-  const pRose = pGreater(b, scaled(1 + tolerance));
-  const pFell = pGreater(scaled(1 - tolerance), b);
-  const before = quantile(a, 0.5);
-  const change = difference(b, a);
-  const isIdentical = a.length === b.length && a.every((value, index) => value === b[index]);
-  const isWithin = change.interval?.every((end) => Math.abs(end) <= before * tolerance);
-  return {
-    metric,
-    runs: [a.length, b.length],
-    before,
-    after: quantile(b, 0.5),
-    difference: change,
-    p: Math.min(1, 2 * Math.min(pRose, pFell)),
-    direction: runMetrics[metric].better === (pRose < pFell ? 'higher' : 'lower') ? 'better' : 'worse',
-    isSame: Number.isFinite(before) && (isIdentical || isWithin),
-  } as const;
+/** The metrics that either scenario names. If they name none, the main results of any run. */
+function metricsOf({ before, after }: Pair): RunMetricName[] {
+  const named = [before.plan, after.plan]
+    .flatMap(namedMetrics)
+    .filter((name) => comparableMetrics.includes(name));
+  return named.length > 0 ? named : ['downloadMedian', 'downloadLast', 'healingTime'];
 }
 
-/** Whether a change would be significant if every new run were worse than every old one. */
-function canDetect(runs: Change['runs'], tests: number): boolean {
-  return Math.min(...runs) >= MIN_RUNS && 2 * smallestP(...runs) * tests <= FALSE_ALARMS;
+/** `tests` is the number of metrics that share the chance of a false alarm (Bonferroni's correction). */
+function testMetric(
+  { variant, metric, a, b }: Pick<Change, 'variant' | 'metric'> & Record<'a' | 'b', readonly number[]>,
+  tests: number,
+  tolerance: number,
+): Change {
+  const level = FALSE_ALARMS / tests;
+  const [before, after] = [quantile(a, 0.5), quantile(b, 0.5)];
+  const margin = Number.isFinite(before) ? before * tolerance : 0;
+  const facts = { variant, metric, runs: [a.length, b.length], before, after } as const;
+  const { estimate, pBeyond } = shiftBetween(b, a, level);
+  const p = Math.min(1, pBeyond(margin) * tests);
+  const runs = Math.min(a.length, b.length);
+  if (estimate.interval === undefined || runs < MIN_RUNS) {
+    let repeats = MIN_RUNS;
+    while (pOfExceptions(repeats, repeats)(0) > level) repeats += 1;
+    return {
+      ...facts,
+      difference: { value: estimate.value },
+      p: Number.NaN,
+      outcome: 'too few runs',
+      repeats,
+    };
+  }
+  // A simulated study repeats exactly, and then the spread between its seeds is no sign of a change.
+  if (Number.isFinite(before) && a.join() === b.join())
+    return { ...facts, difference: { value: 0, interval: [0, 0] }, p, outcome: 'same' };
+  const change = { ...facts, difference: estimate, p };
+  const [low, high] = estimate.interval;
+  if (low > margin || high < -margin) {
+    const direction = low > margin ? 'higher' : 'lower';
+    return { ...change, outcome: runMetrics[metric].better === direction ? 'better' : 'worse' };
+  }
+  if (Number.isFinite(before) && low >= -margin && high <= margin) return { ...change, outcome: 'same' };
+  // An interval shrinks with the square root of the runs. It must no longer reach the edge of the tolerance.
+  const distance = Math.abs(Math.abs(estimate.value) - margin);
+  const repeats = Math.max(runs + 1, Math.ceil(runs * ((high - low) / 2 / distance) ** 2));
+  return { ...change, outcome: 'unclear', ...(repeats <= MAX_ADVISED && { repeats }) };
 }
 
 function powerGaps(changes: readonly Change[]): string[] {
   if (changes.length === 0) return ['A and B have no measurements in common.'];
-  if (changes.every(({ outcome }) => outcome !== 'too few runs')) return [];
-  let needed = MIN_RUNS;
-  while (!canDetect([needed, needed], changes.length)) needed += 1;
-  return [`The runs are too few to show a regression. Run both with --repeats ${needed} or more.`];
+  const needed = changes.flatMap(({ outcome, repeats }) => (outcome === 'too few runs' ? repeats! : []));
+  if (needed.length === 0) return [];
+  return [
+    `The runs are too few to show a regression. Run both with --repeats ${Math.max(...needed)} or more.`,
+  ];
 }
 
 function isNewFailure({ before, after }: Pair): boolean {
@@ -137,6 +163,6 @@ function conclude(
   if (by.worse) return { verdict: 'failed', sentence: `Regression. ${tally}` };
   if (gaps.length > 0)
     return { verdict: 'inconclusive', sentence: 'Inconclusive: these runs could hide a regression.' };
-  const advice = by.unclear ? ' More repeats can decide the unclear ones.' : '';
+  const advice = by.unclear ? ' An unclear row may still hide one.' : '';
   return { verdict: 'passed', sentence: `No regression found. ${tally}${advice}` };
 }

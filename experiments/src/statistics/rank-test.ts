@@ -1,63 +1,59 @@
-/** The Mann-Whitney test and Holm's correction. Ranks need no normal distribution, and they allow `Infinity`. */
+/**
+ * The Mann-Whitney test, with the estimate and the interval that belong to it (Hodges and Lehmann, 1963). All
+ * three come from the differences between each pair of runs, so they cannot contradict each other. Ranks need no
+ * normal distribution, and they allow `Infinity`.
+ */
+import type { Estimate } from './bootstrap.ts';
 import { normalTail } from './distributions.ts';
 
 /** Above this number of values, the test uses the normal approximation. */
 const MAX_EXACT = 40;
 
-/** The one-sided p-value for "`values` tend to be greater than `baseline`". Allows ties. */
-export function pGreater(values: readonly number[], baseline: readonly number[]): number {
-  const all = Float64Array.from([...values, ...baseline]).sort();
-  if (all[0] === all.at(-1)) return 1;
-  // Twice the mid-rank is a whole number even with ties.
-  const rankOf = (value: number) => all.indexOf(value) + all.lastIndexOf(value);
-  const tail = all.length <= MAX_EXACT ? exactTail : approximateTail;
-  return tail(Array.from(all, rankOf), values.length, sum(values.map(rankOf)));
+export interface Shift {
+  /** The median of the differences. It has no interval if the values are too few. */
+  readonly estimate: Estimate;
+  /**
+   * The two-sided p-value for "the shift is further from 0 than `margin`". It is at most `level` exactly if the
+   * whole interval is outside the margin. Ties count against a shift.
+   */
+  pBeyond(margin: number): number;
 }
 
-/** The smallest result of `pGreater` for samples of these sizes. */
-export function smallestP(count: number, otherCount: number): number {
-  let p = 1;
-  for (let index = 1; index <= count; index++) p *= index / (otherCount + index);
-  return p;
+/** Estimates how much greater `values` are than `baseline`. `level` is the chance that the interval misses. */
+export function shiftBetween(values: readonly number[], baseline: readonly number[], level: number): Shift {
+  // Two unfinished times are a tie.
+  const differences = Float64Array.from(
+    values.flatMap((one) => baseline.map((other) => one - other || 0)),
+  ).sort();
+  const last = differences.length - 1;
+  const p = pOfExceptions(values.length, baseline.length);
+  let outside = -1;
+  while (p(outside + 1) <= level) outside += 1;
+  const value = (differences[last >> 1]! + differences[(last + 1) >> 1]!) / 2;
+  return {
+    estimate:
+      outside < 0 ? { value } : { value, interval: [differences[outside]!, differences[last - outside]!] },
+    pBeyond(margin) {
+      const notAbove = differences.filter((each) => each <= margin).length;
+      const notBelow = differences.filter((each) => each >= -margin).length;
+      return p(Math.min(notAbove, notBelow));
+    },
+  };
 }
 
-/** Adjusts p-values so that they limit the chance of any false alarm among all tests (Holm, 1979). */
-export function holm(pValues: readonly number[]): number[] {
-  const adjusted = [...pValues];
-  const ascending = [...pValues.entries()].sort(([, one], [, other]) => one - other);
-  let floor = 0;
-  for (const [place, [index, p]] of ascending.entries()) {
-    floor = Math.max(floor, Math.min(1, p * (pValues.length - place)));
-    adjusted[index] = floor;
+/** For samples of these sizes, returns the two-sided p-value if all pairs except some differ in one direction. */
+export function pOfExceptions(count: number, otherCount: number): (exceptions: number) => number {
+  const pairs = count * otherCount;
+  if (count + otherCount > MAX_EXACT) {
+    const deviation = Math.sqrt((pairs * (count + otherCount + 1)) / 12);
+    return (exceptions) => Math.min(1, 2 * normalTail((pairs / 2 - exceptions - 0.5) / deviation));
   }
-  return adjusted;
-}
-
-/** The share of all choices of `count` ranks that add up to `observed` or more. */
-function exactTail(ranks: readonly number[], count: number, observed: number): number {
-  // ways[k][s] is the number of ways to choose k ranks with the sum s.
-  const ways = Array.from({ length: count + 1 }, () => new Float64Array(sum(ranks) + 1));
-  ways[0]![0] = 1;
-  for (const rank of ranks) {
-    for (let chosen = count; chosen > 0; chosen--) {
-      const [row, previous] = [ways[chosen]!, ways[chosen - 1]!];
-      for (let total = rank; total < row.length; total++) row[total]! += previous[total - rank]!;
-    }
+  // ways[u] counts the orders of the values with u exceptions: the coefficients of the Gaussian binomial.
+  const ways = Array.from({ length: pairs + 1 }, (_, index): number => (index === 0 ? 1 : 0));
+  for (let step = 1; step <= count; step++) {
+    for (let u = pairs; u >= otherCount + step; u--) ways[u]! -= ways[u - otherCount - step]!;
+    for (let u = step; u <= pairs; u++) ways[u]! += ways[u - step]!;
   }
-  return sum(ways[count]!.subarray(observed)) / sum(ways[count]!);
-}
-
-function approximateTail(ranks: readonly number[], count: number, observed: number): number {
-  const { length } = ranks;
-  const mean = length - 1;
-  const squares = sum(ranks.map((rank) => (rank - mean) ** 2));
-  const variance = (squares * count * (length - count)) / (length * (length - 1));
-  const continuityCorrection = 1;
-  return normalTail((observed - count * mean - continuityCorrection) / Math.sqrt(variance));
-}
-
-function sum(values: Iterable<number>): number {
-  let total = 0;
-  for (const value of values) total += value;
-  return total;
+  const sum = (numbers: number[]) => numbers.reduce((total, each) => total + each, 0);
+  return (exceptions) => Math.min(1, (2 * sum(ways.slice(0, exceptions + 1))) / sum(ways));
 }

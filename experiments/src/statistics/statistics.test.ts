@@ -2,7 +2,7 @@ import { RandomStream } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
 import { difference, type Estimate, estimate, quantile, ratio } from './bootstrap.ts';
 import { normalTail, studentT975 } from './distributions.ts';
-import { holm, pGreater, smallestP } from './rank-test.ts';
+import { pOfExceptions, shiftBetween } from './rank-test.ts';
 
 // The mouse data of Efron and Tibshirani, "An Introduction to the Bootstrap" (1993), table 2.1.
 const treated = [94, 197, 16, 38, 99, 141, 23];
@@ -32,20 +32,15 @@ describe('results equal those of SciPy 1.17', () => {
     expect(error(difference(many, others), -4.5, 25.5)).toBeLessThanOrEqual(1);
   });
 
-  test('mannwhitneyu: exact, exact with ties, and asymptotic', () => {
-    expect(pGreater(treated, control)).toBeCloseTo(0.3402972028, 9);
-    expect(pGreater([2, 3, 3, 5, 5], [1, 2, 2, 3, 4, 1])).toBeCloseTo(0.0519480519, 9);
-    expect(pGreater(many, others)).toBeCloseTo(0.0538145, 6);
+  test('mannwhitneyu: exact and asymptotic', () => {
+    expect(shiftBetween(treated, control, 0.05).pBeyond(0)).toBeCloseTo(2 * 0.3402972028, 9);
+    // SciPy also corrects the variance for the few ties in `many` and `others`.
+    expect(pOfExceptions(60, 60)(1_493)).toBeCloseTo(2 * 0.0538145, 3);
   });
 });
 
 test('separate samples give the smallest p-value', () => {
-  expect(pGreater([4, 5, Infinity], [0, 1, 2, 3])).toBeCloseTo(1 / 35);
-  expect(smallestP(3, 4)).toBeCloseTo(1 / 35);
-});
-
-test("Holm's correction keeps the order of the p-values", () => {
-  expect(holm([0.01, 0.04, 0.03, 0.005])).toEqual([0.03, 0.06, 0.06, 0.02]);
+  expect(shiftBetween([4, 5, Infinity], [0, 1, 2, 3], 0.05).pBeyond(0)).toBeCloseTo(2 / 35);
 });
 
 test.each([5, 7, 10, 30])('intervals from %i skewed values contain the true value', (runs) => {
@@ -59,6 +54,8 @@ test.each([5, 7, 10, 30])('intervals from %i skewed values contain the true valu
   expect(ofMedian).toBeGreaterThan(0.91);
   expect(ofMedian).toBeLessThan(1);
   expect(coverage(5, () => difference(draw(15), draw(10)))).toBeGreaterThan(0.93);
+  const shifted = () => draw(10).map((value) => value + 5);
+  expect(coverage(5, () => shiftBetween(shifted(), draw(10), 0.05).estimate)).toBeGreaterThan(0.93);
 });
 
 test('too few runs give no interval', () => {

@@ -12,6 +12,8 @@ export interface StudySummary {
   readonly headline: string;
   /** The answer to the question, in numbers. */
   readonly sentence: string;
+  /** What happened to the cluster: "In each run, 3 peers left." Empty if no node died, was replaced or left. */
+  readonly changes: string;
   readonly runs: RunCounts;
   /** The metrics that answer the question, most important first. */
   readonly keyMetrics: readonly RunMetricName[];

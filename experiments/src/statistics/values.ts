@@ -26,8 +26,17 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
   ...Object.fromEntries(ClientName.options.map((name) => [`${name}Download`, hasDownloadBy(name)])),
 };
 
-/** A run's metric: `Infinity` if the run ended before it could be measured, undefined if it does not apply. */
+export const isHealingMetric = (metric: RunMetricName): boolean => /heal/i.test(metric);
+
+/** True if the run ended during a healing, because its scenario does not measure the healing. */
+function wasNotAwaited(run: RunRecord, metric: RunMetricName): boolean {
+  const isOpen = run.metrics[metric] === undefined && isUnfinished[metric]?.(run) === true;
+  return isOpen && isHealingMetric(metric) && !run.healing?.awaited;
+}
+
+/** A run's metric: `Infinity` if the run reached its end without it, undefined if it was not measured. */
 export function metricOf(run: RunRecord, metric: RunMetricName): number | undefined {
+  if (wasNotAwaited(run, metric)) return undefined;
   return run.metrics[metric] ?? (isUnfinished[metric]?.(run) ? Infinity : undefined);
 }
 
@@ -38,7 +47,10 @@ export function conclusiveRuns({ runs }: VariantResults): RunRecord[] {
 
 /** One value for each conclusive run to which the metric applies. */
 export function valuesOf(variant: VariantResults, metric: RunMetricName): number[] {
-  return conclusiveRuns(variant).flatMap((run) => metricOf(run, metric) ?? []);
+  const runs = conclusiveRuns(variant);
+  // The remaining values would be those of the fastest healings, so their median would be too low.
+  if (runs.some((run) => wasNotAwaited(run, metric))) return [];
+  return runs.flatMap((run) => metricOf(run, metric) ?? []);
 }
 
 export type RunCounts = Readonly<Record<RunRecord['verdict'] | 'planned' | 'missing', number>>;

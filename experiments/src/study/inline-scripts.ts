@@ -1,6 +1,7 @@
 /** Copies script files into a scenario, so that bundles, shards and the REST API need only its text. */
 import { scriptLanguage } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
+import { yamlOptions } from '@skep/contract/yaml-options';
 import { type Document, isPair, parseDocument, visit, type YAMLMap } from 'yaml';
 import { type Mistake, ScenarioError } from './scenario-source.ts';
 
@@ -9,7 +10,7 @@ import { type Mistake, ScenarioError } from './scenario-source.ts';
  * mistakes still point into the user's file. Rejects with `ScenarioError` if `read` rejects.
  */
 export async function inlineScripts(text: string, read: (file: string) => Promise<string>): Promise<string> {
-  const document = parseDocument(text);
+  const document = parseDocument(text, yamlOptions);
   // `planStudy` reports syntax errors.
   if (document.errors.length > 0) return text;
   const mistakes: Mistake[] = [];

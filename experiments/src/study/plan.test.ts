@@ -40,6 +40,23 @@ describe('variants', () => {
     expect(planOfManifest(study.manifest)).toEqual(study);
   });
 
+  it('accepts merge keys, and an alias for each of many slots', () => {
+    const slots = Array.from({ length: 300 }, (_, index) => `peer-${index + 2}: *slow`);
+    const text = `name: habits
+network: { lossRate: 1%, links: { bySlot: { peer-1: &slow { up: 8 kbit/s }, ${slots.join(', ')} } } }
+timeline:
+  - { at: 1s, fault: &cut { kind: partition, nodes: peer-1, for: 2s } }
+  - { at: 5s, fault: { <<: *cut, nodes: peer-2 } }
+expect: { invariants: true }`;
+    const { network, timeline } = planStudy(text, { seed: '1', runner: 'sim', version: '1' }).variants[0]!
+      .plan;
+    expect(network).toMatchObject({
+      lossRate: 0.01,
+      links: { bySlot: { 'peer-301': { upBytesPerSecond: 1_000 } } },
+    });
+    expect(timeline[1]!.fault).toEqual({ kind: 'partition', nodes: 'peer-2', way: 'both', forMs: 2_000 });
+  });
+
   it('setting a field leaves its YAML aliases alone, and null removes a field', () => {
     const { variants } = plan(`timeline: [&e { at: 1s, addPeers: 1 }, *e]
 network: {}
@@ -66,7 +83,7 @@ describe('mistakes', () => {
       'timeline:\n- at: 1s\n  fault: { kind: crash,\n   nodes: peer-7 }',
       /:8: timeline\[0\]\.fault\.nodes: There is no peer-7/,
     ],
-    [`a: &a [x]\nb: [${'*a, '.repeat(60)}*a]`, /alias/],
+    [`a: &a [x]\nb: &b [${'*a, '.repeat(300)}*a]\nc: [${'*b, '.repeat(300)}*b]`, /alias/],
     ['vary: &v { limit: [*v] }', /alias/],
     [
       'vary:\n  cluster.grace:\n  - 2s\n  - 1ms',

@@ -1,9 +1,8 @@
 /** Reads the YAML of a scenario, and finds the line of each field. */
+import { yamlOptions } from '@skep/contract/yaml-options';
 import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 
 export const MAX_SCENARIO_BYTES = 1_000_000;
-/** Prevents a small YAML file from expanding to a huge value. */
-const MAX_ALIASES = 20;
 
 export type FieldPath = readonly (string | number)[];
 
@@ -45,18 +44,18 @@ export class ScenarioSource {
     if (text.length > MAX_SCENARIO_BYTES) {
       throw new ScenarioError([{ message: `The scenario is larger than ${MAX_SCENARIO_BYTES} bytes.` }]);
     }
-    this.#document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false });
+    this.#document = parseDocument(text, { ...yamlOptions, lineCounter: this.#lines, prettyErrors: false });
     const mistakes = this.#document.errors.map(({ pos, message }) => ({
       line: this.#lines.linePos(pos[0]).line,
       message: `${message}.`,
     }));
     if (mistakes.length > 0) throw new ScenarioError(mistakes);
     try {
-      this.value = this.#document.toJS({ maxAliasCount: MAX_ALIASES }) ?? {};
+      this.value = this.#document.toJS(yamlOptions) ?? {};
       // Throws if an alias contains itself.
       JSON.stringify(this.value);
     } catch {
-      const message = `A YAML alias is unknown, circular or used over ${MAX_ALIASES} times. Write its value instead.`;
+      const message = `A YAML alias is unknown, circular or used over ${yamlOptions.maxAliasCount} times, or a merge key (<<) does not name a map.`;
       throw new ScenarioError([{ message }]);
     }
   }

@@ -4,6 +4,7 @@ import type {
   ExpectationOutcome,
   Fault,
   FaultPlan,
+  NodeSelector,
   ScenarioPlan,
   TimelineEntry,
 } from '@skep/contract';
@@ -11,7 +12,8 @@ import { minimumDistributionMs, slotRates } from '../bound.ts';
 import type { ContentPort } from '../content.ts';
 import { seedersOf } from '../content.ts';
 import type { Observer } from '../observe/observer.ts';
-import { type Draw, leaderSlot, needsLeader, resolveFault, slotsOf } from '../selectors.ts';
+import { swarmOf } from '../observe/sampled-metrics.ts';
+import { type Draw, leaderSlot, needsLeader, resolveFault, resolveNodes, slotsOf } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { churn } from './churn.ts';
 import { runScript } from './script.ts';
@@ -42,6 +44,7 @@ type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
 const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) => Promise<void> } = {
   fault: injectFault,
   addPeers,
+  leave,
   addContent,
   churn,
   script: runScript,
@@ -59,6 +62,17 @@ export function perform<Name extends ActionName>(
 async function addPeers(count: number, { observer, subject }: ActionContext): Promise<void> {
   observer.emit({ kind: 'peers-added', data: { count } });
   for (let added = 0; added < count; added++) await subject.addPeer();
+  await observer.poll();
+}
+
+async function leave(
+  selector: NodeSelector,
+  { observer, subject, draw, label }: ActionContext,
+): Promise<void> {
+  await observer.poll();
+  const slots = resolveNodes(selector, swarmOf(observer), draw, label);
+  for (const slot of slots) observer.trackDeparture(slot);
+  await Promise.all(slots.map((slot) => subject.removePeer(slot)));
   await observer.poll();
 }
 
@@ -97,7 +111,7 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
     return !needsLeader(plan) || leaderSlot(observer.view) !== undefined;
   };
   const inject = async () => {
-    const fault = resolveFault(plan, observer.view, run.draw, run.label);
+    const fault = resolveFault(plan, swarmOf(observer), run.draw, run.label);
     observer.trackFault(fault);
     observer.emit({ kind: 'fault', data: eventDataOf(fault) });
     run.onFault?.(fault);

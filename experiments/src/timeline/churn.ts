@@ -35,11 +35,9 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
   while (!observer.hasFinished(slot) && observer.now() < leaveAtMs) {
     await run.sleep(Math.min(run.plan.sampleIntervalMs / 4, leaveAtMs - observer.now()));
   }
-  const finished = observer.hasFinished(slot);
-  if (finished) leaveAtMs = Math.min(stayUntilMs, drawDeadline('seed', plan.seedForMs));
+  if (observer.hasFinished(slot)) leaveAtMs = Math.min(stayUntilMs, drawDeadline('seed', plan.seedForMs));
   if (leaveAtMs >= endMs) return;
   await run.sleep(leaveAtMs - observer.now());
-  observer.audit.expectDeparture(slot);
-  observer.emit({ kind: 'peer-left', data: { slot, finished } });
+  observer.trackDeparture(slot);
   await subject.removePeer(slot);
 }

@@ -1,5 +1,6 @@
 /** Runs the scenario language in the simulator, and sabotages the platform to look for false passes. */
 import { type ApiClient, type NodeView, type RunEvent, RunRecord, Scenario } from '@skep/contract';
+import { describeChanges } from '@skep/experiments';
 import { describe, expect, it } from 'vitest';
 import type { ClusterWorld } from '../cluster/index.ts';
 import { runInSim, type SimRunOptions } from './run-in-sim.ts';
@@ -45,7 +46,7 @@ describe('a timeline', slow, () => {
       },
       limit: '20s',
     });
-    expect(verdict).toBe('failed');
+    expect([verdict, record.cause]).toEqual(['failed', 'the only seeder died before one full copy existed']);
     expect(record.expectations.map(({ outcome }) => outcome)).toEqual(['passed', 'failed', 'passed']);
     expect(record.metrics.finalProgress).toBeGreaterThanOrEqual(0.5);
     expect(record.metrics.finalProgress).toBeLessThan(0.8);
@@ -100,6 +101,35 @@ describe('a timeline', slow, () => {
     }
   });
 
+  const some = { some: '50%', of: 'leech' };
+  it.each([
+    [{ leave: some }, ['peer'], /^2 peers \(peer-[2-5], peer-[2-5]\) left\. The results omit/, 2],
+    [{ fault: { kind: 'crash', nodes: some } }, [], /^2 peers \(.*\) died and none was replaced\./, 2],
+    [{ fault: { kind: 'crash', nodes: some } }, ['peer'], /died and 2 peers \(.*\) were replaced\.$/, 4],
+  ])(
+    'performs %j with heal %j, and counts the downloads that remain',
+    async (action, heal, changes, leeches) => {
+      const { record, verdict } = await run({
+        cluster: { ...cluster, peers: 5, heal },
+        timeline: [{ at: '2s', ...action }],
+      });
+      expect(verdict).toBe('passed');
+      expect(describeChanges([record])).toMatch(changes);
+      expect(record.downloads).toMatchObject([{ leeches, complete: leeches }]);
+      expect(record.metrics).toMatchObject({
+        downloadLast: expect.any(Number),
+        shareAbandoned: 1 - leeches / 4,
+      });
+    },
+  );
+
+  it('says that a download needed more time', async () => {
+    expect((await run({ expect: { downloads: { within: '5s' } } })).record.cause).toMatch(
+      /links are too slow/,
+    );
+    expect((await run({ limit: '5s' })).record.cause).toMatch(/still making progress/);
+  });
+
   it('keeps its times while the control API is away', async () => {
     const { seconds, verdict } = await run({
       timeline: [
@@ -127,7 +157,7 @@ describe('a timeline', slow, () => {
     const scenario = {
       content: [{ name: 'a.bin', bytes: '64 KiB' }],
       timeline: [{ at: 0, churn: { for: '30s', arriveEvery: '3s', abortAfter: '5s', seedFor: '2s' } }],
-      expect: { metrics: [{ metric: 'shareComplete', atLeast: '10%', atMost: '95%' }] },
+      expect: { metrics: [{ metric: 'shareAbandoned', atLeast: '5%', atMost: '90%' }] },
     };
     const { events, verdict } = await run(scenario);
     expect(verdict).toBe('passed');

@@ -23,7 +23,7 @@ class Api:
         # A pasted URL may contain a password, or the dashboard's token after the "#".
         self._host = parts.netloc.rpartition("@")[2]
         self._prefix = parts.path.rstrip("/")
-        self._token = token.strip()
+        self.token = token.strip()
         self.url = f"{parts.scheme}://{self._host}{self._prefix}"
 
     def __repr__(self) -> str:
@@ -36,7 +36,7 @@ class Api:
         target = self._prefix + quote(path, safe="/@")
         if given := {name: value for name, value in query.items() if value is not None}:
             target += "?" + urlencode(given)
-        headers = {"Authorization": f"Bearer {self._token}"}
+        headers = {"Authorization": f"Bearer {self.token}"}
         if body is not None:
             headers["Content-Type"] = "application/json"
         try:

@@ -3,7 +3,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
@@ -12,10 +12,13 @@ from . import models
 from ._api import Api
 from ._command import Daemon, StrPath, options, run
 from ._errors import SkepError, SkepTimeout
+from ._json import to_json
 from ._waiting import poll
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
+
+Selector = str | Mapping[str, object] | Sequence[str | Mapping[str, object]]
 
 
 class Cluster:
@@ -103,13 +106,16 @@ class Cluster:
         """Stops a node gracefully in the background, then removes its slot."""
         self._request("DELETE", _node_path(slot))
 
-    def kill(self, slot: str) -> None:
-        """Kills a slot's machine. The cluster must detect the failure itself."""
-        self._request("POST", f"{_node_path(slot)}/kill")
+    def kill(self, nodes: Selector) -> list[models.Node]:
+        """Kills nodes and returns them. The cluster must detect the failure itself.
 
-    def inject(self, fault: models.FaultInput) -> models.FaultView:
-        """Injects a fault. Network, clock and disk faults need a cluster with `network={}`."""
-        return cast(models.FaultView, self._request("POST", "/faults", fault))
+        Select them as in a scenario: `"peer-1"`, `"leader"` or `{"some": "30%", "of": "leech"}`.
+        """
+        return cast("list[models.Node]", self._run("kill", nodes))
+
+    def inject(self, fault: Mapping[str, object]) -> models.FaultView:
+        """Injects a fault, written as in a scenario: `{"kind": "partition", "nodes": "leader", "for": "3s"}`."""
+        return cast(models.FaultView, self._run("fault", fault))
 
     def end_fault(self, fault: models.FaultView) -> None:
         """Ends a fault before it expires."""
@@ -199,6 +205,11 @@ class Cluster:
         """Returns a link to the dashboard. The link contains the read-only viewer token."""
         token = self.api.request("GET", "/v1/viewer-token").get("token", "")
         return f"{self.api.url}/#token={token}&cluster={self.name}"
+
+    def _run(self, command: str, argument: object) -> Any:
+        """The `skep` command resolves selectors and units, so that they mean the same everywhere."""
+        flags = options(json=True, api=self.api.url, cluster=self.name)
+        return run(command, *flags, to_json(argument), token=self.api.token)
 
     def _request(self, method: str, path: str, body: object = None, **keywords: Any) -> Any:
         return self.api.request(method, f"/v1/clusters/{self.name}{path}", body, **keywords)

@@ -41,9 +41,10 @@ def options(**values: object) -> list[str]:
     return arguments
 
 
-def run(*arguments: str, progress: bool = False) -> Any:
+def run(*arguments: str, progress: bool = False, token: str | None = None) -> Any:
     """Runs a command that has `--json`, and returns its result. Ctrl-C stops the command."""
-    with closing(_Keeper({"start": [find_skep(), *arguments], "stop": None}, os.environ)) as keeper:
+    env = os.environ if token is None else {**os.environ, "SKEP_TOKEN": token}
+    with closing(_Keeper({"start": [find_skep(), *arguments], "stop": None}, env)) as keeper:
         return keeper.result(progress)
 
 

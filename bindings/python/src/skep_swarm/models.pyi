@@ -494,6 +494,7 @@ class RunRecordHealing(TypedDict):
     faults: int
     lastFaultEndedMs: float
     healedAfterMs: NotRequired[float]
+    awaited: NotRequired[bool]
     redeployments: int
 
 
@@ -643,72 +644,6 @@ class FaultFault5(TypedDict):
 
 
 class FaultFault6(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['disk']
-    """
-    Makes the disk full, slow or unreliable.
-    """
-    nodes: list[SlotName]
-    """
-    The affected nodes. This fault does not support the control API.
-    """
-    forMs: int
-    """
-    Duration of the fault.
-    """
-    full: NotRequired[bool]
-    """
-    If true, writes fail because the disk is full. Reads and deletions still work.
-    """
-    delayMs: NotRequired[float]
-    """
-    Delay added to each disk operation.
-    """
-    bytesPerSecond: NotRequired[float]
-    """
-    Max combined rate of reads and writes.
-    """
-    readErrorRate: NotRequired[float]
-    """
-    Fraction of reads that fail with an I/O error, from 0 to 1.
-    """
-    writeErrorRate: NotRequired[float]
-    """
-    Fraction of writes that fail with an I/O error, from 0 to 1.
-    """
-    corruptReadRate: NotRequired[float]
-    """
-    Fraction of payload reads that return corrupt data, from 0 to 1.
-    """
-
-
-class FaultInputFaultInput5(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['clock']
-    """
-    Shifts the wall clock. Monotonic time is not affected.
-    """
-    nodes: list[SlotName]
-    """
-    The affected nodes. This fault does not support the control API.
-    """
-    skewMs: float
-    """
-    Offset added to the wall clock. It may be negative.
-    """
-    forMs: NotRequired[int]
-    """
-    Duration of the fault.
-    """
-
-
-class FaultInputFaultInput6(TypedDict):
     """
     A fault to inject into a running cluster. Times are in milliseconds.
     """
@@ -902,6 +837,7 @@ class RunRecordDownload(TypedDict):
     lengthBytes: float
     addedAtMs: NotRequired[float]
     leeches: int
+    abandoned: NotRequired[int]
     complete: int
     medianMs: NotRequired[float]
     p95Ms: NotRequired[float]
@@ -939,6 +875,7 @@ class RunRecord(TypedDict):
     versions: RunRecordVersions
     verdict: Literal['passed', 'failed', 'inconclusive']
     problem: NotRequired[str]
+    cause: NotRequired[str]
     expectations: list[RunRecordExpectation]
     startupMs: NotRequired[float]
     durationMs: NotRequired[float]
@@ -950,6 +887,7 @@ class RunRecord(TypedDict):
     shaping: NotRequired[Literal['kernel', 'client']]
     faults: list[RunRecordFault]
     redeployments: list[RunRecordRedeployment]
+    left: NotRequired[list[SlotName]]
     healing: NotRequired[RunRecordHealing]
     violations: list[RunRecordViolation]
     traceHash: NotRequired[str]
@@ -1282,107 +1220,6 @@ Fault: TypeAlias = (
     | FaultFault4
     | FaultFault5
     | FaultFault6
-)
-"""
-A fault to inject into a running cluster. Times are in milliseconds.
-"""
-
-
-class FaultInputFaultInput(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['crash']
-    """
-    Kills the machine's process immediately.
-    """
-    nodes: list[FaultNode]
-    """
-    The affected nodes.
-    """
-    power: NotRequired[bool]
-    """
-    If true, also discards writes that were not synced to disk, if the runner supports it.
-    """
-
-
-class FaultInputFaultInput1(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['pause']
-    """
-    Freezes the machine, then resumes it.
-    """
-    nodes: list[FaultNode]
-    """
-    The affected nodes.
-    """
-    forMs: int
-    """
-    Duration of the fault.
-    """
-
-
-class FaultInputFaultInput2(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['restart']
-    """
-    Kills the machine and starts the slot's next generation, even if `heal` excludes its role.
-    """
-    nodes: list[FaultNode]
-    """
-    The affected nodes.
-    """
-    disk: Literal['keep', 'lose']
-    """
-    Whether the new machine keeps or loses the data on the slot's disk.
-    """
-
-
-FaultInputFaultInput3 = TypedDict(
-    'FaultInputFaultInput3',
-    {
-        'kind': Literal['partition'],
-        'nodes': list[FaultNode],
-        'from': NotRequired[list[FaultNode]],
-        'way': Literal['both', 'in', 'out'],
-        'forMs': int,
-    },
-)
-
-
-FaultInputFaultInput4 = TypedDict(
-    'FaultInputFaultInput4',
-    {
-        'kind': Literal['degrade'],
-        'nodes': list[FaultNode],
-        'with': NotRequired[list[FaultNode]],
-        'forMs': int,
-        'upBytesPerSecond': NotRequired[float],
-        'downBytesPerSecond': NotRequired[float],
-        'delayMs': NotRequired[float],
-        'jitterMs': NotRequired[float],
-        'lossRate': NotRequired[float],
-        'duplicateRate': NotRequired[float],
-        'reorderRate': NotRequired[float],
-    },
-)
-
-
-FaultInput: TypeAlias = (
-    FaultInputFaultInput
-    | FaultInputFaultInput1
-    | FaultInputFaultInput2
-    | FaultInputFaultInput3
-    | FaultInputFaultInput4
-    | FaultInputFaultInput5
-    | FaultInputFaultInput6
 )
 """
 A fault to inject into a running cluster. Times are in milliseconds.

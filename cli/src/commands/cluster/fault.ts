@@ -1,41 +1,44 @@
 /** `skep fault` injects a fault. Its subcommands list and cancel faults. */
-import { Fault, type FaultView } from '@skep/contract';
+import { type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
+import { needsLeader, resolveFault } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
-import * as yaml from 'yaml';
 import { parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
 import { readInputFile } from '../../input-file.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
+import { parseInFileForm, readSwarm } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;
 const MAX_SHOWN_NODES = 4;
 
 const FAULT_HELP = `
-<fault> is inline YAML or JSON in braces, or a file name. "nodes" lists slot names or control-api. Examples:
-  {kind: crash, nodes: [peer-1]}                             \`power: true\` cuts the power, if the runner supports it
-  {kind: pause, nodes: [bootstrap-2], forMs: 5000}           freezes the node for 5 seconds
-  {kind: restart, nodes: [peer-1], disk: lose}               \`disk\` is lose or keep
-  {kind: partition, nodes: [bootstrap-1], way: both, forMs: 20000}    \`way\` is both, in or out; \`from\` lists the other side
-  {kind: degrade, nodes: [peer-1], forMs: 20000, delayMs: 100, lossRate: 0.05, upBytesPerSecond: 100000}
-  {kind: clock, nodes: [peer-1], skewMs: -60000, forMs: 20000}
-  {kind: disk, nodes: [peer-1], full: true, forMs: 20000}    also: delayMs, readErrorRate, corruptReadRate, ...
+<fault> is inline YAML or JSON in braces, or a file name. Write it as in a scenario. Examples:
+  {kind: crash, nodes: {some: 30%, of: leech}}        \`power: true\` cuts the power, if the runner supports it
+  {kind: pause, nodes: bootstrap-2, for: 5s}          freezes the node
+  {kind: restart, nodes: peer-1, disk: lose}          \`disk\` is lose or keep
+  {kind: partition, nodes: leader, for: 3s}           also: \`way: in\`, \`way: out\`, and \`from\` for the other side
+  {kind: degrade, nodes: seeder, for: 20s, delay: 100ms, lossRate: 5%, up: 1 Mbit/s}
+  {kind: clock, nodes: [peer-1, peer-2], skew: -1m, for: 20s}
+  {kind: disk, nodes: peer-1, full: true, for: 20s}   also: delay, readErrorRate, corruptReadRate, ...
+\`nodes\` takes a slot, bootstrap, index, peer, seeder, leech, leader, control-api, a random choice, or a list.
+The cluster replaces a node that is paused or cut off for longer than its grace period (6 s by default).
 The last four kinds require a \`network\` field in the cluster spec; \`network: {}\` is enough.
 `;
 
 export function faultCommand(perform: Perform): Command {
   return clusterCommand('fault', FAULT_HELP)
     .description('Inject a fault, such as a crash or a network partition, or list or cancel faults')
-    .argument('<fault>', "for example '{kind: pause, nodes: [peer-1], forMs: 5000}'")
+    .argument('<fault>', "for example '{kind: partition, nodes: leader, for: 3s}'")
     .enablePositionalOptions()
     .addCommand(listCommand(perform))
     .addCommand(cancelCommand(perform))
     .action((text: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const body = await readFault(context, text);
+        const plan = await readFault(context, text);
         const { api, cluster } = await connectToCluster(context, flags);
+        const { swarm, draw } = await readSwarm(context, { api, cluster }, needsLeader(plan));
+        const body = resolveFault(plan, swarm, draw, 'fault');
         const view = await api.injectFault({ params: { cluster }, body });
         context.output.result(view);
         const end =
@@ -81,7 +84,7 @@ function cancelCommand(perform: Perform): Command {
     );
 }
 
-const header = ['ID', 'FAULT', 'STATE', 'SINCE'];
+const header = ['ID', 'FAULT', 'STATE', 'INJECTED'];
 
 function rowOf(view: FaultView, nowMs: number): string[] {
   const leftMs = Math.max(0, view.untilMs - nowMs);
@@ -95,26 +98,8 @@ function describe({ fault: { kind, nodes } }: FaultView): string {
   return printable(`${kind} of ${nodes.slice(0, MAX_SHOWN_NODES).join(', ')}${more}`);
 }
 
-async function readFault({ host }: Context, text: string): Promise<Fault> {
+async function readFault({ host }: Context, text: string): Promise<FaultPlan> {
   const inline = text.trimStart().startsWith('{');
   const source = inline ? text : new TextDecoder().decode(await readInputFile(host, text, MAX_FAULT_BYTES));
-  const fault = Fault.safeParse(parseYaml(source));
-  if (fault.success) return fault.data;
-  const [issue] = fault.error.issues;
-  const place = issue?.path.join('.');
-  throw new CliError(
-    'bad-fault',
-    exitCodes.usage,
-    `Invalid fault${place ? ` at ${place}` : ''}: ${issue?.message ?? 'unknown'}. See \`skep fault --help\` for examples.`,
-  );
-}
-
-function parseYaml(text: string): unknown {
-  try {
-    // Limit aliases, so that a small file cannot expand to a huge value.
-    return yaml.parse(text, { maxAliasCount: 20 });
-  } catch (error) {
-    const [reason] = String(error instanceof Error ? error.message : error).split('\n');
-    throw new CliError('bad-fault', exitCodes.usage, `The fault is neither YAML nor JSON: ${reason}`);
-  }
+  return parseInFileForm(FaultPlans, source, 'fault');
 }

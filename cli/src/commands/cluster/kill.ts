@@ -1,19 +1,55 @@
+import { CONTROL_API_NODE, choicesOf, NodeSelector } from '@skep/contract';
+import { isRunning, resolveNodes } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
+import { exitCodes } from '../../exit-codes.ts';
+import { CliError, usageError } from '../../failure.ts';
+import { parseInFileForm, readSwarm } from './selection.ts';
+
+const KILL_HELP = `
+<nodes> is a selector, as in a scenario. Examples:
+  skep kill leader
+  skep kill '[peer-1, index]'
+  skep kill '{some: 30%, of: leech}'
+`;
 
 export function killCommand(perform: Perform): Command {
-  return clusterCommand('kill')
-    .description('Kill a node without warning, so that the cluster must detect the failure')
-    .argument('<node>', 'node name, such as bootstrap-2')
-    .action((slot: string, flags: ClusterFlags) =>
+  return clusterCommand('kill', KILL_HELP)
+    .description('Kill nodes without warning, so that the cluster must detect the failure')
+    .argument('<nodes>', 'a slot such as bootstrap-2, a role, leader, seeder or leech')
+    .action((text: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
+        const selector = parseInFileForm(NodeSelector, text, 'selector');
+        const choices = choicesOf(selector);
+        if (choices.includes(CONTROL_API_NODE))
+          throw usageError(
+            'The control API cannot be killed. Cut it off with a partition: see `skep fault`.',
+          );
         const { api, cluster } = await connectToCluster(context, flags);
-        const node = await api.killNode({ params: { cluster, slot } });
-        context.output.result(node);
-        context.output.line(
-          `Killed ${slot} (generation ${node.generation}). Watch the effects with \`skep events -f\`.`,
+        const { swarm, draw } = await readSwarm(context, { api, cluster }, choices.includes('leader'));
+        const named = resolveNodes(selector, swarm, draw, 'kill').map((slot) => {
+          const node = swarm.nodes.find((each) => each.slot === slot);
+          if (node !== undefined) return node;
+          throw new CliError(
+            'node-not-found',
+            exitCodes.notFound,
+            `${cluster} has no slot ${slot}. See \`skep nodes\`.`,
+          );
+        });
+        const victims = named.filter((node) => isRunning(node) || node.state === 'launching');
+        if (victims.length === 0)
+          throw new CliError(
+            'not-running',
+            exitCodes.refused,
+            'None of these nodes is running. See `skep nodes`.',
+          );
+        const nodes = await Promise.all(
+          victims.map(({ slot }) => api.killNode({ params: { cluster, slot } })),
         );
+        context.output.result(nodes);
+        const names = nodes.map(({ slot, generation }) => `${slot} (generation ${generation})`);
+        context.output.line(`Killed ${names.join(', ')}. Watch the effects with \`skep events -f\`.`);
       }),
     );
 }

@@ -30,7 +30,11 @@ export function compareCommand(perform: Perform): Command {
         .argParser(parseTolerance)
         .default(0.05, '5%'),
     )
-    .option('--metric <name>', 'compare only this metric (repeatable)', collected(parseMetric))
+    .option(
+      '--metric <name>',
+      "compare this metric instead of the scenario's (repeatable)",
+      collected(parseMetric),
+    )
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -45,7 +49,7 @@ export function compareCommand(perform: Perform): Command {
         const { changes, gaps, sentence, verdict } = comparison;
         const tables = [...Map.groupBy(changes, ({ variant }) => variant)].flatMap(([variant, group]) => [
           ...formatTable(
-            [variant, 'A', 'B', 'Change', 'B − A (95 % interval)', 'Runs', 'p', 'Result'],
+            [variant, 'A', 'B', 'Change', 'B − A (interval)', 'Runs', 'p', 'Result'],
             group.map(rowOf),
           ),
           '',
@@ -58,7 +62,7 @@ export function compareCommand(perform: Perform): Command {
     );
 }
 
-function rowOf({ metric, before, after, difference, runs, p, outcome }: Change): string[] {
+function rowOf({ metric, before, after, difference, runs, p, outcome, repeats }: Change): string[] {
   const { unit } = runMetrics[metric];
   return [
     `  ${metric}`,
@@ -67,8 +71,8 @@ function rowOf({ metric, before, after, difference, runs, p, outcome }: Change):
     formatSigned(Number((difference.value / before).toFixed(3)), 'share'),
     formatEstimate(difference, unit, formatSigned),
     runs.join(', '),
-    p < 0.001 ? '<0.001' : p.toFixed(3),
-    outcome,
+    Number.isNaN(p) ? '–' : p < 0.001 ? '<0.001' : p.toFixed(3),
+    outcome === 'unclear' && repeats ? `unclear: try ${repeats} repeats` : outcome,
   ];
 }
 

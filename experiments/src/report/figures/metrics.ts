@@ -12,7 +12,10 @@ import { variantColour } from '../styles.ts';
 /** For each key metric, a row per variant with a dot per run. */
 export function metricFigures({ variants }: StudyResults, summary: StudySummary): Figure[] {
   if (summary.runs.planned === 1) return [];
-  return summary.keyMetrics.map((metric) => {
+  // A plot of only unfinished values would be empty. The tables and the warnings report those.
+  const hasDots = (metric: RunMetricName) =>
+    variants.some((variant) => valuesOf(variant, metric).some(Number.isFinite));
+  return summary.keyMetrics.filter(hasDots).map((metric) => {
     const isShown = (_: unknown, index: number) =>
       !summary.overview || variants[index]!.plan.measure?.includes(metric);
     return metricFigure(

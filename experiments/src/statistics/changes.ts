@@ -1,0 +1,42 @@
+/** Says in words what happened to the cluster: which nodes died, were replaced or left. */
+import type { RunRecord } from '@skep/contract';
+
+const MAX_NAMED = 5;
+
+/** The slots of each change in a run. A slot appears once for each time that it happened. */
+const changes: Record<string, (run: RunRecord) => readonly string[]> = {
+  died: ({ faults }) =>
+    faults.flatMap(({ kind, nodes }) => (kind === 'crash' || kind === 'restart' ? nodes : [])),
+  replaced: ({ redeployments }) => redeployments.map(({ slot }) => slot),
+  left: ({ left = [] }) => left,
+};
+
+/** Names the nodes of a single run, and counts those of several runs. Empty if no node changed. */
+export function describeChanges(runs: readonly RunRecord[]): string {
+  const clauses = Object.entries(changes).flatMap(([change, slotsOf]) => {
+    const slots = runs.map(slotsOf);
+    const all = slots.flat();
+    if (all.length === 0)
+      return change === 'replaced' && runs.flatMap(changes.died!).length > 0 ? 'none was replaced' : [];
+    const counts = slots.map(({ length }) => length);
+    const roles = new Set(all.map((slot) => slot.split('-')[0]));
+    const noun = roles.size > 1 ? 'node' : roles.has('peer') ? 'peer' : `${[...roles][0]} node`;
+    const isOne = Math.max(...counts) === 1;
+    const names = runs.length === 1 && all.length <= MAX_NAMED ? ` (${all.toSorted().join(', ')})` : '';
+    const verb = change === 'replaced' ? `${isOne ? 'was' : 'were'} replaced` : change;
+    return `${rangeOf(counts)} ${noun}${isOne ? '' : 's'}${names} ${verb}`;
+  });
+  if (clauses.length === 0) return '';
+  const abandoned = runs.map(({ downloads }) =>
+    downloads.reduce((sum, file) => sum + (file.abandoned ?? 0), 0),
+  );
+  const omitted = abandoned.some(Boolean)
+    ? ` The results omit the downloads that this cut short: ${rangeOf(abandoned)}.`
+    : '';
+  const text = `${runs.length > 1 ? 'In each run, ' : ''}${new Intl.ListFormat('en').format(clauses)}.`;
+  return text + omitted;
+}
+
+function rangeOf(counts: readonly number[]): string {
+  return [...new Set([Math.min(...counts), Math.max(...counts)])].join(' to ');
+}
