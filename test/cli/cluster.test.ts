@@ -153,8 +153,9 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         expect.arrayContaining(['cluster-created', 'node-dead', 'redeployment-complete']),
       );
       expect((await run('nodes', 'redeployments')).stdout).toMatch(
-        /bootstrap-2@2 +complete +evidence .* complete \d/,
+        /bootstrap-2@2 +complete +evidence .*\nevidence: Skep saw/s,
       );
+      expect((await run('nodes', 'redeployments', '--steps')).stdout).toMatch(/bootstrap-2@2 +complete +\d/);
       expect((await run('nodes', 'redeployments', 'cancel', 'bootstrap-2@2')).stdout).toContain(
         'already complete',
       );

@@ -1,28 +1,40 @@
 /** `skep nodes redeployments` lists and cancels redeployments. `skep nodes redeploy` requests one. */
-import type { RedeploymentTimes, RedeploymentView } from '@skep/contract';
-import type { Command } from 'commander';
+import type { RedeploymentView } from '@skep/contract';
+import { type Command, Option } from 'commander';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
+
+const causes: Readonly<Record<RedeploymentView['cause'], string>> = {
+  evidence: 'Skep saw the old machine exit, or its port refused a connection.',
+  silence: 'The old machine stopped responding for longer than the grace period.',
+  fault: 'A restart fault replaced the machine on purpose.',
+  operator: 'Someone requested it, for example with `skep nodes redeploy`.',
+};
 
 export function redeploymentsCommand(perform: Perform): Command {
   return (
     clusterCommand('redeployments')
       .description('List machine replacements, newest first, or cancel one')
+      .addOption(new Option('--steps', 'list the time of each step instead').conflicts('json'))
+      .addHelpText(
+        'after',
+        ['\nCauses:', ...Object.entries(causes).map((cause) => `  ${cause.join(': ')}`)].join('\n'),
+      )
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(cancelCommand(perform))
-      .action((flags: ClusterFlags) =>
+      .action((flags: ClusterFlags & { readonly steps?: true }) =>
         perform(flags, async (context) => {
           const { output, host } = context;
           const { api, cluster } = await connectToCluster(context, flags);
           const views = await api.listRedeployments({ params: { cluster } });
           output.result(views);
-          if (views.length === 0) output.line('No redeployments.');
-          else {
-            const rows = views.map((view) => rowOf(view, host.clock.wallTime()));
-            for (const line of formatTable(header, rows)) output.line(line);
-          }
+          if (views.length === 0) return output.line('No redeployments.');
+          const lines = flags.steps
+            ? describeSteps(views)
+            : describeRedeployments(views, host.clock.wallTime());
+          for (const line of lines) output.line(line);
         }),
       )
   );
@@ -62,26 +74,28 @@ export function redeployNodeCommand(perform: Perform): Command {
     );
 }
 
-const header = ['ID', 'STATE', 'CAUSE', 'REQUESTED BY', 'REQUESTED', 'ATTEMPTS', 'TIMELINE'];
-
-function rowOf(view: RedeploymentView, nowMs: number): string[] {
-  const { id, state, cause, askedBy, attempts, times } = view;
-  const agoMs = Math.max(0, nowMs - times.askedMs);
-  return [
+/** The table, and an explanation of the causes in it. It fits a terminal of 80 columns. */
+export function describeRedeployments(views: readonly RedeploymentView[], nowMs: number): string[] {
+  const header = ['ID', 'STATE', 'CAUSE', 'REQUESTED BY', 'AGE', 'TOOK', 'TRIES'];
+  const rows = views.map(({ id, state, cause, askedBy, attempts, times }) => [
     id,
     state,
     cause,
     printable(askedBy),
-    `${formatDuration(agoMs)} ago`,
+    formatDuration(Math.max(0, nowMs - times.askedMs)),
+    times.completeMs === undefined ? '-' : formatDuration(times.completeMs - times.askedMs),
     String(attempts),
-    timeline(times),
-  ];
+  ]);
+  const used = new Set(views.map(({ cause }) => cause));
+  return [...formatTable(header, rows), '', ...[...used].map((cause) => `${cause}: ${causes[cause]}`)];
 }
 
-/** Formats each step with its time since the request, for example `accepted 0 ms, …, complete 1.21 s`. */
-function timeline({ askedMs, ...times }: RedeploymentTimes): string {
-  return Object.entries(times)
-    .sort(([, one], [, other]) => one - other)
-    .map(([step, atMs]) => `${step.replace(/Ms$/, '')} ${formatDuration(atMs - askedMs)}`)
-    .join(', ');
+/** One row for each step, with its time since the request. */
+function describeSteps(views: readonly RedeploymentView[]): string[] {
+  const rows = views.flatMap(({ id, times: { askedMs, ...times } }) =>
+    Object.entries(times)
+      .sort(([, one], [, other]) => one - other)
+      .map(([step, atMs]) => [id, step.replace(/Ms$/, ''), formatDuration(atMs - askedMs)]),
+  );
+  return formatTable(['ID', 'STEP', 'SINCE THE REQUEST'], rows);
 }
