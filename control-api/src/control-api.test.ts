@@ -548,7 +548,9 @@ describe('healing', () => {
     expect(await received()).toBeUndefined();
     await reporting([...others, leader!], 1_000);
     const machine = { slot: 'peer-2', generation: 1 };
-    expect(await received()).toEqual([{ machine, silentMs: 9_000 }]);
+    const nodes = await world.client(ADMIN_TOKEN).listNodes({ params });
+    const { address } = nodes.find(({ slot }) => slot === 'peer-2')!;
+    expect(await received()).toEqual([{ machine, silentMs: 9_000, address }]);
     await silent!.report();
     await world.advance(500);
     expect(await received()).toBeUndefined();

@@ -1,5 +1,5 @@
 /** The leader replaces peers that are silent for longer than the grace period, and no others. */
-import { CONTROL_API_NODE } from '@skep/contract';
+import { CONTROL_API_NODE, type Fault } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
@@ -38,6 +38,17 @@ it('the leader keeps its lease and heals the ring first while 200 peers wait for
   expect([...cluster.ledger.slots.values()].filter(({ generation }) => generation === 2)).toHaveLength(41);
 }, 120_000);
 
+it.each([1, 2, 3, 4])('no living node is replaced in two minutes of heavy loss (seed %i)', async (seed) => {
+  const cluster = await serving({
+    seed,
+    spec: { bootstrap: 1, peers: 5, index: 1 },
+    network: { latencyMs: 25, lossRate: 0.2 },
+  });
+  await pass(cluster, 120_000);
+  expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
+  expect(cluster.violations).toEqual([]);
+});
+
 describe('a peer', () => {
   const replacedAfterMs = async (cluster: ClusterWorld, slot: string): Promise<number | undefined> => {
     const beganMs = cluster.nowMs;
@@ -65,6 +76,52 @@ describe('a peer', () => {
     },
     TIMEOUT_MS,
   );
+
+  it.each([
+    { kind: 'crash', nodes: ['peer-2'], power: true },
+    { kind: 'pause', nodes: ['peer-2'], forMs: 60_000 },
+  ] satisfies Fault[])('is replaced within 10 s of a $kind that the launcher does not see', async (fault) => {
+    const cluster = await serving({
+      spec: { bootstrap: 1, peers: 3 },
+      fleet: { exitReportMs: [60_000, 60_000] },
+    });
+    cluster.inject(fault);
+    expect(await replacedAfterMs(cluster, 'peer-2')).toBeLessThan(10_000);
+    expect(cluster.violations).toEqual([]);
+  });
+
+  describe('that is cut off only from the control API', () => {
+    async function cutOff(): Promise<ClusterWorld> {
+      const spec = { bootstrap: 1, peers: 3, orphanMs: 40_000 };
+      const cluster = await serving({ spec, fleet: { exitReportMs: [60_000, 60_000] } });
+      cluster.inject({
+        kind: 'partition',
+        nodes: ['peer-2'],
+        from: [CONTROL_API_NODE],
+        way: 'both',
+        forMs: 600_000,
+      });
+      await pass(cluster, 15_000);
+      expect(cluster.ledger.slots.get('peer-2')!.generation).toBe(1);
+      return cluster;
+    }
+
+    it('is replaced after orphanMs', async () => {
+      const afterMs = await replacedAfterMs(await cutOff(), 'peer-2');
+      expect(afterMs).toBeGreaterThan(23_000);
+      expect(afterMs).toBeLessThan(26_000);
+    });
+
+    it('survives a short pause, but is replaced one grace period after a crash', async () => {
+      const cluster = await cutOff();
+      cluster.inject({ kind: 'pause', nodes: ['peer-2'], forMs: 5_000 });
+      await pass(cluster, 6_000);
+      cluster.inject({ kind: 'crash', nodes: ['peer-2'] });
+      const afterMs = await replacedAfterMs(cluster, 'peer-2');
+      expect(afterMs).toBeGreaterThan(5_500);
+      expect(afterMs).toBeLessThan(7_000);
+    });
+  });
 
   it(
     'is not replaced after a pause shorter than the grace period',

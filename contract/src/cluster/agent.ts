@@ -225,12 +225,16 @@ export const Command = z
       ageMs: z.number().min(0),
       leaseMs: z.number().min(0),
     }),
-    /** Lists machines that are confirmed dead but not yet replaced, and machines that stopped reporting. */
+    /**
+     * Lists machines that are confirmed dead but not yet replaced, and machines that stopped reporting. The node
+     * pings a silent machine at `address` before it counts as dead. Ring members already ping each other, so they
+     * have no `address`.
+     */
     z.object({
       kind: z.literal('apply-deaths'),
       deaths: z.array(z.object({ machine: MachineId, evidence: z.string() })).max(1_000),
       silent: z
-        .array(z.object({ machine: MachineId, silentMs: z.number().min(0) }))
+        .array(z.object({ machine: MachineId, silentMs: z.number().min(0), address: Address.optional() }))
         .max(1_000)
         .optional(),
     }),

@@ -2,9 +2,9 @@
  * Finds machines that stopped reporting. The control API sends the list to the ring, whose leader requests
  * replacements.
  *
- * The ring does not probe index nodes or peers, so their silence is unconfirmed. If most of them are silent
- * at once, a shared network or host is the likely cause. The control API then waits for `orphanMs`, after
- * which the agents have shut themselves down.
+ * The ring pings an index node or a peer only once it is on this list. If most of them are silent at once, a
+ * shared network or host is the likely cause. The control API then waits for `orphanMs`, after which the
+ * agents have shut themselves down.
  *
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.

@@ -52,7 +52,7 @@ export function commandsFor(
     const { createdAtMs, spec } = state.about;
     const ageMs = Math.max(0, now - createdAtMs);
     commands.push({ kind: 'form-ring', configuration: state.ring, ageMs, leaseMs: spec.leaseMs });
-    commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
+    commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(state, silent, now) });
     commands.push(...trackerCommands(state));
   } else if (slot.role === 'index') {
     commands.push(serveIndexCommand(state, slot));
@@ -147,12 +147,16 @@ function knownDeaths(state: ClusterState) {
   return deaths;
 }
 
-function silences(silent: readonly Silent[], now: number) {
+function silences({ slots }: ClusterState, silent: readonly Silent[], now: number) {
   if (silent.length === 0) return {};
-  const listed = silent.slice(0, MAX_LISTED).map(({ slot, generation, sinceMs }) => ({
-    machine: { slot, generation },
-    silentMs: Math.max(0, now - sinceMs),
-  }));
+  const listed = silent.slice(0, MAX_LISTED).map(({ slot, generation, sinceMs }) => {
+    const row = slots.get(slot);
+    return {
+      machine: { slot, generation },
+      silentMs: Math.max(0, now - sinceMs),
+      ...(row !== undefined && row.role !== 'bootstrap' && { address: row.addresses.listen }),
+    };
+  });
   return { silent: listed };
 }
 

@@ -16,6 +16,7 @@ function serviceOf(world: SimWorld, onEvent: (event: RingServiceEvent) => void =
     local,
     stateDirectory: '/ring',
     graceMs: 6_000,
+    orphanMs: 60_000,
     lamport: new LamportClock(),
     client: () => createApiClient({ baseUrl: 'http://10.0.0.1:80', fetch: host.http.fetch }),
     onEvent,

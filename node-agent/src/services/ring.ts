@@ -15,6 +15,7 @@ import {
   type SlotDeath,
 } from '@skep/p2p-core/ring';
 import type { Service, ServiceContext } from './service.ts';
+import { SilenceProbe } from './silence-probe.ts';
 
 type FormRing = Extract<Command, { kind: 'form-ring' }>;
 type ApplyDeaths = Extract<Command, { kind: 'apply-deaths' }>;
@@ -25,6 +26,7 @@ export interface RingServiceOptions {
   readonly local: Address;
   readonly stateDirectory: string;
   readonly graceMs: number;
+  readonly orphanMs: number;
   readonly lamport: LamportClock;
   readonly client: () => AgentClient;
   readonly onEvent: (event: RingServiceEvent) => void;
@@ -57,6 +59,7 @@ export function createRingService(context: ServiceContext): RingService | undefi
     local: { host: config.listen.host, port: config.ringPort },
     stateDirectory: `${config.dataDirectory}/ring`,
     graceMs: config.graceMs,
+    orphanMs: config.orphanMs,
     lamport: context.lamport,
     client: context.client,
     onEvent: (event) => {
@@ -75,16 +78,25 @@ export class RingService implements Service {
   /** The membership changes in the configuration that is being applied. */
   #change: { readonly added?: string; readonly removed?: string } = {};
   #beacon: TcpListener | undefined;
+  readonly #probe: SilenceProbe;
+  /** The machines that the control API knows to have exited. */
+  #exited: readonly SlotDeath[] = [];
 
   constructor(host: Host, options: RingServiceOptions) {
     this.#host = host;
     this.#options = options;
+    this.#probe = new SilenceProbe(host, {
+      localHost: options.local.host,
+      graceMs: options.graceMs,
+      orphanMs: options.orphanMs,
+      onChange: () => this.#ring?.observeSlotDeaths([...this.#exited, ...this.#probe.deaths()]),
+    });
   }
 
   async apply(commands: readonly Command[]): Promise<void> {
     for (const command of commands) {
       if (command.kind === 'form-ring') await this.#form(command);
-      else if (command.kind === 'apply-deaths') this.#applyDeaths(command);
+      else if (command.kind === 'apply-deaths') await this.#applyDeaths(command);
     }
   }
 
@@ -136,17 +148,16 @@ export class RingService implements Service {
   /**
    * Passes deaths of bootstrap nodes to the failure detector, and all deaths to the redeployment logic.
    * Bootstrap nodes go to both, because a node that left the ring before it exited also needs a replacement.
+   * Every member probes the silent machines, so that a new leader need not start again.
    */
-  #applyDeaths(command: ApplyDeaths): void {
+  #applyDeaths(command: ApplyDeaths): Promise<void> {
     const deaths: SlotDeath[] = [];
     for (const { machine, evidence } of command.deaths) {
       if (machine.slot.startsWith('bootstrap-')) this.#ring?.observeDeath(machine, evidence);
       deaths.push({ ...machine, reason: evidence, cause: 'evidence' });
     }
-    for (const { machine, silentMs } of command.silent ?? []) {
-      deaths.push({ ...machine, reason: 'no reports reach the control API', cause: 'silence', silentMs });
-    }
-    this.#ring?.observeSlotDeaths(deaths);
+    this.#exited = deaths;
+    return this.#probe.watch(command.silent ?? []);
   }
 
   controlReachable(reachable: boolean): void {
@@ -184,6 +195,7 @@ export class RingService implements Service {
 
   /** A graceful close notifies the other members. A leader also waits briefly for a successor. */
   async close({ graceful }: { readonly graceful: boolean }): Promise<void> {
+    this.#probe.close();
     if (graceful) await this.#ring?.leave();
     await this.#ring?.close();
     await this.#beacon?.close();

@@ -58,6 +58,21 @@ describe('a request to replace a silent machine', () => {
     );
   });
 
+  it.each([
+    [5_999, 'still-reporting'],
+    [6_000, 'accepted'],
+  ])(
+    'for a peer that reported %i ms ago is %s, however old the list of the leader is',
+    (heardAgoMs, result) => {
+      const decision = decideRedeployment(
+        serving(),
+        { ...ask, slot: 'peer-1', silentMs: 30_000, heardAgoMs },
+        T0,
+      );
+      expect('refusal' in decision ? decision.refusal.code : 'accepted').toBe(result);
+    },
+  );
+
   it('is accepted with cause "evidence" if the launcher saw the exit', () => {
     const state = serving();
     const exited = { slot: 'bootstrap-3', generation: 1, attempt: 1 };

@@ -131,8 +131,8 @@ export function decideRedeployment(
     ...refusal,
     changes: [put.machine({ ...machine, asked: { sinceMs: askedSinceMs(machine, now), lastMs: now } })],
   });
-  if (isStillReporting(input, machine, about.spec)) {
-    const detail = `${input.slot}@${input.generation} reported ${Math.round(input.heardAgoMs!)} ms ago, after the ring lost contact with it. Retry if it stays silent.`;
+  if (isStillReporting(input, slot, machine, about.spec)) {
+    const detail = `${input.slot}@${input.generation} reported ${Math.round(input.heardAgoMs!)} ms ago, after its silence began. Retry if it stays silent.`;
     return delayed(refused('still-reporting', detail));
   }
   // Replacements by an operator or a restart fault do not count against the budget. Bootstrap nodes have a budget
@@ -173,14 +173,19 @@ function isPresent({ machines, slots }: ClusterState, holder: LeaseHolder): bool
  * the ring. The delay normally ends after one more grace period, because the ring has no use for a member
  * that it cannot reach. The delay has no limit while most other members reach the machine, because the
  * problem may then be at the requester, for example a flood of datagrams.
+ *
+ * A peer or index node is never replaced within a grace period of a report. The requester's list of silent
+ * machines is then out of date, for example because its own connection has stalled.
  */
 function isStillReporting(
   { cause, silentMs, heardAgoMs, isAliveToOthers }: RedeploymentInput,
+  { role }: SlotRow,
   machine: MachineRow,
   { graceMs, reportIntervalMs }: ClusterSpec,
 ): boolean {
   if (cause !== 'silence' || machine.state === 'dead') return false;
   if (silentMs === undefined || heardAgoMs === undefined) return false;
+  if (role !== 'bootstrap') return heardAgoMs < graceMs;
   const mayWait = silentMs < 2 * graceMs || isAliveToOthers === true;
   return mayWait && heardAgoMs < silentMs - SILENCE_MARGIN_MS - reportIntervalMs;
 }
