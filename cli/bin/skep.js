@@ -6,9 +6,16 @@ import { existsSync } from 'node:fs';
 import module, { createRequire } from 'node:module';
 import { constants, homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { isatty } from 'node:tty';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const NEEDED_MAJOR = 24;
+
+// `nohup` makes a command ignore SIGHUP, but Node undoes that when it starts. `nohup` also redirects the streams that
+// are terminals, so ignore the signal if none is left. Only Linux's `nohup` redirects standard input.
+const hasTerminal = isatty(1) || isatty(2) || (process.platform === 'linux' && isatty(0));
+if (!hasTerminal) process.on('SIGHUP', () => {});
+
 /** Caches compiled code for this process and its children, so that each node need not compile it again. */
 function keepCompiledCode() {
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'skep');
@@ -44,7 +51,8 @@ function handOver(program) {
   const child = spawn(program, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
   });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal));
+  for (const signal of ['SIGINT', 'SIGTERM', ...(hasTerminal ? ['SIGHUP'] : [])])
+    process.on(signal, () => child.kill(signal));
   child.on('error', (error) => {
     console.error(`skep: Cannot start ${program} (${error.message}). Run npm install again.`);
     process.exitCode = 1;

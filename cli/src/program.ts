@@ -14,6 +14,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     playground: async () => (await import('./commands/cluster/playground.ts')).playgroundCommand,
     up: async () => (await import('./commands/cluster/up.ts')).upCommand,
     down: async () => (await import('./commands/cluster/down.ts')).downCommand,
+    share: async () => (await import('./commands/cluster/share.ts')).shareCommand,
     status: async () => (await import('./commands/cluster/status.ts')).statusCommand,
     nodes: async () => (await import('./commands/cluster/nodes.ts')).nodesCommand,
     search: async () => (await import('./commands/cluster/search.ts')).searchCommand,

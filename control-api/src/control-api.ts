@@ -58,8 +58,6 @@ export interface ControlApiOptions {
   readonly masterSecret: Uint8Array;
   /** Whether another process, such as a second control API, may write to the store. @default false */
   readonly sharesStore?: boolean;
-  /** Adds an empty `network` to clusters that have none, so that they support every kind of fault. */
-  readonly alwaysShaped?: boolean;
   /** @default 60000 */
   readonly joinTimeoutMs?: number;
   /** Receives messages about internal and background errors. */
@@ -272,6 +270,6 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     ...(attack && { attack }),
     ...(spec.seedForMs !== undefined &&
       !attacksWithoutEnd(attack?.behaviour) && { seedForMs: spec.seedForMs }),
-    ...(spec.clients ? { hasClients: true } : spec.network && { shaped: true }),
+    ...(spec.clients && { hasClients: true }),
   };
 }

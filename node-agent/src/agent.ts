@@ -67,7 +67,7 @@ class Machine implements Agent {
   readonly #host: Host;
   /** The Host without injected faults, so that health checks always work. */
   readonly #healthHost: Host;
-  readonly #shapedHost: ShapedHost | undefined;
+  readonly #shapedHost: ShapedHost;
   readonly #log: Log;
   readonly #startAttackingNode: AgentComponents['startAttackingNode'];
   readonly #programs: Programs | undefined;
@@ -88,9 +88,8 @@ class Machine implements Agent {
     const { log, programs, eigenTrust, startAttackingNode, watch = (host) => host } = components;
     this.#healthHost = components.host;
     // Injected faults affect all traffic except health checks, including calls to the control API.
-    this.#shapedHost =
-      config.shaped === true ? new ShapedHost(components.host, {}, config.memoryBytes) : undefined;
-    const host = watch(this.#shapedHost ?? components.host);
+    this.#shapedHost = new ShapedHost(components.host, {}, config.memoryBytes);
+    const host = watch(this.#shapedHost);
     this.#host = host;
     this.#log = log;
     this.#startAttackingNode = startAttackingNode;

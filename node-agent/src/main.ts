@@ -78,7 +78,9 @@ async function main(): Promise<void> {
       socketFile: { origin: new URL(config.apiUrl).origin, path: config.apiSocket },
     }),
     // Network conditions and other clients know a machine by its listen address, so connect from there.
-    ...(config.shaped || config.hasClients ? { outgoingHost: config.listen.host } : {}),
+    outgoingHost: config.listen.host,
+    // The peers of a magnet link may be on other computers, which a loopback address cannot reach.
+    mayLeaveLoopback: true,
   });
   await claim(host.files, configPath);
   const attacks = config.attack && (await import('./attacking-node.ts'));

@@ -70,7 +70,6 @@ async function populate(
         version: '0.1.0',
         baseUrl: () => `http://${host.address}:${PORT}`,
         masterSecret: new Uint8Array(32).fill(7),
-        alwaysShaped: true,
         onError,
       },
     );

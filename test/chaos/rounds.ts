@@ -328,8 +328,6 @@ export class ChaosRounds {
 }
 
 function startCluster(kind: RoundKind): Promise<ChaosCluster> {
-  // Partitions need `network`, which assigns each machine its own address.
-  if (kind === 'cut') return ChaosCluster.start({ ...spec, network: {} });
   // Raise `orphanMs`, after which a machine without contact to the control API exits. The zombie must exit
   // only because it was replaced.
   if (kind === 'zombie')

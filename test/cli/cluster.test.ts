@@ -168,11 +168,14 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
       const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');
       while (!(await paused()));
-      // Rejected: a partition needs a cluster in which each machine has its own address.
-      expect((await run('fault', '{kind: partition, nodes: peer-1, for: 9ms}')).code).toBe(5);
       expect((await run('fault', 'list')).stdout).toMatch(/1 +pause of peer-1 +active, 9 min/);
       expect((await run('fault', 'cancel', '1')).stdout).toBe('fault 1 is cancelled\n');
       expect((await run('fault', 'cancel', '2')).code).toBe(3);
+      // The spec has no `network`, and the node's connections are already open.
+      expect((await run('fault', '{kind: partition, nodes: index-1, for: 1m}')).code).toBe(0);
+      const cutOff = async () => JSON.parse((await run('nodes', '--json')).stdout)[3];
+      await expect.poll(cutOff, { timeout: 30_000 }).toMatchObject({ slot: 'index-1', silent: true });
+      await run('fault', 'cancel', '2');
     } finally {
       const down = await run('down', 'lab', '--json');
       expect(JSON.parse(down.stdout)).toEqual({ cluster: 'lab', controlApiStopped: true });
@@ -184,8 +187,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
   it('runs self-tests, names the failing node, and accepts clients with a URL and token', async () => {
     const state = join(directory, 'state');
     const spec = join(directory, 'spec.yaml');
-    // Clock faults need `network` in the spec.
-    writeFileSync(spec, 'name: lab\nbootstrap: 2\nindex: 1\npeers: 1\nnetwork: {}\n');
+    writeFileSync(spec, 'name: lab\nbootstrap: 2\nindex: 1\npeers: 1\n');
     const slots = ['bootstrap-1', 'bootstrap-2', 'index-1', 'peer-1'];
     const run = (...args: string[]) => runCli(args, state, { TMPDIR: scratch });
     const up = await run('up', spec, '--json');
@@ -267,7 +269,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     await expectNothingLeft(scratch, 2_000);
   });
 
-  it('restarts a killed control API and keeps its nodes', async () => {
+  it('keeps its nodes when the control API is killed, and starts again after a reboot', async () => {
     const state = join(directory, 'state');
     const run = (...args: string[]) => runCli(args, state, { TMPDIR: scratch });
     const pidIn = (file: string): number => JSON.parse(readFileSync(join(state, file), 'utf8')).pid;
@@ -276,7 +278,9 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect({ code, stderr }).toMatchObject({ code: 0 });
       return JSON.parse(stdout).map((node: { machine: string; state: string }) => [node.machine, node.state]);
     };
-    expect((await run('up', '--bootstrap', '1', '--peers', '1')).code).toBe(0);
+    const spec = join(directory, 'spec.yaml');
+    writeFileSync(spec, 'name: lab\nbootstrap: 1\npeers: 1\nheal: [bootstrap]\n');
+    expect((await run('up', spec)).code).toBe(0);
     try {
       const before = await machines();
       const killed = pidIn('control-api.json');
@@ -287,6 +291,18 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       process.kill(pidIn('supervisor.json'), 'SIGKILL');
       process.kill(pidIn('control-api.json'), 'SIGKILL');
       expect(await machines()).toEqual(before);
+      // A reboot ends all processes. The spec does not heal peers, so only `skep up` can start the peer again.
+      const pids = [
+        pidIn('supervisor.json'),
+        pidIn('control-api.json'),
+        ...before.map(([pid]: string[]) => Number(pid)),
+      ];
+      for (const pid of pids) process.kill(pid, 'SIGKILL');
+      const again = await run('up', '--json');
+      expect(again).toMatchObject({ code: 0 });
+      const started = { generation: 2, state: 'serving' };
+      expect(JSON.parse(again.stdout).cluster).toMatchObject({ name: 'lab', nodes: [started, started] });
+      expect(await run('up', spec)).toMatchObject({ code: 0 });
     } finally {
       expect((await run('down')).code).toBe(0);
     }

@@ -91,6 +91,8 @@ it('skep ui continues a download after --stop, and serves its files', async () =
   const { page } = await skep('ui', ...network, '--download-limit', '32K');
   const first = connect('state/ui');
   const { magnet } = JSON.parse(await seed.line());
+  // As under `nohup`, the seed has no terminal. It must survive a hangup to finish the download below.
+  seed.child.kill('SIGHUP');
   const { infoHash } = await first.api.addDownload({ body: { kind: 'magnet', magnet } });
   await expect.poll(() => readFileSync(at('opened'), 'utf8').trim(), slowly).toBe(at('state/ui/open.html'));
   expect(statSync(at('state/ui/open.html')).mode & 0o777).toBe(0o600);
@@ -114,6 +116,41 @@ it('skep ui continues a download after --stop, and serves its files', async () =
   await api.addDownload({ body: await upload(api, 'up.bin') });
   expect(readFileSync(at('Downloads/up.bin'))).toEqual(bytes);
   expect(readdirSync(at('state/ui/control-api/uploads'))).toEqual([]);
+});
+
+it('skep share puts a folder, an uploaded file and a magnet link on every peer', async () => {
+  await skep('up', '--bootstrap', '1', '--peers', '3');
+  type Copies = { copies: { node: string; path: string }[] };
+  const expectCopies = ({ copies }: Copies, files: Record<string, Buffer>) => {
+    expect(copies.map(({ node }) => node)).toEqual(['peer-1', 'peer-2', 'peer-3']);
+    expect(new Set(copies.map(({ path }) => path)).size).toBe(3);
+    for (const { path } of copies)
+      for (const [name, data] of Object.entries(files))
+        expect(readFileSync(join(path, '..', name))).toEqual(data);
+  };
+  const shared = await skep('share', at('album'));
+  expectCopies(shared, album);
+  const again = await runCli(['share', at('album')], at('state'));
+  expect(again.stdout).toContain('3 copies of album are verified');
+  expect(again.stdout).toContain(shared.copies[2].path);
+
+  // A command with another state folder cannot know that the control API is on this computer, so it uploads.
+  writeFileSync(at('up.bin'), bytes);
+  const remote = ['--api', connect('state').url, '--token-file', at('state/admin-token'), '--json'];
+  const uploaded = await runCli(['share', at('up.bin'), ...remote], at('elsewhere'));
+  expectCopies(JSON.parse(uploaded.stdout), { 'up.bin': bytes });
+
+  writeFileSync(at('far.bin'), bytes.subarray(9));
+  const seed = startCli(
+    ['seed', at('far.bin'), '--host', '127.0.0.1', '--no-dht', '--no-lsd', '--json'],
+    at('state'),
+  );
+  onTestFinished(() => void seed.child.kill('SIGINT'));
+  expectCopies(await skep('share', JSON.parse(await seed.line()).magnet), { 'far.bin': bytes.subarray(9) });
+
+  const unknown = `magnet:?xt=urn:btih:${'a'.repeat(40)}`;
+  const stalled = await runCli(['share', unknown, '--timeout', '1'], at('state'));
+  expect(stalled).toMatchObject({ code: 8, stdout: '', stderr: expect.stringContaining('peer-1') });
 });
 
 it('imports files into a cluster, survives the death of the first peer, and copies them out', async () => {

@@ -84,6 +84,7 @@ describe('invalid arguments', () => {
     [['nodes', 'redeployments', 'cancel'], /missing required argument 'id'/],
     [['aws', 'cost', '--ttl', '5'], /Use a duration such as 30m, 8h or 2d/],
     [['aws', 'cost', '--region', 'Frankfurt'], /Use a region name such as eu-central-1/],
+    [['up', '--content', '.'], /--content .* `skep share PATH`/],
     [['up', '--image', 'x'], /--image requires --runner docker/],
     [['aws', 'cost', '--control-instance-type', 'm5.large'], /no instance type m5.large.*t4g.small/],
     [['nodes', 'remove'], /missing required argument 'node'/],
@@ -243,9 +244,9 @@ describe('usage', () => {
     }
   });
 
-  it('--help lists at most 24 commands besides help', async () => {
+  it('--help lists at most 25 commands besides help', async () => {
     const commands = (await run('--help')).stdout.match(/^ {2}(?!help)[a-z]+/gm);
-    expect(commands?.length).toBeLessThanOrEqual(24);
+    expect(commands?.length).toBeLessThanOrEqual(25);
   });
 
   it.each([

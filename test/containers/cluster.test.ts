@@ -169,6 +169,14 @@ limit: 3m
         expect(before.map(({ slot }) => slot)).toEqual([
           ...['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1'],
         ]);
+        const bytes = randomBytes(100_000);
+        mkdirSync(join(directory, 'album'));
+        writeFileSync(join(directory, 'album', 'a.bin'), bytes);
+        const shared = await run('share', join(directory, 'album'), '--json');
+        expect({ code: shared.code, stderr: shared.stderr }).toMatchObject({ code: 0 });
+        const [{ machine, path }] = JSON.parse(shared.stdout).copies;
+        docker('cp', `${machine}:${path}/a.bin`, join(directory, 'copy.bin'));
+        expect(readFileSync(join(directory, 'copy.bin'))).toEqual(bytes);
         await expectImportToArrive(state);
         const other = await run('up', '--name', 'other', '--runner', 'process');
         expect([other.code, other.stderr]).toEqual([2, expect.stringContaining('run as containers of')]);
@@ -223,7 +231,9 @@ async function expectImportToArrive(state: string): Promise<void> {
   });
   await api.importTorrent({ params, body: { kind: 'upload', upload } });
   await expect
-    .poll(async () => (await api.listNodes({ params })).at(-1)!.torrents, { timeout: 60_000 })
+    .poll(async () => (await api.listNodes({ params })).at(-1)!.torrents.filter(({ name }) => name === 'a'), {
+      timeout: 60_000,
+    })
     .toMatchObject([{ sha256: hash('sha256', bytes) }]);
 }
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from skep_swarm import Cluster, SkepTimeout
 
-with tempfile.TemporaryDirectory() as scratch, Cluster.start(bootstrap=1, peers=2, network={}) as cluster:
+with tempfile.TemporaryDirectory() as scratch, Cluster.start(bootstrap=1, peers=2) as cluster:
     file = Path(scratch, "honey.bin")
     file.write_bytes(os.urandom(2_000_000))
     torrent = cluster.share(file)

@@ -82,6 +82,8 @@ def test_events_report_changes_in_order(cluster: Cluster) -> None:
         cluster.wait_for("node-remove", timeout=0)
     sequences = [event["sequence"] for event in cluster.events()]
     assert sequences == list(range(1, len(sequences) + 1))
+    with pytest.warns(UserWarning, match="Starting again"):
+        assert next(cluster.events(after=1_000_000))["sequence"] == 1
     with pytest.raises(SkepTimeout):
         list(cluster.events(follow=True, timeout=0))
 

@@ -93,6 +93,14 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
   return connectTo(only.url, only.token);
 }
 
+/** Whether the control API is one that this user started on this computer, so that it can read the user's files. */
+export function isOwnApi({ env }: Context, url: string): boolean {
+  const directory = stateDirectory(env);
+  return [readDaemonRecord(directory), ...readSharedApis(directory, ['demo'])].some(
+    (api) => api?.url === url,
+  );
+}
+
 /**
  * Returns the URL of the dashboard, with the read-only viewer token. For an admin, it also has a code that signs
  * in one browser as the admin.
@@ -181,10 +189,11 @@ export async function chooseCluster({ api }: Connection, name: string | undefine
   return only;
 }
 
-/** Returns a client of the control API, and the name of the cluster that the flags select. */
+/** Returns the connection, and the name and uid of the cluster that the flags select. */
 export async function connectToCluster(context: Context, flags: ClusterFlags) {
   const connection = await connect(context, flags);
-  return { api: connection.api, cluster: (await chooseCluster(connection, flags.cluster)).name };
+  const { name, uid } = await chooseCluster(connection, flags.cluster);
+  return { ...connection, cluster: name, uid };
 }
 
 function readToken(path: string): string {

@@ -13,7 +13,11 @@ export interface FollowOptions {
   readonly signal: AbortSignal;
   /** Start after this sequence number. */
   readonly after: number;
+  /** Lets the control API notice that another cluster has taken the name. */
+  readonly uid?: string;
   readonly onEvent: (event: ClusterEvent) => void;
+  /** Called if the position no longer exists. The events then start again with the oldest one. */
+  readonly onRestart?: (reason: string) => void;
 }
 
 const RECONNECT_MS = 300;
@@ -24,13 +28,16 @@ const RECONNECT_MS = 300;
  */
 export async function followEvents(options: FollowOptions): Promise<void> {
   const { api, cluster, clock, signal, onEvent } = options;
-  let { after } = options;
+  let { after, uid } = options;
+  let isPositionGone = false;
   let isEnding = false;
   while (!signal.aborted) {
     try {
+      if (isPositionGone) ({ uid } = await api.getCluster({ params: { cluster }, signal }));
+      isPositionGone = false;
       const response = await api.streamEvents({
         params: { cluster },
-        query: { after },
+        query: { after, uid },
         timeoutMs: Number.POSITIVE_INFINITY,
         signal,
       });
@@ -43,10 +50,16 @@ export async function followEvents(options: FollowOptions): Promise<void> {
     } catch (error) {
       if (signal.aborted) return;
       if (error instanceof ApiError && error.status === 404) return;
-      if (error instanceof ApiError && error.status < 500) throw error;
+      if (error instanceof ApiError && error.problem?.code === 'position-gone' && !isEnding) {
+        options.onRestart?.(error.message.replace(' Start again from 0.', ''));
+        after = 0;
+        isPositionGone = true;
+        continue;
+      }
       // The control API may have exited after its last cluster. Do not retry, because another program could
       // now have its port and would receive the token.
       if (isEnding) return;
+      if (error instanceof ApiError && error.status < 500) throw error;
     }
     await sleep(clock, RECONNECT_MS, signal).catch(() => undefined);
   }

@@ -17,8 +17,10 @@ export interface SharedApi {
 }
 
 /** Lists the APIs whose commands are still running. */
-export function readSharedApis(stateDirectory: string): SharedApi[] {
-  const owners: ApiOwner[] = ['connect', 'demo'];
+export function readSharedApis(
+  stateDirectory: string,
+  owners: ApiOwner[] = ['connect', 'demo'],
+): SharedApi[] {
   return owners.flatMap((owner) => readSharedApi(stateDirectory, owner) ?? []);
 }
 

@@ -34,6 +34,7 @@ export interface Interrupts {
 export interface SignalSource {
   on(name: string, listener: () => void): unknown;
   off(name: string, listener: () => void): unknown;
+  listenerCount(name: string): number;
 }
 
 /** The terminal, npm and bin/skep.js may each forward one Ctrl-C. Signals within this time count as one. */
@@ -51,9 +52,10 @@ export function listenForInterrupts(source: SignalSource, now: () => number): In
       second.abort(new Interrupted(name));
     }
   };
-  const listeners = (['SIGINT', 'SIGTERM', 'SIGHUP'] as const).map(
-    (name) => [name, () => trigger(name)] as const,
-  );
+  const names: InterruptSignal[] = ['SIGINT', 'SIGTERM'];
+  // Under `nohup`, bin/skep.js has added a listener that ignores SIGHUP.
+  if (source.listenerCount('SIGHUP') === 0) names.push('SIGHUP');
+  const listeners = names.map((name) => [name, () => trigger(name)] as const);
   for (const [name, listener] of listeners) source.on(name, listener);
   return {
     signal: first.signal,

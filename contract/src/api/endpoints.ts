@@ -12,7 +12,7 @@ import {
   NodeView,
   TorrentView,
 } from '../cluster/cluster.ts';
-import { ClusterName, InfoHash, SlotName } from '../cluster/identity.ts';
+import { ClusterName, ClusterUid, InfoHash, SlotName } from '../cluster/identity.ts';
 import { RedeploymentId, RedeploymentView } from '../cluster/redeployment.ts';
 import { ReputationView } from '../cluster/reputation.ts';
 import { Script } from '../cluster/script.ts';
@@ -316,6 +316,7 @@ export const endpoints = {
     params: cluster,
     query: z.object({
       after: z.coerce.number().int().min(0).optional(),
+      uid: ClusterUid.optional().describe('Refuses the call if another cluster now has this name.'),
       samplesAfter: z.coerce.number().min(0).optional().describe('Also sends the samples after this time.'),
     }),
     status: 200,

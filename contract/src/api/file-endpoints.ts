@@ -116,7 +116,8 @@ export const fileEndpoints = {
     method: 'POST',
     path: '/v1/clusters/{cluster}/imports',
     access: 'admin',
-    summary: 'Makes all peers download a torrent. The control API seeds a path or an upload to them.',
+    summary:
+      'Makes all peers download a torrent. The control API seeds a path or an upload to them. A retry is safe.',
     params: cluster,
     body: TorrentSource,
     status: 201,

@@ -29,6 +29,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'ring-size': [409, 'The ring cannot have this size'],
   'test-conflict': [409, 'The test conflicts with other tests'],
   'generation-over': [410, 'The machine has been replaced'],
+  'position-gone': [410, 'This position in the events does not exist'],
   'too-large': [413, 'The request is too large'],
   'too-many-requests': [429, 'Too many requests'],
   'budget-exhausted': [429, 'Too many redeployments'],

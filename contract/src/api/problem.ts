@@ -24,6 +24,7 @@ export const ProblemCode = z.enum([
   'old-term',
   'wrong-generation',
   'generation-over',
+  'position-gone',
   'join-refused',
   'budget-exhausted',
   'not-healed',

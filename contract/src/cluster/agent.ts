@@ -63,8 +63,6 @@ export const AgentConfig = z
     attack: AttackConfig.optional(),
     /** See `ClusterSpec.seedForMs`. */
     seedForMs: z.int().min(0).optional(),
-    /** If true, the agent wraps its Host in a ShapedHost and connects from its listen address. */
-    shaped: z.boolean().optional(),
     /**
      * Set if the cluster runs a mix of clients. A peer then waits for `run-client`. A bootstrap node serves a
      * tracker on its listen host, with the port number of `healthPort`.
@@ -248,6 +246,8 @@ export const Command = z
       metainfo: z.base64().optional(),
       /** Replaces the magnet link in a mix of clients, and for an imported torrent. */
       leechMetainfo: z.base64().optional(),
+      /** Set if a user imported the torrent. The node then reports where its copy is. */
+      isImport: z.literal(true).optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
       contentSeed: z.string().optional(),

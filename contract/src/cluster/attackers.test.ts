@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { attackOf, reputationRefusal } from './attackers.ts';
 import { ClusterSpec } from './cluster.ts';
 
-const specOf = (fields: object) => ClusterSpec.parse({ name: 'bees', peers: 10, network: {}, ...fields });
+const specOf = (fields: object) => ClusterSpec.parse({ name: 'bees', peers: 10, ...fields });
 
 it('gives the last initial peer slots to the attackers, in the order of the list', () => {
   const spec = specOf({
@@ -40,7 +40,6 @@ it.each([
   [{ peers: 200, attackers: [{ behaviour: 'hog', peers: 129 }] }, { hasExtraAddresses: true }, 'at most 128'],
   [{ attackers: [{ behaviour: 'flood' }] }, {}, 'accepted'],
   [{ attackers: [{ behaviour: 'flood', peers: 11 }] }, {}, 'only 10 peers'],
-  [{ attackers: [{ behaviour: 'flood' }], network: undefined }, {}, 'Add `network: {}`'],
 ])('judges %j on a runner with %j', (fields, abilities, message) => {
   expect(reputationRefusal(specOf(fields), abilities)?.message ?? 'accepted').toContain(message);
 });

@@ -121,7 +121,7 @@ const skepOnlyFields = ['reputation', 'attackers', 'seedForMs'] as const;
 
 /** Explains why a runner cannot provide a cluster's policy or attackers, and names the field to change. */
 export function reputationRefusal(
-  spec: Pick<ClusterSpec, 'peers' | 'clients' | 'network' | (typeof skepOnlyFields)[number]>,
+  spec: Pick<ClusterSpec, 'peers' | 'clients' | (typeof skepOnlyFields)[number]>,
   abilities: MachineAbilities,
 ): { field: string; message: string } | undefined {
   const field = spec.clients && skepOnlyFields.find((name) => spec[name] !== undefined);
@@ -138,17 +138,12 @@ export function reputationRefusal(
   return message === undefined ? undefined : { field: 'attackers', message };
 }
 
-function attackRefusal(
-  spec: Peers & Pick<ClusterSpec, 'network'>,
-  abilities: MachineAbilities,
-): string | undefined {
+function attackRefusal(spec: Peers, abilities: MachineAbilities): string | undefined {
   if (!spec.attackers?.length) return undefined;
   const count = countAttackers(spec);
   if (count > spec.peers) return `There are ${count} attackers, but only ${spec.peers} peers. Add peers.`;
   if (spec.peers > MAX_PEERS)
     return `A cluster with attackers can have at most ${MAX_PEERS} peers. Use fewer.`;
-  if (spec.network === undefined)
-    return 'Attacks need a separate address for each machine. Add `network: {}`.';
   const entry = spec.attackers.find(({ behaviour }) => manyAddresses.has(behaviour));
   if (entry === undefined) return undefined;
   if (count > MAX_WITH_ADDRESSES)

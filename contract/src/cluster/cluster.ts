@@ -69,9 +69,7 @@ export const ClusterSpec = z
       .array(Attackers)
       .max(20)
       .optional()
-      .describe(
-        'Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.',
-      ),
+      .describe('Peers that attack the cluster in an experiment. They take the last peer slots.'),
     seedForMs: z
       .int()
       .min(0)
@@ -144,8 +142,7 @@ export const ClusterSpec = z
       .default(0)
       .describe('Max payload download rate of each node. 0 means unlimited.'),
     network: NetworkSpec.optional().describe(
-      'Network conditions. Partition, degrade, clock and disk faults require this field, but it may be ' +
-        'empty.',
+      'Permanent latency, loss and link rates. Faults work without this field.',
     ),
     placement: Placement.optional().describe(
       'Instance types and zones. By default, the runner chooses. Runners without instance types or ' +

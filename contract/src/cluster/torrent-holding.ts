@@ -27,6 +27,8 @@ export const TorrentHolding = z
     firstPeerMs: Amount.optional(),
     /** SHA-256 of the concatenated files, read from disk after the download. */
     sha256: z.string().max(64).optional(),
+    /** The place of an imported torrent's content on the node's machine, once `sha256` is known. */
+    path: z.string().max(8_192).optional(),
   })
   .meta({ id: 'TorrentHolding', description: 'The state of one torrent on one node.' });
 export type TorrentHolding = z.infer<typeof TorrentHolding>;

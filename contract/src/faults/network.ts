@@ -61,8 +61,7 @@ export const NetworkSpec = z
   })
   .meta({
     id: 'NetworkSpec',
-    description:
-      'Network conditions. If set, even to {}, each machine has its own address and supports partition, degrade, clock and disk faults.',
+    description: 'Permanent latency, loss and link rates.',
   });
 export type NetworkSpec = z.infer<typeof NetworkSpec>;
 

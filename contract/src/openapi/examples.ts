@@ -27,6 +27,7 @@ export const parameterExamples = {
   redeployment: the.redeployment.id,
   test: the.testRun.id,
   upload: '3d8b06f1a47c92e5',
+  uid: the.cluster.uid,
   ticket: the.TICKET,
   study: the.study.id,
   run: the.run.id,

@@ -273,15 +273,8 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
       if (problem !== undefined) found.push({ path: [key], message: problem });
     }
   }
-  const needsNetwork = !['crash', 'pause', 'restart'].includes(fault.kind);
   const refusal = plan.cluster.clients && clientFaultRefusal(fault.kind);
   if (refusal !== undefined) found.push({ path: ['kind'], message: refusal });
-  else if (needsNetwork && plan.network === undefined) {
-    found.push({
-      path: ['kind'],
-      message: 'this fault needs a separate address for each machine: add `network: {}` to the scenario',
-    });
-  }
   // Check the rules that span several fields of the fault, using placeholder nodes.
   const whole = Fault.safeParse({
     ...fault,

@@ -125,7 +125,7 @@ describe('a scenario', () => {
   });
 
   const metric = (fields: object) => ({ expect: { metrics: [fields] } });
-  const fault = (fields: object) => ({ network: {}, timeline: [{ at: '1s', fault: fields }] });
+  const fault = (fields: object) => ({ timeline: [{ at: '1s', fault: fields }] });
 
   it.each<[string, object, string, RegExp]>([
     ['an entry without a trigger', { timeline: [{ addPeers: 1 }] }, 'timeline[0]', /trigger/],
@@ -261,12 +261,6 @@ describe('a scenario', () => {
       fault({ kind: 'pause', nodes: 'peer' }),
       'timeline[0].fault.for',
       /is required/,
-    ],
-    [
-      'a network fault without a network',
-      { timeline: [{ at: '1s', fault: { kind: 'degrade', nodes: 'peer', delay: '1ms', for: '1s' } }] },
-      'timeline[0].fault.kind',
-      /network/,
     ],
   ])('is rejected for %s', (_what, fields, field, sentence) => {
     const { error } = Scenario.safeParse({ ...minimal, ...fields });

@@ -15,7 +15,7 @@ afterEach(async () => {
   await Promise.all([world.api.stop(), world.advance(2_000)]);
 });
 
-async function createServing(overrides: object = { network: {} }) {
+async function createServing(overrides: object = {}) {
   const body = { name: 'bees', bootstrap: 1, peers: 2, heal: [], ...overrides };
   await world.client(ADMIN_TOKEN).createCluster({ body });
   const agents = await Promise.all(slots.map(async (slot) => (await world.agent(slot)).serve()));
@@ -89,23 +89,13 @@ describe('faults', () => {
     expect(await response.json()).toMatchObject({ code: 'bad-request' });
   });
 
-  it('that shape traffic require a network in the cluster spec', async () => {
+  it('that shape traffic need no network in the cluster spec', async () => {
     await createServing({});
-    await expect(inject(partition)).rejects.toMatchObject({
-      status: 409,
-      problem: { code: 'fault-not-possible', detail: expect.stringContaining('network') },
-    });
-    expect(world.launcher.living('peer-1')!.config.shaped).toBeUndefined();
+    expect(await inject(partition)).toMatchObject({ state: 'active' });
   });
 });
 
 describe('a control API', () => {
-  it('allows network faults in every cluster with alwaysShaped', async () => {
-    world = await createWorld(1, { alwaysShaped: true });
-    await createServing({});
-    expect(await inject(partition)).toMatchObject({ state: 'active' });
-  });
-
   it('rejects faults that name it while its address is unknown', async () => {
     world = await createWorld(1, { baseUrl: () => 'http://nowhere.invalid' });
     await createServing();
@@ -120,7 +110,6 @@ describe('a control API', () => {
 describe('network conditions', () => {
   it('reach a waiting agent as soon as a fault starts or expires', async () => {
     const { peer, other, bootstrap } = await createServing();
-    expect(peer.launched.config.shaped).toBe(true);
     await Promise.all([peer.report(), other.report(), bootstrap.report()]);
     const address = (agent: typeof peer) => agent.launched.config.listen.host;
     const held = peer.report('serving', { waitMs: 60_000 });

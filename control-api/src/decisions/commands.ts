@@ -118,8 +118,8 @@ function conditionsCommand(
   now: number,
 ): PublicCommand[] {
   const { network, clients } = about.spec;
-  if (network === undefined || clients !== undefined) return [];
-  const base = baseConditions(network, slots, slot, networkContext);
+  if (clients !== undefined) return [];
+  const base = network === undefined ? {} : baseConditions(network, slots, slot, networkContext);
   const active = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
     if (state !== 'active') return [];
     const conditions = faultConditions(fault, slots, slot.slot, networkContext);
@@ -170,9 +170,10 @@ function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): Pu
   }
   if (torrent.leeches === 'all' || torrent.leeches.includes(slot)) {
     // Without a seed in the cluster, there may be no peer that serves the metadata.
-    const needsFile = state.about.spec.clients !== undefined || torrent.seeds.length === 0;
+    const isImport = torrent.seeds.length === 0;
+    const needsFile = state.about.spec.clients !== undefined || isImport;
     const leechMetainfo = needsFile && metainfoOf(state, torrent);
-    return { ...hold, ...(leechMetainfo && { leechMetainfo }) };
+    return { ...hold, ...(leechMetainfo && { leechMetainfo }), ...(isImport && { isImport }) };
   }
   return undefined;
 }

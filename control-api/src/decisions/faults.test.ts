@@ -50,14 +50,6 @@ describe('a fault is rejected', () => {
       'fault-not-possible',
     ],
     ['if it is a pause and the launcher cannot pause', pause, {}, { canPause: false }, 'fault-not-possible'],
-    ['if it is a partition and the spec has no network', partition, {}, {}, 'fault-not-possible'],
-    [
-      'if it is a disk fault and the spec has no network',
-      { kind: 'disk', nodes: ['peer-1'], forMs: 1, full: true },
-      {},
-      {},
-      'fault-not-possible',
-    ],
     [
       'if it names a control API whose address is unknown',
       { ...partition, nodes: ['control-api'] },
@@ -71,6 +63,15 @@ describe('a fault is rejected', () => {
     expect(decide(state, fault, more)).toMatchObject({ refusal: { code } });
     expect(decide(state, fault, more)).not.toHaveProperty('changes');
     expect(effects(state)).toEqual(before);
+  });
+
+  it('if it is a partition and the nodes share one IP address', () => {
+    const state = serving();
+    for (const { addresses } of state.slots.values()) Object.assign(addresses.listen, { host: '127.0.0.1' });
+    expect(decide(state, partition)).toMatchObject({ refusal: { code: 'fault-not-possible' } });
+    expect(decide(state, { kind: 'disk', nodes: ['peer-1'], forMs: 1, full: true })).toHaveProperty(
+      'changes',
+    );
   });
 
   it('if too many faults are active or the cluster is being deleted', () => {

@@ -165,9 +165,9 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       return undefined;
     default:
       if (about.spec.clients !== undefined) return impossible(clientFaultRefusal(fault.kind)!);
-      if (about.spec.network === undefined) {
+      if ((fault.kind === 'partition' || fault.kind === 'degrade') && sharesHost(state)) {
         return impossible(
-          `${about.name} has no network shaping. Create the cluster with a network field; {} is enough.`,
+          `The nodes of ${about.name} share one IP address, so a ${fault.kind} fault cannot tell them apart. Use \`skep up\` on Linux, or the docker runner.`,
         );
       }
       if (namesControlApi && !input.knowsControlApi) {
@@ -175,6 +175,12 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       }
       return undefined;
   }
+}
+
+/** A runner gives either all slots the same IP address, or each its own. */
+function sharesHost({ slots }: ClusterState): boolean {
+  const [first, second] = slots.values();
+  return second !== undefined && first?.addresses.listen.host === second.addresses.listen.host;
 }
 
 /** Stores a finished fault and resumes the machines that no other fault pauses. Returns the events. */

@@ -2,12 +2,13 @@
  * Streams a cluster's events and nodes as server-sent events. The stream reads the journal on demand, so a
  * slow client needs no buffer and misses no events.
  */
-import type { NodeChanges } from '@skep/contract';
+import type { ClusterEvent, NodeChanges } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import type { Liveness } from '../agents/liveness.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { viewTopic, type Wakeups } from '../clusters/wakeups.ts';
 import type { Journal } from '../ports/journal.ts';
+import { ProblemError } from './problems.ts';
 import { leaseView, nodeViews } from './views.ts';
 
 export interface EventStreamComponents {
@@ -21,6 +22,27 @@ export interface EventStreamComponents {
 const EVENTS_PER_PULL = 500;
 const SAMPLES_PER_PULL = 2_000;
 const encoder = new TextEncoder();
+
+/**
+ * Reads the events after sequence number `after`. With 0, it starts at the oldest stored event. Rejects with
+ * ProblemError `position-gone` if the reader cannot continue without a gap, or if `uid` names an earlier cluster.
+ */
+export async function readEvents(
+  journal: Journal,
+  record: ClusterRecord,
+  { after, limit, uid = record.uid }: { after: number; limit: number; uid?: string | undefined },
+): Promise<readonly ClusterEvent[]> {
+  const gone = (why: string) =>
+    new ProblemError({ code: 'position-gone', detail: `${record.about.name} ${why}. Start again from 0.` });
+  if (uid !== record.uid) throw gone('was deleted and created again');
+  const events = await journal.read(uid, after, limit);
+  const [next] = events;
+  if (after === 0) return events;
+  if (next === undefined && after > (await journal.head(uid)).sequence) throw gone(`has no event ${after}`);
+  if (next !== undefined && next.sequence > after + 1)
+    throw gone(`has lost event ${after + 1}, because it keeps only recent events`);
+  return events;
+}
 
 /**
  * Sends the events after sequence number `after`, and the changes to the nodes and the lease. With `samplesAfterMs`,

@@ -88,17 +88,17 @@ export function createFileHandlers(
       return withSource(body, request, async (source) => {
         const { metainfo, contentRoot, ...about } = source;
         const file = metainfo && toBase64(encodeMetainfo(metainfo));
+        const known = record.torrents.get(about.infoHash);
+        const isRepeated = known?.seeds.length === 0;
         // The row comes first, because the gateway deletes torrents that no cluster has.
-        const row = await storeTorrent(clusters, record, {
-          ...about,
-          metainfo: file,
-          seeds: [],
-          leeches: 'all',
-        });
+        const row = isRepeated
+          ? known
+          : await storeTorrent(clusters, record, { ...about, metainfo: file, seeds: [], leeches: 'all' });
         try {
           if (contentRoot !== undefined) await gateway().share(source, body.kind === 'upload');
         } catch (error) {
-          await clusters.transact(record, (state) => decideRemoveTorrent(state, row.infoHash));
+          if (!isRepeated)
+            await clusters.transact(record, (state) => decideRemoveTorrent(state, row.infoHash));
           throw error;
         }
         return torrentView(row);

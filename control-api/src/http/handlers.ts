@@ -41,7 +41,7 @@ import type { Studies } from '../ports/studies.ts';
 import { describeTorrent, readMetainfo } from '../seedbox/sources.ts';
 import type { Allowance } from './allowance.ts';
 import { equalSecrets, joinSecret } from './credentials.ts';
-import { type EventStreamComponents, eventStream } from './event-stream.ts';
+import { type EventStreamComponents, eventStream, readEvents } from './event-stream.ts';
 import { createFileHandlers, type FileComponents } from './file-handlers.ts';
 import { createMetricsHandler } from './metrics-handler.ts';
 import { ProblemError, tooMany } from './problems.ts';
@@ -108,8 +108,6 @@ export interface HandlerOptions {
   readonly version: string;
   readonly viewerToken?: string;
   readonly masterSecret: Uint8Array;
-  /** Adds an empty `network` to clusters that have none, so that they support every kind of fault. */
-  readonly alwaysShaped?: boolean;
 }
 
 /** The journal allowance charged for one refusal event. */
@@ -133,7 +131,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       .all()
       .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses));
     try {
-      const ownHosts = spec.network !== undefined || spec.clients !== undefined;
+      const ownHosts = (spec.network ?? spec.clients ?? spec.attackers) !== undefined;
       return await launcher.allocate(zones.length, taken, { clusterUid, ownHosts, zones });
     } catch (error) {
       if (!(error instanceof LaunchError)) throw error;
@@ -184,11 +182,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const support = body.clients && launcher.clientSupport?.();
       const refusal = clientRefusal(body, support) ?? reputationRefusal(body, launcher)?.message;
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
-      const spec = {
-        ...(options.alwaysShaped && { network: { latencyMs: 0 } }),
-        ...body,
-        ...(body.clients && { shaping: chooseShaping(body, support) }),
-      };
+      const spec = { ...body, ...(body.clients && { shaping: chooseShaping(body, support) }) };
       const known = clusters.byName(spec.name);
       if (known !== undefined) {
         const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';
@@ -408,7 +402,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     },
 
     async listEvents({ params, query }) {
-      return [...(await journal.read(find(params.cluster).uid, query.after, query.limit))];
+      return [...(await readEvents(journal, find(params.cluster), query))];
     },
 
     async drawEvents({ params, query }) {
@@ -427,6 +421,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const record = find(params.cluster);
       const resumed = Number(request.headers.get('last-event-id') ?? Number.NaN);
       const after = Number.isSafeInteger(resumed) && resumed >= 0 ? resumed : (query.after ?? 0);
+      await readEvents(journal, record, { after, limit: 1, uid: query.uid });
       return new Response(eventStream(components.streams, record, after, query.samplesAfter), {
         headers: { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' },
       });

@@ -349,6 +349,26 @@ describe('the event stream', () => {
     return { messages, reader, reading, isEnded: () => ended };
   }
 
+  it('tells a client to start again if its position does not exist', async () => {
+    await create();
+    await world.advance(1_000);
+    await world.client(ADMIN_TOKEN).addNode({ params, body: {} });
+    await world.client(ADMIN_TOKEN).addNode({ params, body: {} });
+    const api = world.client(VIEWER_TOKEN);
+    const gone = { status: 410, problem: { code: 'position-gone' } };
+    const after = (await api.listEvents({ params })).at(-1)!.sequence;
+    expect(await api.listEvents({ params, query: { after } })).toEqual([]);
+    await expect(api.listEvents({ params, query: { after: after + 900 } })).rejects.toMatchObject(gone);
+    await expect(open(String(after + 900))).rejects.toMatchObject(gone);
+    const ofEarlierCluster = { after: 1, uid: '0'.repeat(32) };
+    await expect(api.streamEvents({ params, query: ofEarlierCluster })).rejects.toMatchObject(gone);
+    // The journal drops its two oldest events.
+    const read = world.store.read.bind(world.store);
+    world.store.read = (uid, from, limit) => read(uid, Math.max(2, from), limit);
+    await expect(open('1')).rejects.toMatchObject(gone);
+    expect((await api.listEvents({ params }))[0]).toMatchObject({ sequence: 3 });
+  });
+
   it('delivers events written during a read, and unsubscribes after a read error', async () => {
     await create();
     const stream = await open();
@@ -378,7 +398,9 @@ describe('the event stream', () => {
     world.store.subscribe = () => () => {
       unsubscribed += 1;
     };
-    world.store.read = async () => {
+    world.store.read = async (_uid, _after, limit) => {
+      // The check of the position comes before the stream, and reads one event.
+      if (limit === 1) return [];
       throw new StoreError('the disk is gone');
     };
     await stream.reader.cancel();

@@ -90,8 +90,9 @@ export interface Launcher extends MachineAbilities {
   /** Max number of concurrent launches and stops. @default 32 */
   readonly maxConcurrency?: number;
   /**
-   * Returns distinct, free addresses for `count` new slots, excluding `taken`. With `ownHosts`, each slot
-   * gets its own IP address. `zones` lists the preferred zone of each slot, which the runner uses if it can.
+   * Returns distinct, free addresses for `count` new slots, excluding `taken`. Each slot gets its own IP
+   * address if the runner can provide one, and `ownHosts` requires that. `zones` lists the preferred zone of each
+   * slot, which the runner uses if it can.
    * Rejects with `no-free-address`.
    */
   allocate(

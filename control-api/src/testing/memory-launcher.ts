@@ -30,15 +30,11 @@ export class MemoryLauncher implements Launcher {
   #failed = 0;
   readonly #listeners = new Set<(exit: MachineExit) => void>();
 
-  async allocate(
-    count: number,
-    _taken: readonly SlotAddresses[] = [],
-    { ownHosts = false }: { ownHosts?: boolean } = {},
-  ): Promise<readonly SlotAddresses[]> {
+  async allocate(count: number): Promise<readonly SlotAddresses[]> {
     return Array.from({ length: count }, () => {
       this.#port += 3;
       const port = this.#port;
-      const host = ownHosts ? `127.77.${port >> 8}.${port & 255}` : '127.0.0.1';
+      const host = `127.77.${port >> 8}.${port & 255}`;
       return { listen: { host, port }, ringPort: port + 1, healthPort: port + 2 };
     });
   }

@@ -94,9 +94,7 @@ export const faultActions = Object.entries(forms).map(
 /** Why this cluster cannot take a fault, or undefined if it can. */
 export function refusalOf({ recording: { spec } }: Player, kind: Kind): string | undefined {
   if (kind === 'crash' || kind === 'restart' || kind === 'pause') return undefined;
-  if (spec?.clients) return 'A cluster with other BitTorrent clients cannot take this fault.';
-  if (spec?.network) return undefined;
-  return 'This cluster has no simulated network, which this fault needs. A new cluster from the cluster menu has one.';
+  return spec?.clients && 'A cluster with other BitTorrent clients cannot take this fault.';
 }
 
 /** Asks before it injects a fault. With several `candidates`, the user chooses one. */

@@ -75,7 +75,6 @@ export function createCluster(onCreated: () => void): void {
           peers: number('peers'),
         },
         uploadBytesPerSecond: rate('upload'),
-        ...(text('network') !== '' && { network: { latencyMs: 0 } }),
       },
     });
     onCreated();
@@ -89,9 +88,6 @@ export function createCluster(onCreated: () => void): void {
       <Field label="Index nodes" name="index" value={1} range={[0, 100]} />
       <Field label="Peers" name="peers" value={7} range={[0, 10_000]} />
       <Field label="Upload limit per node" name="upload" value="2 MB/s" placeholder="no limit" isOptional />
-      <label class="check">
-        <input type="checkbox" name="network" defaultChecked /> Allow network, clock and disk faults
-      </label>
     </Dialog>,
   );
 }

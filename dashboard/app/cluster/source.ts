@@ -25,7 +25,10 @@ export class LiveSource implements Source {
   /** When the connection was lost, by `performance.now`. */
   readonly lostAtMs = signal<number | undefined>(undefined);
   readonly simulation: Pick<Source, 'nowMs'> | undefined;
+  /** Called if the stream cannot continue the recording. Only a new source can show the cluster then. */
+  onOutdated: (() => void) | undefined;
   readonly #params: { cluster: string };
+  readonly #uid: string;
   readonly #closing = new AbortController();
   /** The control API's clock minus `performance.now`. */
   #offsetMs: number | undefined;
@@ -35,10 +38,11 @@ export class LiveSource implements Source {
   #redrawTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** `simulation` is the clock of a simulated cluster. It may stand still, and its connection is never lost. */
-  constructor({ name, createdAtMs, spec }: ClusterView, simulation?: Pick<Source, 'nowMs'>) {
+  constructor({ name, uid, createdAtMs, spec }: ClusterView, simulation?: Pick<Source, 'nowMs'>) {
     this.simulation = simulation;
     this.recording = new Recording({ name, startMs: createdAtMs, spec });
     this.#params = { cluster: name };
+    this.#uid = uid;
     void this.#follow();
   }
 
@@ -68,12 +72,15 @@ export class LiveSource implements Source {
   }
 
   async #follow(): Promise<void> {
+    let isOutdated = false;
     while (!this.#closing.signal.aborted) {
+      if (isOutdated) return this.onOutdated?.();
       try {
         await this.#read();
       } catch (error) {
         // The list of clusters will drop it soon.
         if (hasStatus(error, 404)) return;
+        isOutdated = hasStatus(error, 410);
       }
       this.lostAtMs.value ??= this.#heardAtMs;
       await pause(RETRY_MS);
@@ -88,7 +95,7 @@ export class LiveSource implements Source {
     try {
       const response = await api.streamEvents({
         params: this.#params,
-        query: { after: this.#lastSequence, samplesAfter: this.#lastSampleMs },
+        query: { after: this.#lastSequence, samplesAfter: this.#lastSampleMs, uid: this.#uid },
         timeoutMs: Infinity,
         signal: AbortSignal.any([this.#closing.signal, silence.signal]),
       });

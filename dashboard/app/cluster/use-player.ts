@@ -10,6 +10,7 @@ import { LiveSource, loadRun } from './source.ts';
 export function usePlayer(run: string | undefined, cluster: ClusterView | undefined) {
   const key = run ?? cluster?.uid;
   const [state, setState] = useState<{ key?: string; player?: Player; error?: string }>({});
+  const [restarts, setRestarts] = useState(0);
   // A layout effect stops the old player before its next frame, in which it would move the new playhead.
   useLayoutEffect(() => {
     if (key === undefined) return;
@@ -17,6 +18,7 @@ export function usePlayer(run: string | undefined, cluster: ClusterView | undefi
     let player: Player | undefined;
     (run === undefined ? Promise.resolve(new LiveSource(cluster!)) : loadRun(run)).then(
       (source) => {
+        if (source instanceof LiveSource) source.onOutdated = () => setRestarts(restarts + 1);
         player = new Player(source);
         if (isCurrent) setState({ key, player });
         else player.close();
@@ -27,7 +29,7 @@ export function usePlayer(run: string | undefined, cluster: ClusterView | undefi
       isCurrent = false;
       player?.close();
     };
-  }, [key]);
+  }, [key, restarts]);
   return state.key === key ? state : {};
 }
 

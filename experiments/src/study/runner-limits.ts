@@ -13,10 +13,10 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
     const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
     return [{ path: ['runners'], message }];
   }
-  const unmet = reputationRefusal(
-    { ...plan.cluster, network: plan.network },
-    { hasExtraAddresses: runner === 'sim' || runner === 'process', sharesMemory: runner === 'sim' },
-  );
+  const unmet = reputationRefusal(plan.cluster, {
+    hasExtraAddresses: runner === 'sim' || runner === 'process',
+    sharesMemory: runner === 'sim',
+  });
   if (unmet !== undefined)
     return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
   if (runner !== 'sim' && runner !== 'aws') return [];

@@ -19,9 +19,8 @@ interface Fault {
   readonly endsAtMs: number;
 }
 
-/** Returns undefined unless the machine uses a ShapedHost. */
-export function createNetworkConditionsService({ host, shapedHost }: ServiceContext): Service | undefined {
-  return shapedHost && new NetworkConditionsService({ clock: host.clock, target: shapedHost });
+export function createNetworkConditionsService({ host, shapedHost }: ServiceContext): Service {
+  return new NetworkConditionsService({ clock: host.clock, target: shapedHost });
 }
 
 export class NetworkConditionsService implements Service {

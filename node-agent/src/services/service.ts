@@ -28,8 +28,8 @@ export interface Service {
 export interface ServiceContext {
   readonly config: AgentConfig;
   readonly host: Host;
-  /** Applies network conditions and faults to `host`. Absent if the cluster has no `network`. */
-  readonly shapedHost?: ShapedHost | undefined;
+  /** Applies network conditions and faults to `host`. */
+  readonly shapedHost: ShapedHost;
   readonly node: Node;
   /** Absent in the simulator, which cannot start programs. */
   readonly programs?: Programs | undefined;

@@ -98,7 +98,12 @@ export class TorrentService implements Service {
 
   /** Includes only the first 1,000 torrents, which is the limit for a report. */
   report(): { torrents: TorrentHolding[] } {
-    const held = [...this.#held.values()].map((holding) => holding.report());
+    const imports = new Set(this.#wanted.filter(({ isImport }) => isImport).map(({ infoHash }) => infoHash));
+    const held = [...this.#held].map(([infoHash, holding]) => {
+      const report = holding.report();
+      if (report.sha256 === undefined || !imports.has(infoHash)) return report;
+      return { ...report, path: `${this.#contentRoot(infoHash)}/${report.name}` };
+    });
     const fetching = [...this.#fetching].map(([infoHash, each]) => fetchingOf(infoHash, each));
     return { torrents: [...held, ...fetching].slice(0, MAX_REPORTED) };
   }
@@ -110,10 +115,14 @@ export class TorrentService implements Service {
     this.#fetching.clear();
   }
 
+  /** Torrents with the same name would overwrite each other in a shared folder. */
+  #contentRoot(infoHash: string): string {
+    return `${this.#options.dataDirectory}/content/${infoHash}`;
+  }
+
   async #hold(command: HoldTorrent): Promise<void> {
     const { infoHash, magnet } = command;
-    // Torrents with the same name would overwrite each other in a shared folder.
-    const contentRoot = `${this.#options.dataDirectory}/content/${infoHash}`;
+    const contentRoot = this.#contentRoot(infoHash);
     if (command.metainfo === undefined) {
       // Overwriting is safe: any files in this directory come from the agent or an earlier generation.
       return this.#add(infoHash, {

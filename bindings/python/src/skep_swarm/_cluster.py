@@ -3,6 +3,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from pathlib import Path
@@ -167,13 +168,24 @@ class Cluster:
         """Yields the events after a sequence number, oldest first.
 
         With `follow`, it also waits for new events. It raises `SkepTimeout` when `timeout` has passed.
+        If the cluster does not have that position, it warns and starts again with the oldest event.
         """
         for _ in poll(timeout, "more events"):
-            while events := self._request("GET", "/events", after=after):
+            while events := self._events_after(after):
                 after = events[-1]["sequence"]
                 yield from events
             if not follow:
                 return
+
+    def _events_after(self, after: int) -> Any:
+        try:
+            return self._request("GET", "/events", after=after)
+        except SkepError as error:
+            if error.code != "position-gone":
+                raise
+        warnings.warn(f"{self.name} cannot continue after event {after}. Starting again.", stacklevel=3)
+        self._returned.clear()
+        return self._request("GET", "/events")
 
     def last_sequence(self) -> int:
         """Returns the newest event's sequence number. Pass it as `after` to skip the events so far."""

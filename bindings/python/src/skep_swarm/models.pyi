@@ -558,6 +558,7 @@ class TorrentHolding(TypedDict):
     seconds: NotRequired[float]
     firstPeerMs: NotRequired[float]
     sha256: NotRequired[str]
+    path: NotRequired[str]
 
 
 class TorrentSettings(TypedDict):
@@ -608,11 +609,11 @@ class Download(TypedDict):
     seconds: NotRequired[float]
     firstPeerMs: NotRequired[float]
     sha256: NotRequired[str]
-    magnet: str
     path: str
     """
     The place of the content on disk.
     """
+    magnet: str
     settings: DownloadSettings
     stalledMs: NotRequired[float]
     """
@@ -714,7 +715,7 @@ class NetworkSpecLatencyMs1(TypedDict):
 
 class NetworkSpec(TypedDict):
     """
-    Network conditions. If set, even to {}, each machine has its own address and supports partition, degrade, clock and disk faults.
+    Permanent latency, loss and link rates.
     """
 
     latencyMs: float | NetworkSpecLatencyMs | NetworkSpecLatencyMs1
@@ -748,7 +749,7 @@ class NetworkSpecInputLatencyMs1(TypedDict):
 
 class NetworkSpecInput(TypedDict):
     """
-    Network conditions. If set, even to {}, each machine has its own address and supports partition, degrade, clock and disk faults.
+    Permanent latency, loss and link rates.
     """
 
     latencyMs: NotRequired[
@@ -968,7 +969,7 @@ class ClusterSpec(TypedDict):
     """
     attackers: NotRequired[list[ClusterSpecAttacker]]
     """
-    Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.
+    Peers that attack the cluster in an experiment. They take the last peer slots.
     """
     seedForMs: NotRequired[int]
     """
@@ -1016,7 +1017,7 @@ class ClusterSpec(TypedDict):
     """
     network: NotRequired[NetworkSpec]
     """
-    Network conditions. Partition, degrade, clock and disk faults require this field, but it may be empty.
+    Permanent latency, loss and link rates. Faults work without this field.
     """
     placement: NotRequired[Placement]
     """
@@ -1065,7 +1066,7 @@ class ClusterSpecInput(TypedDict):
     """
     attackers: NotRequired[list[ClusterSpecInputAttacker]]
     """
-    Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.
+    Peers that attack the cluster in an experiment. They take the last peer slots.
     """
     seedForMs: NotRequired[int]
     """
@@ -1113,7 +1114,7 @@ class ClusterSpecInput(TypedDict):
     """
     network: NotRequired[NetworkSpecInput]
     """
-    Network conditions. Partition, degrade, clock and disk faults require this field, but it may be empty.
+    Permanent latency, loss and link rates. Faults work without this field.
     """
     placement: NotRequired[Placement]
     """

@@ -43,12 +43,14 @@ export function eventsCommand(perform: Perform): Command {
 
 async function showEvents(context: Context, flags: EventsFlags): Promise<void> {
   const { output, host, interrupts } = context;
-  const { api, cluster } = await connectToCluster(context, flags);
+  const { api, cluster, uid } = await connectToCluster(context, flags);
   const after = flags.after ?? 0;
   if (flags.follow) {
     const { clock } = host;
     const onEvent = (event: ClusterEvent) => show(output, event);
-    await followEvents({ api, cluster, clock, signal: interrupts.signal, after, onEvent });
+    const onRestart = (reason: string) =>
+      output.note(`skep: ${reason} Starting again with the oldest event.`);
+    await followEvents({ api, cluster, uid, clock, signal: interrupts.signal, after, onEvent, onRestart });
     return;
   }
   if (flags.svg !== undefined) {

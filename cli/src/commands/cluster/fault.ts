@@ -23,7 +23,6 @@ const FAULT_HELP = `
   {kind: disk, nodes: peer-1, full: true, for: 20s}   also: delay, readErrorRate, corruptReadRate, ...
 \`nodes\` takes a slot, bootstrap, index, peer, seeder, leech, leader, control-api, a random choice, or a list.
 The cluster replaces a node that is paused or cut off for longer than its grace period (6 s by default).
-The last four kinds require a \`network\` field in the cluster spec; \`network: {}\` is enough.
 `;
 
 export function faultCommand(perform: Perform): Command {

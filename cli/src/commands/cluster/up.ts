@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   type ApiClient,
   ApiError,
@@ -20,8 +21,8 @@ import {
 } from '../../daemon/connect.ts';
 import { ensureDaemon, stopDaemon } from '../../daemon/daemon.ts';
 import { deleteCluster } from '../../daemon/delete-cluster.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { usageError } from '../../failure.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../spec-file.ts';
 import { stateDirectory } from '../../state-directory.ts';
@@ -45,7 +46,7 @@ interface UpFlags extends ApiFlags, RunnerFlags {
 
 export function upCommand(perform: Perform): Command {
   return withRunnerOptions(withApiOptions(new Command('up')), 'up')
-    .description('Create a cluster, and start a local control API if needed')
+    .description('Create a cluster or start an existing one, with a local control API if needed')
     .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
     .option('--name <name>', `name of the cluster (default: "${DEFAULT_CLUSTER_NAME}")`)
     .option('--bootstrap <n>', 'number of bootstrap nodes (default: 3)', parseInteger(1, 100))
@@ -53,7 +54,7 @@ export function upCommand(perform: Perform): Command {
     .option('--peers <n>', 'number of peers (default: 5)', parseInteger(0, 10_000))
     .option(
       '--content <path>',
-      'local file or folder that nodes in containers may read; repeatable',
+      'file or folder to mount in containers; repeatable (to send a file, use `skep share`)',
       collected(absolutePath),
     )
     .option('--upload-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
@@ -70,10 +71,14 @@ export function upCommand(perform: Perform): Command {
         const spec = await readSpec(context.host, specPath, overridesOf(flags));
         const target = await connectOrStart(context, flags);
         const { connection } = target;
-        const { name, cluster } = await create(context, target, spec, flags.timeout * 1000);
+        const wanted = specPath === undefined ? overridesOf(flags) : spec;
+        const cluster = await bringUp(context, target, { spec, wanted }, flags.timeout * 1000);
+        const { name } = cluster;
         const page = await pageAddress(connection, name);
         context.output.result({ api: connection.url, page: readOnlyAddress(page), cluster });
-        context.output.line(`Cluster ${name} is up: ${countOf(cluster.nodes.length, 'node')} serving`);
+        context.output.line(
+          `Cluster ${name} is up: ${countOf(cluster.nodes.filter(isServing).length, 'node')} serving`,
+        );
         context.output.line(`control API  ${connection.url}`);
         context.output.line(`dashboard    ${page}`);
       }),
@@ -88,23 +93,37 @@ interface Target {
   abandon(): Promise<void>;
 }
 
-/** Creates the cluster and waits until all nodes are serving. After Ctrl-C, tries to delete it again. */
-async function create(
+/**
+ * Creates the cluster from `spec` unless it exists, and waits until all nodes are serving. `wanted` has the fields
+ * that the user has set. After Ctrl-C, tries to delete a cluster that it has created.
+ */
+async function bringUp(
   context: Context,
   { connection, cleanupApi, abandon }: Target,
-  spec: ClusterSpec,
+  { spec, wanted }: { spec: ClusterSpec; wanted: Partial<ClusterSpec> },
   timeoutMs: number,
-): Promise<{ name: string; cluster: ClusterView }> {
+): Promise<ClusterView> {
   const { host, interrupts, output } = context;
   const { api } = connection;
   let isRequested = false;
   let isCreated = false;
   try {
-    const isThere = (await api.listClusters({})).some((cluster) => cluster.name === spec.name);
-    isRequested = !isThere;
-    const { name } = await api.createCluster({ body: spec });
+    const clusters = await api.listClusters({});
+    const fields = Object.entries(wanted).filter(([, value]) => value !== undefined);
+    // Like other commands, a plain `skep up` means the only cluster, whatever its name.
+    const known =
+      fields.length === 0 && clusters.length === 1
+        ? clusters[0]
+        : clusters.find(({ name }) => name === spec.name);
+    if (known?.state === 'active') {
+      requireSameSpec(known, fields);
+      await restartDeadNodes(context, api, known);
+      return await awaitServing(context, connection, known.name, timeoutMs);
+    }
+    isRequested = known?.name !== spec.name;
+    await api.createCluster({ body: spec });
     isCreated = true;
-    return { name, cluster: await awaitServing(context, connection, name, timeoutMs) };
+    return await awaitServing(context, connection, spec.name, timeoutMs);
   } catch (error) {
     if (interrupts.signal.aborted && isRequested) {
       output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
@@ -121,6 +140,29 @@ async function create(
   }
 }
 
+/** Throws `CliError` if an existing cluster would ignore one of the fields. */
+function requireSameSpec({ name, spec }: ClusterView, fields: readonly [string, unknown][]): void {
+  const other = fields.filter(([key, value]) => !isDeepStrictEqual(value, spec[key as keyof ClusterSpec]));
+  if (other.length === 0) return;
+  throw new CliError(
+    'cluster-exists',
+    exitCodes.refused,
+    `Cluster ${name} already exists with another value of ${other.map(([key]) => key).join(', ')}. ` +
+      `Start it as it is with \`skep up --name ${name}\`, or choose another --name for a new cluster.`,
+  );
+}
+
+/** After a reboot all nodes are dead. Healing would be slow because of its budget, and may skip some roles. */
+async function restartDeadNodes(
+  { output }: Context,
+  api: ApiClient,
+  { name, nodes }: ClusterView,
+): Promise<void> {
+  output.note(`Cluster ${name} already exists. Starting the nodes that are not running.`);
+  const dead = nodes.filter(({ state, moving }) => state === 'dead' && moving !== 'leaving');
+  await Promise.all(dead.map(({ slot }) => api.redeployNode({ params: { cluster: name, slot } })));
+}
+
 async function connectOrStart(context: Context, flags: UpFlags): Promise<Target> {
   const { host, interrupts, env } = context;
   if (flags.api !== undefined || flags.tokenFile !== undefined) {
@@ -135,6 +177,11 @@ async function connectOrStart(context: Context, flags: UpFlags): Promise<Target>
   }
   const directory = stateDirectory(env);
   const { runner, image, content = [] } = flags;
+  if (content.length > 0 && !chosenRunner('up', flags).usesImage) {
+    throw usageError(
+      '--content mounts a path in containers, so it requires --runner docker. To put a file into a cluster, run `skep up` and then `skep share PATH`.',
+    );
+  }
   const requested =
     runner === undefined && image === undefined ? undefined : chosenRunner('up', flags).up(flags, content);
   const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal);
@@ -184,7 +231,7 @@ async function awaitServing(
       async () => {
         const cluster = await api.getCluster({ params: { cluster: name } });
         waiting = cluster.nodes
-          .filter((node) => !isServing(node))
+          .filter((node) => !node.held && !isServing(node))
           .map((node) => `${node.slot} (${node.state})`);
         board.show(servingRows(cluster));
         return waiting.length === 0 ? cluster : undefined;
@@ -195,7 +242,9 @@ async function awaitServing(
   }
 }
 
-const isServing = ({ state, silent }: NodeView): boolean => state === 'serving' && silent !== true;
+/** A control API that has just started knows only the stored state. Only a report proves that the node runs. */
+const isServing = ({ state, silent, heardAgoMs }: NodeView): boolean =>
+  state === 'serving' && silent !== true && heardAgoMs !== undefined;
 
 /** Returns one progress row per role. */
 function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {

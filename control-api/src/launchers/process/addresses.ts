@@ -1,7 +1,6 @@
 /**
- * Allocates slot addresses on this computer. By default, slots share one loopback address and use different
- * ports. In clusters with network conditions or partitions, each slot gets its own loopback address. Linux
- * provides all of 127.0.0.0/8 without setup.
+ * Allocates slot addresses on this computer. On Linux, each slot gets its own address in 127.0.0.0/8, so that network
+ * faults can tell the nodes apart. Other systems have only 127.0.0.1, which the slots share.
  */
 import { type Address, type Clock, type Random, randomInt } from '@skep/p2p-core/host';
 import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
@@ -12,6 +11,8 @@ const OWN_NETWORK = '127.77';
 const MAX_OWN_HOSTS = 250 * 250;
 /** New addresses are reserved for this long, because the caller needs time to record them as taken. */
 const RESERVATION_MS = 60_000;
+
+const ownHostAt = (index: number) => `${OWN_NETWORK}.${Math.floor(index / 250) + 1}.${(index % 250) + 1}`;
 
 interface Reservation {
   readonly ports: readonly number[];
@@ -73,15 +74,22 @@ export class ProcessAddresses {
     ownHosts: boolean,
   ): Promise<readonly SlotAddresses[]> {
     this.#dropExpired();
-    const hosts = ownHosts ? this.#ownHosts(count, taken) : [];
+    const isLinux = process.platform === 'linux';
+    if (ownHosts && !isLinux) {
+      throw new LaunchError(
+        'no-free-address',
+        '`network`, `clients` and `attackers` need an address for each node: use Linux or the docker runner',
+      );
+    }
+    const hosts = isLinux ? this.#ownHosts(count, taken) : [];
     const reservation = { hosts, ports: [] as number[], untilMs: this.#clock.now() + RESERVATION_MS };
     // Reserve the hosts before the await, so that concurrent calls get different ones.
     this.#reservations.push(reservation);
     const takenPorts = new Set(
       taken.flatMap(({ listen, ringPort, healthPort }) => [listen.port, ringPort, healthPort]),
     );
-    // Probe only the first host. A port that is free there is almost always free on the others.
-    const host = hosts[0] ?? this.#host;
+    // Health checks use the shared host. A port that is free there is almost always free on the others.
+    const host = this.#host;
     const ports = await findFreePorts(
       this.#random,
       host,
@@ -92,9 +100,7 @@ export class ProcessAddresses {
     if (ports === undefined) {
       throw new LaunchError(
         'no-free-address',
-        ownHosts
-          ? `cannot find ${count * PORTS_PER_SLOT} free ports on ${host}: stop programs that use many ports. On systems other than Linux, which have only 127.0.0.1, create the cluster without network conditions`
-          : `cannot find ${count * PORTS_PER_SLOT} free ports on ${host}: stop programs that use many ports`,
+        `cannot find ${count * PORTS_PER_SLOT} free ports on ${host}: stop programs that use many ports`,
       );
     }
     reservation.ports.push(...ports);
@@ -124,9 +130,9 @@ export class ProcessAddresses {
     }
     const hosts: string[] = [];
     while (hosts.length < count) {
-      const index = randomInt(this.#random, MAX_OWN_HOSTS);
-      const host = `${OWN_NETWORK}.${Math.floor(index / 250) + 1}.${(index % 250) + 1}`;
-      if (used.has(host)) continue;
+      let index = randomInt(this.#random, MAX_OWN_HOSTS);
+      while (used.has(ownHostAt(index))) index = (index + 1) % MAX_OWN_HOSTS;
+      const host = ownHostAt(index);
       used.add(host);
       hosts.push(host);
     }

@@ -48,6 +48,11 @@ export interface NodeHostOptions {
    */
   readonly outgoingHost?: string;
   /**
+   * Applies an `outgoingHost` in 127.0.0.0/8 only to destinations in that range, so that others stay reachable.
+   * @default false
+   */
+  readonly mayLeaveLoopback?: boolean;
+  /**
    * The only certificates to trust, in PEM format. This setting affects the whole process, including other
    * Hosts.
    * @default Node's bundled certificates
@@ -91,6 +96,11 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   };
   const blocksPublic = options.isOffline ?? isOffline(process.env);
   const budget = memoryBudget(options.memoryBytes);
+  const { outgoingHost, mayLeaveLoopback, socketFile } = options;
+  const outgoingHostFor = (remoteHost: string) =>
+    mayLeaveLoopback && outgoingHost?.startsWith('127.') && !remoteHost.startsWith('127.')
+      ? undefined
+      : outgoingHost;
   const sockets: TcpContext = {
     buffers: new ReadBuffers(budget.readBufferBytes),
     memory: new HeldMemory(budget.tcpBytes),
@@ -98,7 +108,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     guard,
     report,
     open: new Set(),
-    outgoingHost: options.outgoingHost,
+    outgoingHostFor,
     blockList: blocksPublic ? publicAddresses : undefined,
   };
   const storage: ContentContext = {
@@ -121,9 +131,8 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     };
     return { local: server.local, close };
   };
-  const { outgoingHost, socketFile } = options;
   const http: Http = {
-    fetch: (url, init) => fetchUrl(url, init, { isOffline: blocksPublic, outgoingHost, socketFile }),
+    fetch: (url, init) => fetchUrl(url, init, { isOffline: blocksPublic, outgoingHostFor, socketFile }),
     serve,
   };
   const payload: Payload = {

@@ -15,7 +15,7 @@ export interface HttpClientOptions {
   /** Blocks public addresses. */
   readonly isOffline: boolean;
   /** Source IP address for requests with `isFromOutgoingHost`. */
-  readonly outgoingHost: string | undefined;
+  readonly outgoingHostFor: (remoteHost: string) => string | undefined;
   /** See `NodeHostOptions.socketFile`. */
   readonly socketFile?: { readonly origin: string; readonly path: string } | undefined;
 }
@@ -89,7 +89,7 @@ export async function fetchUrl(
   }
 }
 
-function send(url: URL, init: HttpInit, { isOffline, outgoingHost, socketFile }: HttpClientOptions) {
+function send(url: URL, init: HttpInit, { isOffline, outgoingHostFor, socketFile }: HttpClientOptions) {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const file = init.socketFile ?? (url.origin === socketFile?.origin ? socketFile.path : undefined);
   const check = (ip: string): void => {
@@ -109,7 +109,7 @@ function send(url: URL, init: HttpInit, { isOffline, outgoingHost, socketFile }:
     // Node would keep the connection despite the header, because opentracker does not repeat it in its response.
     agent: init.headers?.connection === 'close' && file === undefined ? false : agentFor(url, file),
     family: init.family,
-    ...(init.isFromOutgoingHost && sourceFor(host, outgoingHost)),
+    ...(init.isFromOutgoingHost && sourceFor(host, outgoingHostFor(host))),
     // Some trackers and routers end their header lines with a bare line feed.
     insecureHTTPParser: true,
   });

@@ -146,6 +146,20 @@ test.runIf(process.platform === 'linux')('uses outgoingHost as the source addres
   await other.close();
 });
 
+test.runIf(process.platform === 'linux').each([
+  [LOOPBACK, '127.9.8.7'],
+  // This address is outside 127.0.0.0/8, but Linux still connects it to this computer.
+  ['0.0.0.0', LOOPBACK],
+])('with mayLeaveLoopback, a connection to %s comes from %s', async (to, from) => {
+  const other = createNodeHost({ outgoingHost: '127.9.8.7', mayLeaveLoopback: true, isOffline: false });
+  const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, () => new Probe());
+  const client = new Probe();
+  client.connection = other.net.connectTcp({ host: to, port: listener.local.port }, client);
+  await client.until(() => client.calls.length > 0);
+  expect(client.connection.local.host).toBe(from);
+  await other.close();
+});
+
 test('connecting fails if outgoingHost is not an address of this machine', async () => {
   const other = createNodeHost({ outgoingHost: '192.0.2.1' });
   const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, () => new Probe());

@@ -45,7 +45,7 @@ export interface TcpContext {
   /** Open sockets and listeners, which the Host destroys when it closes. */
   readonly open: Set<{ destroy(): void }>;
   /** See `NodeHostOptions.outgoingHost`. */
-  readonly outgoingHost: string | undefined;
+  readonly outgoingHostFor: (remoteHost: string) => string | undefined;
   /** Addresses blocked for both incoming and outgoing connections. */
   readonly blockList: BlockList | undefined;
 }
@@ -289,7 +289,8 @@ export function connectTcp(
         );
         return socket;
       }
-      const { outgoingHost, blockList } = context;
+      const { blockList } = context;
+      const outgoingHost = context.outgoingHostFor(remote.host);
       const isOfFamily =
         outgoingHost !== undefined && addressFamily(outgoingHost) === addressFamily(remote.host);
       const socket = connect(

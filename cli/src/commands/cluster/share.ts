@@ -1,0 +1,182 @@
+/** `skep share`: imports content into a cluster, and waits until every peer has a verified copy. */
+import { createReadStream, existsSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
+import type { ApiClient, NodeView, TorrentSource, TorrentView } from '@skep/contract';
+import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
+import { toBase64, toHex } from '@skep/p2p-core/bytes';
+import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
+import type { Command } from 'commander';
+import { parseInteger } from '../../arguments.ts';
+import type { Context, Perform } from '../../context.ts';
+import {
+  apiClient,
+  type ClusterFlags,
+  clusterCommand,
+  connectToCluster,
+  isOwnApi,
+} from '../../daemon/connect.ts';
+import { requireContent } from '../../demo/content.ts';
+import { downloadRows, holdingOf, progressSummary, torrentErrorOf } from '../../demo/downloads.ts';
+import { exitCodes } from '../../exit-codes.ts';
+import { CliError, isTransient, notFoundError, usageError } from '../../failure.ts';
+import { type Board, createBoard } from '../../terminal/board.ts';
+import { formatBytes, printable } from '../../terminal/format.ts';
+import { readTorrentSource } from '../torrent/torrent-source.ts';
+
+interface ShareFlags extends ClusterFlags {
+  readonly timeout: number;
+}
+
+interface Sharing extends Context {
+  readonly api: ApiClient;
+  readonly cluster: string;
+  readonly board: Board;
+}
+
+const POLL_MS = 200;
+
+export function shareCommand(perform: Perform): Command {
+  return clusterCommand('share')
+    .description('Send a file, a folder or a torrent to every peer, and verify the copies')
+    .argument('<content>', 'file, folder, magnet link, or .torrent file or URL')
+    .option(
+      '--timeout <seconds>',
+      'fail if no peer makes progress for this long',
+      parseInteger(1, 86_400),
+      120,
+    )
+    .action((content: string, flags: ShareFlags) =>
+      perform(flags, (context) => share(context, content, flags)),
+    );
+}
+
+async function share(context: Context, content: string, flags: ShareFlags): Promise<void> {
+  const { host, output, interrupts } = context;
+  const { api, url, token, cluster } = await connectToCluster(context, flags);
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const sharing = { ...context, api, cluster, board };
+  const params = { cluster };
+  await peersOf(sharing);
+  const before = await api.listTorrents({ params });
+  const body = await sourceOf(sharing, content, isOwnApi(context, url));
+  if (body.kind === 'path' || body.kind === 'upload') output.note(`Hashing ${printable(content)}`);
+  const torrent = await api.importTorrent({ params, body, timeoutMs: Infinity });
+  const { infoHash, magnet } = torrent;
+  const peers = await awaitCopies(sharing, torrent, flags.timeout)
+    .finally(() => board.settle())
+    .catch(async (error) => {
+      if (interrupts.signal.aborted && !before.some((known) => known.infoHash === infoHash)) {
+        await apiClient(host, url, token, interrupts.hurry).removeTorrent({ params: { cluster, infoHash } });
+        output.note(`skep: Removed ${printable(torrent.name)} from ${cluster}.`);
+      }
+      throw error;
+    });
+  const { name = torrent.name, lengthBytes, sha256 } = holdingOf(peers[0]!, infoHash)!;
+  const copies = peers.map((peer) => ({
+    node: peer.slot,
+    machine: peer.machine,
+    path: holdingOf(peer, infoHash)!.path,
+  }));
+  output.result({ ok: true, cluster, name, infoHash, magnet, lengthBytes, sha256, copies });
+  const [count, size] = [copies.length, formatBytes(lengthBytes)];
+  output.line(
+    printable(
+      count === 1
+        ? `1 copy of ${name} is verified (${size}):`
+        : `${count} copies of ${name} are verified (${size} each):`,
+    ),
+  );
+  // The machine of a local process is its pid. Any other machine has a disk of its own.
+  for (const { node, machine = '', path } of copies)
+    output.line(printable(`${node}  ${/^\d*$/.test(machine) ? '' : `${machine}:`}${path}`));
+}
+
+/** Uploads a file if the control API cannot read this computer's disk. */
+async function sourceOf(
+  { host, interrupts, api, board }: Sharing,
+  content: string,
+  isLocal: boolean,
+): Promise<TorrentSource> {
+  const isLink = !existsSync(content) && /magnet:|^\w+:\/\/|^[0-9a-f]{40,64}$/i.test(content);
+  if (isLink || (/\.torrent$/i.test(content) && statSync(requireContent(content)).isFile())) {
+    const source = await readTorrentSource(host, content, { signal: interrupts.signal });
+    return source.kind === 'magnet'
+      ? { kind: 'magnet', magnet: formatMagnet(source.magnet) }
+      : { kind: 'metainfo', metainfo: toBase64(encodeMetainfo(source.metainfo)) };
+  }
+  const path = requireContent(content);
+  if (isLocal) return { kind: 'path', path };
+  const stat = statSync(path);
+  if (!stat.isFile())
+    throw usageError(
+      `This control API accepts only single files. Pack ${content} with \`tar\`, and share the archive.`,
+    );
+  if (stat.size === 0) throw usageError(`${content} is empty; there is nothing to share.`);
+  const params = { upload: toHex(host.random.bytes(8)) };
+  let offset = 0;
+  for await (const part of createReadStream(path, { highWaterMark: MAX_UPLOAD_PART_BYTES })) {
+    const body = { name: basename(path), offset, data: toBase64(part) };
+    offset = (await api.uploadPart({ params, body, timeoutMs: 300_000 })).lengthBytes;
+    board.show([{ label: 'upload', fraction: offset / stat.size, detail: formatBytes(offset) }]);
+  }
+  board.settle();
+  return { kind: 'upload', ...params };
+}
+
+/** Lists the peers that will get a copy. Rejects with `CliError` if there are none. */
+async function peersOf({ api, cluster }: Sharing): Promise<NodeView[]> {
+  const nodes = await api.listNodes({ params: { cluster } });
+  const peers = nodes.filter(({ role, held, moving }) => role === 'peer' && !held && moving !== 'leaving');
+  if (peers.length === 0) throw notFoundError(`${cluster} has no peers. Add one with \`skep nodes add\`.`);
+  return peers;
+}
+
+/** Resolves with the peers when each has checked all pieces, and has read the same SHA-256 back from its disk. */
+async function awaitCopies(
+  sharing: Sharing,
+  { infoHash, settings }: TorrentView,
+  timeoutSeconds: number,
+): Promise<NodeView[]> {
+  const {
+    host: { clock },
+    interrupts,
+    board,
+  } = sharing;
+  const failed = (message: string) => new CliError('share-failed', exitCodes.failed, message);
+  if (settings?.stopped)
+    throw failed('The cluster has this torrent, but it is stopped. Resume it in the dashboard.');
+  let peers: NodeView[] = [];
+  let last = { progress: '', atMs: 0 };
+  for (; ; await sleep(clock, POLL_MS, interrupts.signal)) {
+    peers = await peersOf(sharing).catch((error) =>
+      isTransient(error) && peers.length > 0 ? peers : Promise.reject(error),
+    );
+    const slots = peers.map(({ slot }) => slot);
+    // The last report of a dead or silent peer says nothing about its disk now.
+    const living = peers.map((peer) =>
+      peer.state === 'serving' && !peer.silent ? peer : { ...peer, torrents: [] },
+    );
+    const holdings = living.map((peer) => holdingOf(peer, infoHash));
+    const digests = new Set(holdings.flatMap((holding) => holding?.sha256 ?? []));
+    const [sha256 = ''] = digests;
+    if (digests.size > 1)
+      throw failed('The copies differ from each other. Check the disks with `skep test`.');
+    board.show(downloadRows(living, slots, infoHash, sha256));
+    if (holdings.every((holding) => holding?.path !== undefined && holding.haveBytes === holding.lengthBytes))
+      return peers;
+    const error = torrentErrorOf(living, infoHash);
+    if (error !== undefined)
+      throw failed(`${error} The peer keeps trying. Run this command again to wait for it.`);
+    const progress = holdings.map((holding) => `${holding?.haveBytes} ${holding?.sha256}`).join();
+    if (progress !== last.progress) last = { progress, atMs: clock.now() };
+    if (clock.now() - last.atMs < timeoutSeconds * 1000) continue;
+    const waiting = slots.filter((_, at) => holdings[at]?.path === undefined).slice(0, 5);
+    throw new CliError(
+      'timeout',
+      exitCodes.timeout,
+      `No progress for ${timeoutSeconds} s: ${progressSummary(living, waiting, infoHash)}. Check \`skep nodes\`, and that ` +
+        'the content is unchanged or has a seed. The peers keep trying; run this command again to wait for them.',
+    );
+  }
+}
