@@ -80,15 +80,13 @@ export class RingService implements Service {
   #beacon: TcpListener | undefined;
   readonly #probe: SilenceProbe;
   /** The machines that the control API knows to have exited. */
-  #exited: readonly SlotDeath[] = [];
+  #exited: SlotDeath[] = [];
 
   constructor(host: Host, options: RingServiceOptions) {
     this.#host = host;
     this.#options = options;
     this.#probe = new SilenceProbe(host, {
-      localHost: options.local.host,
-      graceMs: options.graceMs,
-      orphanMs: options.orphanMs,
+      ...options,
       onChange: () => this.#ring?.observeSlotDeaths([...this.#exited, ...this.#probe.deaths()]),
     });
   }
@@ -151,12 +149,11 @@ export class RingService implements Service {
    * Every member probes the silent machines, so that a new leader need not start again.
    */
   #applyDeaths(command: ApplyDeaths): Promise<void> {
-    const deaths: SlotDeath[] = [];
+    this.#exited = [];
     for (const { machine, evidence } of command.deaths) {
       if (machine.slot.startsWith('bootstrap-')) this.#ring?.observeDeath(machine, evidence);
-      deaths.push({ ...machine, reason: evidence, cause: 'evidence' });
+      this.#exited.push({ ...machine, reason: evidence, cause: 'evidence' });
     }
-    this.#exited = deaths;
     return this.#probe.watch(command.silent ?? []);
   }
 

@@ -14,8 +14,7 @@ import { encodeBencode } from '@skep/p2p-core/wire';
 type SilentMachine = NonNullable<Extract<Command, { kind: 'apply-deaths' }>['silent']>[number];
 
 export interface SilenceProbeOptions {
-  /** The IP address that the pings come from. */
-  readonly localHost: string;
+  readonly local: Pick<Address, 'host'>;
   readonly graceMs: number;
   readonly orphanMs: number;
   /** Called when the result of `deaths` may have changed. */
@@ -68,7 +67,7 @@ export class SilenceProbe {
     }
     this.#options.onChange();
     if (this.#unconfirmed().length === 0) return;
-    this.#socket ??= await net.bindUdp({ host: this.#options.localHost, port: 0 }, (_message, from) => {
+    this.#socket ??= await net.bindUdp({ host: this.#options.local.host, port: 0 }, (_message, from) => {
       if (this.#timer !== undefined) this.#responded.add(formatAddress(from));
     });
     if (this.#isClosed) this.#socket.close();
