@@ -17,6 +17,7 @@ import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
 import { resolvePeer } from './discovery/resolve-peer.ts';
 import { SavedDht } from './discovery/saved-dht.ts';
+import { AnnounceLimit } from './discovery/tracker/announce-limit.ts';
 import { trackerSource, trackerTiers } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily, reachOf } from './host/address.ts';
@@ -103,6 +104,7 @@ export interface AddOptions {
   readonly contentRoot: string;
   /**
    * `seed` needs the complete content and never writes to it. `download` fetches missing pieces, then seeds.
+   * To seed a magnet, pass the `stateDirectory` of its download, which has the metadata.
    */
   readonly mode: 'seed' | 'download';
   /**
@@ -204,6 +206,7 @@ class TorrentNode implements Node {
   readonly #budget: MemoryBudget;
   readonly #sharedLimits: SharedLimits;
   readonly #dialBudget: TokenBucket;
+  readonly #announceLimit: AnnounceLimit;
   readonly #pendingConnections = new Set<PeerConnection>();
   readonly #port: PeerPort;
   #dht: Dht | undefined;
@@ -242,6 +245,7 @@ class TorrentNode implements Node {
     this.#uploadLimit = new TokenBucket(byteRate(options.uploadBytesPerSecond ?? Infinity), nowMs);
     this.#downloadLimit = new TokenBucket(byteRate(options.downloadBytesPerSecond ?? Infinity), nowMs);
     this.#dialBudget = new TokenBucket(failedDials, nowMs);
+    this.#announceLimit = new AnnounceLimit(host.clock);
   }
 
   get listen(): Address {
@@ -309,7 +313,7 @@ class TorrentNode implements Node {
     if (infoHash === undefined || (metainfo !== undefined && magnet !== undefined)) {
       throw new TorrentError('bad-options', 'Set exactly one of metainfo and magnet.');
     }
-    if (options.mode === 'seed' && metainfo === undefined) {
+    if (options.mode === 'seed' && metainfo === undefined && options.stateDirectory === undefined) {
       throw new TorrentError(
         'bad-options',
         'A magnet has no piece hashes to check the files against. Pass the metainfo to seed.',
@@ -338,7 +342,7 @@ class TorrentNode implements Node {
         ...this.#sharedLimits,
         sources: [
           ...[
-            ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host)),
+            ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host, this.#announceLimit)),
             ...(dht === undefined ? [] : [dhtSource(dht)]),
           ].map((source) => this.portMapping?.advertise(source) ?? source),
           ...(this.#localDiscovery === undefined ? [] : [this.#localDiscovery]),

@@ -358,6 +358,33 @@ describe('two downloads into one folder', () => {
     await second.waitFor(({ state }) => state === 'downloading');
   });
 
+  test('torrents of one name may share a folder and a finished file, but not an unfinished one', async () => {
+    const whole = await swarm.makeContent({ 'a.bin': 200_000 });
+    const make = (pieceLength: number) => swarm.makeContent({}, 'content', pieceLength);
+    const sameFile = await make(16_384);
+    const seeder = await swarm.makeNode();
+    const node = await swarm.makeNode();
+    const first = await download(node, whole);
+    await first.waitFor(({ state }) => state === 'downloading');
+    const second = await download(node, sameFile, { overwrite: true });
+    await expect(second.waitFor(isDone)).rejects.toMatchObject({ code: 'locked' });
+    const inOtherProcess = await download(await swarm.makeNode(), await make(32_768));
+    await expect(inOtherProcess.waitFor(isDone)).rejects.toMatchObject({ code: 'locked' });
+
+    await rename(join(swarm.scratch, 'seed/content/a.bin'), join(swarm.scratch, 'a.bin'));
+    const otherFile = await swarm.makeContent({ 'b.bin': 1_000 });
+    await rename(join(swarm.scratch, 'a.bin'), join(swarm.scratch, 'seed/content/a.bin'));
+    for (const metainfo of [whole, otherFile]) await swarm.seed(seeder, metainfo);
+    await (await download(node, otherFile, { peers: [seeder.listen] })).waitFor(isDone);
+
+    first.addPeers([seeder.listen]);
+    await first.waitFor(isDone);
+    for (const torrent of [second, inOtherProcess]) {
+      torrent.resume();
+      await torrent.waitFor(isDone);
+    }
+  });
+
   test('downloads of different torrents both complete', async () => {
     const seeder = await swarm.makeNode();
     const both = [

@@ -4,6 +4,7 @@ import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peers/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
 import { resolvePeer } from './resolve-peer.ts';
+import type { AnnounceLimit } from './tracker/announce-limit.ts';
 import {
   type AnnounceResponse,
   isSupportedTracker,
@@ -22,6 +23,7 @@ export function trackerSource(
   host: Host,
   tiers: readonly (readonly string[])[],
   localHost?: string,
+  limit?: AnnounceLimit,
 ): PeerSourceKind {
   return {
     isPublic: false,
@@ -33,6 +35,7 @@ export function trackerSource(
         port: feed.listenPort,
         trackers: tiers,
         localHost,
+        limit,
         counts: () => {
           const { leftBytes = UNKNOWN_LEFT_BYTES, ...done } = feed.totals();
           return { ...done, leftBytes };

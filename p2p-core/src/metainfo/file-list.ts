@@ -23,6 +23,8 @@ export interface TorrentFile {
    * padding files are not unique and are never created on disk.
    */
   readonly path: string;
+  /** The path in the torrent, if sanitizing has changed a name. Only for web seeds: it is not safe on a disk. */
+  readonly originalPath?: string;
   readonly length: number;
   /** The file holds only zeros that align the next file. It is not stored on disk (BEP 47). */
   readonly isPadding?: true;
@@ -68,7 +70,11 @@ export function readFileList(info: BencodeDict, warnings: string[]): FileList {
 function singleFile(info: BencodeDict, name: string): FileList {
   const path = safeComponent(name, 'linux');
   const isExecutable = attributesOf(info).includes('x');
-  const file = { path, length: fileLengthOf(info, "'length'"), ...(isExecutable ? { isExecutable } : {}) };
+  const file = {
+    ...named(path, [name]),
+    length: fileLengthOf(info, "'length'"),
+    ...(isExecutable ? { isExecutable } : {}),
+  };
   return { name: path, files: [file], links: [], linkIndexes: [] };
 }
 
@@ -83,8 +89,8 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
   // Link targets use the torrent's original paths, so map those to the sanitized paths.
   const pathsOnDisk = new Map<string | undefined, string>();
   for (const [index, entry] of (stored.some(isLink) ? stored : []).entries()) {
-    const named = resolveNames([root], entry.path);
-    if (named !== undefined && !pathsOnDisk.has(named)) pathsOnDisk.set(named, paths[index]!);
+    const given = resolveNames([root], entry.path);
+    if (given !== undefined && !pathsOnDisk.has(given)) pathsOnDisk.set(given, paths[index]!);
   }
   const files: TorrentFile[] = [];
   const candidates: LinkCandidate[] = [];
@@ -97,7 +103,12 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
     }
     const path = paths[next++]!;
     if (isLink(entry)) candidates.push({ path, targets: possibleTargets(root, entry, pathsOnDisk) });
-    else files.push({ path, length, ...(attributes.includes('x') ? { isExecutable: true } : {}) });
+    else
+      files.push({
+        ...named(path, [name, ...entry.path]),
+        length,
+        ...(attributes.includes('x') ? { isExecutable: true } : {}),
+      });
   }
   const { links, leftOut } = validateLinks(
     files.filter((file) => !file.isPadding),
@@ -109,6 +120,15 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
   return { name: root, files, links, linkIndexes };
 }
 
+/** Leaves out `..` and the like, because they would lead out of a web seed's folder. */
+function named(path: string, names: readonly string[]): Pick<TorrentFile, 'path' | 'originalPath'> {
+  const joined = names.join('/');
+  const originalPath = joined === path ? path : joined.split('/').filter(isName).join('/');
+  return originalPath === path || originalPath === '' ? { path } : { path, originalPath };
+}
+
+const isName = (name: string) => !['', '.', '..'].includes(name);
+
 /** In BEP 47, targets are relative to the torrent's folder. libtorrent writes them relative to the link. */
 function possibleTargets(
   root: string,
@@ -116,7 +136,6 @@ function possibleTargets(
   pathsOnDisk: ReadonlyMap<string | undefined, string>,
 ): LinkCandidate['targets'] {
   if (target.length === 0) return [];
-  const isName = (name: string) => !['', '.', '..'].includes(name);
   const safe = (name: string) => (isName(name) ? safeComponent(name, 'linux') : name);
   return [target, [...path.filter(isName).slice(0, -1), ...target]].map(
     (names) => pathsOnDisk.get(resolveNames([root], names)) ?? resolveNames([root], names.map(safe)),

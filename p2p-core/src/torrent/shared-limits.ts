@@ -4,6 +4,7 @@ import type { MemoryBudget } from '../memory-budget.ts';
 import { createClaimMemory } from './download/early-claims.ts';
 import { PieceBudget } from './download/piece-budget.ts';
 import { PeerQuota } from './peers/peer-quota.ts';
+import { WriteLocks } from './storage/write-locks.ts';
 import { LongQueues } from './upload/request-queue.ts';
 
 export type SharedLimits = ReturnType<typeof createSharedLimits>;
@@ -19,6 +20,7 @@ export function createSharedLimits(
     extensionMemory: new HeldMemory(budget.metadataBytes),
     pieceBudget: new PieceBudget(budget.pieceBytes),
     longQueues: new LongQueues(budget.longQueues),
+    writeLocks: new WriteLocks(),
     /** Each torrent may remember an equal share of the addresses. */
     knownPeersShare: () => budget.knownPeers / torrents.size,
   };

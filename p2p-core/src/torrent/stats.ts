@@ -88,6 +88,20 @@ export class TorrentStats {
       .sort((a, b) => b.bytesPerSecond - a.bytesPerSecond);
   }
 
+  /** The connected peers and web seeds. Rates are in bytes per second, and `share` is the part that a peer has. */
+  peers() {
+    const nowMs = this.#parts.clock.now();
+    return [...this.#parts.swarm.peers].map((peer) => ({
+      address: peer.listenAddress ?? peer.address,
+      share: peer.isSeed
+        ? 1
+        : (peer.download.picks?.has.count ?? 0) / (this.#parts.content.info?.pieceCount ?? 1),
+      downloadRate: peer.downloadRate(nowMs),
+      uploadRate: peer.uploadRate(nowMs),
+      quietMs: nowMs - peer.lastPayloadMs,
+    }));
+  }
+
   totals(): SourceTotals {
     const { sizeBytes, store } = this.#parts.content;
     const transfer = this.#parts.transfer();

@@ -62,7 +62,7 @@ export class Torrent implements PeerSwarm {
     this.infoHash = options.infoHash;
     this.#parts = components;
     this.#options = options;
-    this.#content = new LocalContent(host, options);
+    this.#content = new LocalContent(components, options);
     this.#ticker = new Ticker(host.clock, (nowMs, isCheckDue) => this.#tick(nowMs, isCheckDue));
     this.#checkpoints = new Checkpoints({
       clock: host.clock,
@@ -146,8 +146,8 @@ export class Torrent implements PeerSwarm {
     return { ...this.#stats.lazyStatus(this.#state, this.#error) };
   }
 
-  /** The pieces on disk, and the peers that send data. */
-  get detail(): Pick<TorrentStats, 'hasPiece' | 'senders'> {
+  /** The pieces on disk, and the connected peers. */
+  get detail(): Pick<TorrentStats, 'hasPiece' | 'senders' | 'peers'> {
     return this.#stats;
   }
 
@@ -258,7 +258,10 @@ export class Torrent implements PeerSwarm {
           this.#waiters.notify();
         },
         onComplete: () => void this.#guard(() => this.#onComplete()),
-        onCulprit: (peer) => this.#swarm.ban(peer, 'The peer sent a corrupt piece.'),
+        onCulprit: (peer, piece) => {
+          if (!this.#sources.excuses(peer.address, piece))
+            this.#swarm.ban(peer, 'The peer sent a corrupt piece.');
+        },
         onStoreError: (error) => void this.#guard(() => this.#problems.onStoreError(error)),
       },
     });
@@ -306,6 +309,7 @@ export class Torrent implements PeerSwarm {
 
   #setState(state: TorrentState): void {
     this.#state = state;
+    if (state === 'seeding' || (state === 'error' && !this.#transfer)) void this.#content.unlockFiles();
     this.#waiters.notify();
   }
 

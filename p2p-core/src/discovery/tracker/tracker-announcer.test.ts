@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Address, Host, HttpInit } from '../../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
+import { AnnounceLimit } from './announce-limit.ts';
 import { TrackerAnnouncer, type TrackerAnnouncerOptions } from './index.ts';
 
 /** A Host with virtual time and scripted trackers. Records each request in `transcript`. */
@@ -173,4 +174,36 @@ test('stop aborts a pending announce and waits at most 3 s for an unresponsive t
     '1 a event=stopped left=100 numwant=0',
   ]);
   expect(peers).toEqual([]);
+});
+
+test('a thousand idle seeds neither flood a tracker, nor delay a download or the shutdown', async () => {
+  const fake = new FakeHost();
+  fake.responses.set('a', { interval: 600, peers: new Uint8Array() });
+  const limit = new AnnounceLimit(fake.host.clock);
+  const counts = () => ({ uploadedBytes: 0, downloadedBytes: 0, leftBytes: 0 });
+  const all = Array.from({ length: 1_000 }, () =>
+    announcerOn(fake, [['http://a/announce']], { limit, counts }),
+  );
+  all.push(announcerOn(fake, [['http://a/announce']], { limit }));
+  const count = (text: string) => fake.transcript.filter((line) => line.includes(text)).length;
+  await fake.runTo(10_000);
+  expect([count('left=0'), count('left=100')]).toEqual([250, 1]);
+
+  const stopped = Promise.all(all.map(({ announcer }) => announcer.stop()));
+  await fake.runTo(14_000);
+  await stopped;
+  expect(count('event=stopped left=100')).toBe(1);
+  expect(count('event=stopped left=0')).toBeLessThanOrEqual(60);
+  expect([count('event=started'), fake.timerCount]).toEqual([251, 0]);
+});
+
+test('a silent tracker gets eight announces at a time', async () => {
+  const fake = new FakeHost();
+  fake.responses.set('a', 'hang');
+  const limit = new AnnounceLimit(fake.host.clock);
+  for (let n = 0; n < 20; n++) announcerOn(fake, [['http://a/announce']], { limit });
+  await fake.runTo(4_000);
+  expect(fake.transcript).toHaveLength(8);
+  await fake.runTo(6_000);
+  expect(fake.transcript).toHaveLength(16);
 });

@@ -3,8 +3,10 @@
  */
 import { toHex } from '../../bytes.ts';
 import type { Address, Timer } from '../../host/host.ts';
+import type { AnnounceLimit } from './announce-limit.ts';
 import { type Announce, AnnounceSchedule } from './announce-schedule.ts';
 import { type AnnounceResponse, TrackerError } from './messages.ts';
+import { redactUrl } from './redaction.ts';
 import { announce, isSupportedTracker, type TrackerHost } from './trackers.ts';
 
 export interface TransferCounts {
@@ -30,6 +32,8 @@ export interface TrackerAnnouncerOptions {
   readonly onOutcome?: (trackerUrl: string, outcome: AnnounceResponse | TrackerError) => void;
   /** See `CallOptions`. */
   readonly localHost?: string | undefined;
+  /** Shared by the torrents of a node. @default no limit */
+  readonly limit?: AnnounceLimit | undefined;
 }
 
 const PEERS_WANTED = 80;
@@ -45,6 +49,8 @@ export class TrackerAnnouncer {
   readonly #trackerIds = new Map<string, Uint8Array>();
   readonly #abort = new AbortController();
   #timer: Timer | undefined;
+  /** The announce that waits for the limit. */
+  #queued: Announce | undefined;
   #stopped: Promise<void> | undefined;
 
   /** Schedules the `started` announce immediately. */
@@ -86,8 +92,14 @@ export class TrackerAnnouncer {
   }
 
   async #run(due: Announce): Promise<void> {
-    const outcome = await this.#announce(due, TIMEOUT_MS, this.#abort.signal);
-    if (this.#stopped !== undefined) return;
+    const { signal } = this.#abort;
+    const send = () => {
+      this.#queued = undefined;
+      return this.#announce(due, TIMEOUT_MS, signal);
+    };
+    this.#queued = due;
+    const outcome = await this.#limited(due, () => !signal.aborted, send);
+    if (outcome === undefined || this.#stopped !== undefined) return;
     const now = this.#host.clock.now();
     if (outcome instanceof TrackerError) this.#schedule.failed(due, now);
     else this.#schedule.succeeded(due, now, outcome);
@@ -101,8 +113,10 @@ export class TrackerAnnouncer {
   async #leave(): Promise<void> {
     this.#timer?.cancel();
     this.#abort.abort();
-    this.#schedule.stop();
     const now = this.#host.clock.now();
+    // A tracker that has heard nothing from us needs no `stopped`.
+    if (this.#queued !== undefined) this.#schedule.failed(this.#queued, now);
+    this.#schedule.stop();
     const finalAnnounces = new Map<string, Announce[]>();
     for (let due = this.#schedule.next(now); due !== undefined; due = this.#schedule.next(now)) {
       finalAnnounces.set(due.url, [...(finalAnnounces.get(due.url) ?? []), due]);
@@ -113,8 +127,21 @@ export class TrackerAnnouncer {
 
   /** Sends in order and stops at the first failure, because the next announce would probably fail too. */
   async #sendFinalAnnounces(announces: readonly Announce[]): Promise<void> {
-    for (const announce of announces)
-      if ((await this.#announce(announce, STOP_TIMEOUT_MS)) instanceof TrackerError) return;
+    const { clock } = this.#host;
+    for (const due of announces) {
+      const giveUpMs = clock.now() + STOP_TIMEOUT_MS;
+      const send = () => this.#announce(due, STOP_TIMEOUT_MS);
+      const outcome = await this.#limited(due, () => clock.now() < giveUpMs, send);
+      if (outcome === undefined || outcome instanceof TrackerError) return;
+    }
+  }
+
+  /** Idle seeds have a queue of their own, so that thousands of them do not delay a download. */
+  #limited<T>({ url }: Announce, isWanted: () => boolean, send: () => Promise<T>): Promise<T | undefined> {
+    const { limit, counts } = this.#options;
+    if (limit === undefined) return send();
+    const isIdle = Object.values(counts()).every((bytes) => bytes === 0);
+    return limit.run(`${redactUrl(url)} ${isIdle}`, isWanted, send);
   }
 
   async #announce(

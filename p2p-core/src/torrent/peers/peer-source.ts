@@ -40,6 +40,8 @@ export interface PeerSource {
   /** State of each tracker, if the source has trackers. */
   readonly trackers?: () => readonly TrackerStatus[];
   readonly webSeeds?: () => readonly WebSeedStatus[];
+  /** Called when `sender` has sent a corrupt piece. Returns true if the source avoids it, so that no ban is needed. */
+  readonly excuses?: (sender: Address, piece: number) => boolean;
   /** Called every second during a download. */
   readonly tick?: (nowMs: number) => void;
   /** Called when the download of all files completes. */
@@ -97,6 +99,11 @@ export class TorrentSources {
 
   tick(nowMs: number): void {
     for (const source of this.#main.values()) source.tick?.(nowMs);
+  }
+
+  /** See `PeerSource.excuses`. */
+  excuses(sender: Address, piece: number): boolean {
+    return this.shown.some((source) => source.excuses?.(sender, piece));
   }
 
   completed(): void {

@@ -32,7 +32,7 @@ export interface TransferEvents {
   /** The last piece was stored. */
   onComplete(): void;
   /** The peer's address sent every block of a corrupt piece. */
-  onCulprit(peer: Peer | DepartedPeer): void;
+  onCulprit(peer: Peer | DepartedPeer, piece: number): void;
   /** A piece could not be stored. `downloads.resume` retries it. */
   onStoreError(error: HostError | TorrentError): void;
 }
@@ -113,8 +113,8 @@ export class Transfer {
             reputation.recordTransfer(owner.name, { received });
           this.#onVerified(index);
         },
-        onCorrupt: (_index, culprits) => {
-          for (const peer of culprits) events.onCulprit(peer);
+        onCorrupt: (index, culprits) => {
+          for (const peer of culprits) events.onCulprit(peer, index);
         },
         onStoreError: (error) => events.onStoreError(error),
       },

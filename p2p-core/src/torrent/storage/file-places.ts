@@ -39,7 +39,7 @@ export function isComplete({ firstPiece, endPiece }: FilePlace, have: Bitfield):
 }
 
 /** Counts the bytes of a file that are in the pieces of `have`. */
-export function matchingBytesOf(file: FilePlace, have: Bitfield, pieceLength: number): number {
+export function matchingBytesOf(file: FilePlace, have: Pick<Bitfield, 'has'>, pieceLength: number): number {
   let bytes = 0;
   for (const piece of piecesOf(file).filter((piece) => have.has(piece)))
     bytes +=

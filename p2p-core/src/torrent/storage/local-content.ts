@@ -1,7 +1,7 @@
 /** A torrent's local data: its metadata, its pieces on disk, and the resume state of earlier runs. */
 
 import { equalBytes, toHex } from '../../bytes.ts';
-import { type Address, type FileLock, type Host, HostError } from '../../host/host.ts';
+import type { Address, FileLock, Host } from '../../host/host.ts';
 import { fitToDisk, parseInfo, sizeOf, type TorrentInfo } from '../../metainfo/index.ts';
 import { wireHashOf } from '../../metainfo/info.ts';
 import { missingLayers, pieceLayersOf, withPieceLayers } from '../../metainfo/piece-hashes.ts';
@@ -20,6 +20,7 @@ import type { ContentChange, SnapshotExtras } from './piece-store-types.ts';
 import { limitRechecks } from './rechecks.ts';
 import { MAX_STATE_BYTES, ResumeFiles } from './resume.ts';
 import { partsFolderOf } from './selection.ts';
+import { lockName, type WriteLocks } from './write-locks.ts';
 
 export interface OpenHooks {
   /** Receives the peers from the resume state. */
@@ -40,14 +41,17 @@ export class LocalContent {
   #fitted: TorrentInfo | undefined;
   #sizeBytes: number | undefined;
   #store: PieceStore | undefined;
-  readonly #locks = new Map<string, FileLock>();
+  readonly #writeLocks: WriteLocks;
+  #lock: FileLock | undefined;
+  #filesLock: FileLock | undefined;
   #warning: string | undefined;
   #checked = { done: 0, total: 0 };
   #earlier = { uploadedBytes: 0, downloadedBytes: 0 };
 
-  constructor(host: Host, options: TorrentOptions) {
+  constructor({ host, writeLocks }: { host: Host; writeLocks: WriteLocks }, options: TorrentOptions) {
     const { stateDirectory: directory, infoHash } = options;
     this.#host = host;
+    this.#writeLocks = writeLocks;
     this.#options = options;
     this.#info = options.info;
     this.#resume = directory === undefined ? undefined : new ResumeFiles(host, { directory, infoHash });
@@ -116,38 +120,38 @@ export class LocalContent {
   }
 
   /**
-   * Locks a name in the content folder against other downloads. A download locks its infohash first, and its
-   * content name once that is known. Seeds write nothing and need no lock. Rejects with TorrentError
-   * `locked`.
+   * Locks the infohash in the content folder, because two downloads of one torrent would share their resume state.
+   * Seeds write nothing and need no lock. Rejects with TorrentError `locked`.
    */
-  async lock(name = toHex(this.#options.infoHash)): Promise<void> {
+  async lock(): Promise<void> {
+    const { contentRoot, mode, infoHash } = this.#options;
+    if (mode === 'download') this.#lock ??= await lockName(this.#host, contentRoot, toHex(infoHash));
+  }
+
+  async #lockFiles(store: PieceStore): Promise<void> {
     const { contentRoot, mode } = this.#options;
-    if (mode === 'seed' || this.#locks.has(name)) return;
-    // The lock identifies the folder on disk, so the folder must exist.
-    await this.#host.files.makeDirectory(contentRoot);
-    try {
-      this.#locks.set(name, await this.#host.files.lock(`${contentRoot}/${name}`));
-    } catch (error) {
-      if (!(error instanceof HostError && error.code === 'locked')) throw error;
-      throw new TorrentError(
-        'locked',
-        `Another download of the same name into ${contentRoot} is under way. Wait until it ends, or choose another folder.`,
-      );
-    }
+    if (mode === 'download' && !store.have.isComplete)
+      this.#filesLock ??= await this.#writeLocks.acquire(this.#host, contentRoot, this.info!.name, store);
+  }
+
+  /** Lets other downloads write to the files. `open` locks them again. */
+  async unlockFiles(): Promise<void> {
+    const lock = this.#filesLock;
+    this.#filesLock = undefined;
+    await lock?.release();
   }
 
   /** Loads missing metadata from an earlier run. Returns whether the metadata is complete now. */
   async loadInfo(): Promise<boolean> {
     const infoBytes = this.#info ? undefined : await this.#resume?.loadInfo();
     if (infoBytes !== undefined) this.setInfo(infoBytes);
-    if (this.#info === undefined || missingLayers(this.#info).length === 0) return this.#info !== undefined;
-    if (this.#options.mode === 'seed')
-      throw new TorrentError(
-        'no-piece-layers',
-        "The torrent lacks its 'piece layers', so Skep cannot check the files. Download it instead.",
-      );
-    await this.#loadLayers();
-    return missingLayers(this.#info).length === 0;
+    const isComplete = () => this.#info !== undefined && missingLayers(this.#info).length === 0;
+    if (this.#info !== undefined && !isComplete()) await this.#loadLayers();
+    if (isComplete() || this.#options.mode === 'download') return isComplete();
+    throw new TorrentError(
+      'no-piece-layers',
+      `The torrent lacks its ${this.#info ? "'piece layers'" : 'metadata'}, so Skep cannot check the files. Download it instead.`,
+    );
   }
 
   /** Returns whether an earlier run has saved valid piece layers. */
@@ -188,7 +192,6 @@ export class LocalContent {
     const info = await fitToDisk(this.#host, contentRoot, this.#info!);
     this.#fitted = info;
     approve?.(info);
-    await this.lock(info.name);
     const { store, unverified, snapshot } = await PieceStore.open(
       { host: this.#host, resume: this.#resume },
       { info, contentRoot, readOnly: mode === 'seed', overwrite, select },
@@ -204,6 +207,8 @@ export class LocalContent {
       this.#earlier = { uploadedBytes: snapshot.uploadedBytes, downloadedBytes: snapshot.downloadedBytes };
       hooks.onPeers(snapshot.peers);
     }
+    // With `overwrite`, even the check may rewrite the files of another download.
+    if (overwrite) await this.#lockFiles(store);
     this.#checked = { done: 0, total: unverified.length };
     await store.verify(unverified, {
       onProgress: (done) => {
@@ -239,6 +244,7 @@ export class LocalContent {
         if (!store.have.isComplete) throw contentIncomplete(store.incompleteFiles, store.have, contentRoot);
         break;
       }
+      await this.#lockFiles(store);
       const foreign = await store.foreignFiles();
       if (foreign.length > 0) throw contentExists(foreign);
       await this.#host.files.makeDirectory(contentRoot);
@@ -265,15 +271,16 @@ export class LocalContent {
 
   async close(): Promise<void> {
     await this.#store?.close();
-    for (const lock of this.#locks.values()) await lock.release();
-    this.#locks.clear();
+    await this.unlockFiles();
+    await this.#lock?.release();
+    this.#lock = undefined;
   }
 
   /** Deletes the resume state and the part files of a selection. Keeps the content. */
   async forget(): Promise<void> {
-    const { contentRoot, mode } = this.#options;
+    const { contentRoot, mode, select } = this.#options;
     // Without a store, another download may hold the lock and still need the parts.
-    if (mode === 'download' && this.#store !== undefined)
+    if ((mode === 'download' || select !== undefined) && this.#store !== undefined)
       await this.#host.files.remove(`${contentRoot}/${partsFolderOf(this.#info!)}`);
     await this.#resume?.remove();
   }

@@ -40,7 +40,7 @@ export async function* readRange(host: Host, { url, start, length }: FileRange, 
       yield chunk;
     }
     if (done < length && done - before < MIN_RESPONSE_BYTES)
-      throw new WebSeedError(200, 'A file of the web seed is too short.');
+      throw new WebSeedError(416, 'A file of the web seed is too short.');
   }
 }
 

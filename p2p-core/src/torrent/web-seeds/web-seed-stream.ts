@@ -32,6 +32,8 @@ export interface WebSeedOptions {
   readonly remote: Address;
   /** Indexes of the files that the server lacks. */
   readonly missing: ReadonlySet<number>;
+  /** Indexes of the pieces that differ on the server. */
+  readonly differing: ReadonlySet<number>;
   onData(): void;
   /** Called at most once, before the stream closes. `file` is the index of the file that failed. */
   onFailure(error: Error, file: number | undefined): void;
@@ -61,10 +63,11 @@ export class WebSeedStream implements ByteStream {
 
   /** Greets `handler` as an incoming peer would. */
   open(handler: StreamHandler, infoHash: Uint8Array): void {
-    const { info, missing } = this.#options;
+    const { info, missing, differing } = this.#options;
     const has = Bitfield.full(info.pieceCount);
     for (const { firstPiece, endPiece } of this.#places.filter(({ index }) => missing.has(index)))
       for (let piece = firstPiece; piece < endPiece; piece++) has.clear(piece);
+    for (const piece of differing) has.clear(piece);
     const supports = { extensions: true, fast: false, dht: false };
     const payload = encodeExtensionHandshake({ ids: new Map(), fields: new Map(), requestQueue: MAX_DEPTH });
     this.#handler = handler;
@@ -148,7 +151,8 @@ export class WebSeedStream implements ByteStream {
       for (file of this.#placesIn(start, end)) {
         let at = Math.max(start, file.start);
         const length = Math.min(end, file.start + file.length) - at;
-        const range = { url: fileUrl(this.#options.url, file.path), start: at - file.start, length };
+        const url = fileUrl(this.#options.url, file.path, this.#options.info.files[file.index]!.originalPath);
+        const range = { url, start: at - file.start, length };
         for await (const chunk of readRange(this.#host, range, this.#end.signal)) {
           timer.cancel();
           timer = this.#host.clock.setTimer(SILENCE_MS, onSilence);
@@ -185,10 +189,10 @@ export class WebSeedStream implements ByteStream {
 }
 
 /** A torrent of one file may name that file's URL. Otherwise the URL is the folder above the torrent's name. */
-export function fileUrl(url: string, path: string): string {
+export function fileUrl(url: string, path: string, originalPath = path): string {
   const [, base = '', query = ''] = /^([^?#]*)([^#]*)/.exec(url)!;
   if (!path.includes('/') && !base.endsWith('/')) return base + query;
-  const escaped = toHex(encodeFileName(path)).replace(/../g, (hex) => {
+  const escaped = toHex(encodeFileName(originalPath)).replace(/../g, (hex) => {
     const character = String.fromCharCode(parseInt(hex, 16));
     return /[\w./~-]/.test(character) ? character : `%${hex.toUpperCase()}`;
   });

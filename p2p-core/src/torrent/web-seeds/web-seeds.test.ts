@@ -1,10 +1,11 @@
-import { cpSync, createReadStream, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, createReadStream, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Host } from '../../host/host.ts';
-import type { Metainfo } from '../../metainfo/index.ts';
+import { type Metainfo, parseInfo } from '../../metainfo/index.ts';
 import { digests, isDone, LocalSwarm } from '../../testing/local-swarm.ts';
 import { serveFolder } from '../../testing/web-server.ts';
+import { decodeBencode, dictOf, encodeBencode } from '../../wire/bencode.ts';
 import type { Torrent } from '../torrent.ts';
 import { fileUrl } from './web-seed-stream.ts';
 
@@ -109,6 +110,31 @@ test('a web seed with other content is dropped, and a peer at the same address s
   await swarm.seed(seed, metainfo);
   torrent.addPeers([seed.listen]);
   await expectCopy(metainfo, torrent);
+});
+
+test.each([
+  ['other bytes', 65_536, /another version of content\/b/],
+  ['fewer bytes', 100, /lacks the end of content\/b/],
+])('a web seed with %s in one file delivers the others', async (_, length, message) => {
+  const metainfo = await swarm.makeContent({ a: 2 ** 22, b: 65_536, c: 2 ** 22 });
+  writeFileSync(folder('seed/content/b'), new Uint8Array(length));
+  const torrent = await start(metainfo, [(await serve()).url]);
+  await failureOf(torrent);
+  const status = await torrent.waitFor(({ bytes }) => bytes.have === 2 ** 23);
+  expect(status.webSeeds[0]!.message).toMatch(message);
+});
+
+test('a web seed is asked for the original name of a file that Skep has shortened', async () => {
+  const made = await swarm.makeContent({ a: 1_000 });
+  const name = `${'é'.repeat(200)}.bin`;
+  const fields = Object.fromEntries(dictOf(decodeBencode(made.info.infoBytes).value)!);
+  const infoBytes = encodeBencode({ ...fields, files: [{ length: 1_000, path: ['..', name] }] });
+  const { url, requests } = await serve(
+    (_, response) => !!response.end(readFileSync(folder('seed/content/a'))),
+  );
+  const torrent = await start({ ...made, info: parseInfo(swarm.makeHost().compute, infoBytes) }, [url]);
+  await torrent.waitFor(isDone);
+  expect(requests.map(decodeURIComponent)).toEqual([`/content/${name}`]);
 });
 
 test('a ban of one web seed spares another on the same server', async () => {

@@ -17,8 +17,8 @@ function copyPrefix(path: string): string {
 }
 
 /**
- * Removes the temporary copies of `files` that killed processes left in `replaceByCopy`. The caller must hold
- * the download's lock. Never rejects.
+ * Removes the temporary copies of `files` that killed processes left in `replaceByCopy`. No other process may
+ * be writing to these files. Never rejects.
  */
 export async function removeStaleCopies(
   root: string,

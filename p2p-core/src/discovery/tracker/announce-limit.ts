@@ -1,0 +1,41 @@
+/** Spreads the announces of a node's torrents over time, so that thousands of them do not flood a tracker. */
+import type { Clock } from '../../host/host.ts';
+import { Semaphore, sleep, TokenBucket } from '../../timing/index.ts';
+
+const MAX_PENDING = 8;
+const rate = { perSecond: 20, burst: 50 };
+/** An announce counts as pending for at most this long. Otherwise a dead tracker would hold its queue for hours. */
+const PENDING_MS = 5_000;
+
+export class AnnounceLimit {
+  readonly #clock: Clock;
+  readonly #queues = new Map<string, { readonly pending: Semaphore; readonly bucket: TokenBucket }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Calls `send` when the queue named `key` has room. Resolves with undefined if `isWanted` is false by then. */
+  run<T>(key: string, isWanted: () => boolean, send: () => Promise<T>): Promise<T | undefined> {
+    const clock = this.#clock;
+    if (!this.#queues.has(key))
+      this.#queues.set(key, {
+        pending: new Semaphore(MAX_PENDING),
+        bucket: new TokenBucket(rate, clock.now()),
+      });
+    const { pending, bucket } = this.#queues.get(key)!;
+    return new Promise((resolve) => {
+      void pending.run(async () => {
+        while (isWanted() && !bucket.trySpend(1, clock.now()))
+          await sleep(clock, bucket.waitMs(1, clock.now()));
+        if (!isWanted()) return resolve(undefined);
+        const sent = send();
+        resolve(sent);
+        const late = Promise.withResolvers<void>();
+        const timer = clock.setTimer(PENDING_MS, late.resolve);
+        await Promise.race([sent.catch(() => undefined), late.promise]);
+        timer.cancel();
+      });
+    });
+  }
+}
