@@ -22,6 +22,7 @@ import {
 } from '../../terminal/format.ts';
 import { matcherOf } from './file-patterns.ts';
 import { resolveMutableMagnet } from './mutable-magnet.ts';
+import { warnOfProxy } from './proxy-warning.ts';
 import { reporterFor, showUntilEnd, torrentFailure } from './seed.ts';
 import { watchDisk } from './slow-disk.ts';
 import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
@@ -85,6 +86,7 @@ interface Download {
 
 async function get(context: Context, texts: readonly string[], flags: GetFlags): Promise<number | undefined> {
   const { host, output, env, interrupts } = context;
+  warnOfProxy(context);
   const folder = flags.output ?? absolutePath('.');
   const { sources, unreadable } = await readSources(context, texts, flags);
   await requireDirectory(host, folder);

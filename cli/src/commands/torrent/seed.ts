@@ -12,6 +12,7 @@ import { CliError } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { countOf, formatBytes, formatRate, printable } from '../../terminal/format.ts';
 import { aborted } from '../../timing.ts';
+import { warnOfProxy } from './proxy-warning.ts';
 import { watchDisk } from './slow-disk.ts';
 import { createWithProgress, hashesOf, printInfoHashes } from './torrent.ts';
 import { bootstrapNodes, type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
@@ -37,6 +38,7 @@ export function seedCommand(perform: Perform): Command {
 
 async function seed(context: Context, path: string, flags: SeedFlags): Promise<number> {
   const { host, output, interrupts } = context;
+  warnOfProxy(context);
   if (flags.torrent === undefined && path.endsWith('.torrent'))
     output.note(
       `skep: This shares the .torrent file itself. To share its content: skep seed CONTENT --torrent ${printable(basename(path))}`,

@@ -1,4 +1,5 @@
 /** `skep torrent scrape` asks a torrent's trackers for its numbers of peers. It announces nothing. */
+
 import { toHex } from '@skep/p2p-core/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
@@ -7,6 +8,7 @@ import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { usageError } from '../../failure.ts';
 import { countOf, printable } from '../../terminal/format.ts';
+import { warnOfProxy } from './proxy-warning.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 
 interface ScrapeFlags {
@@ -31,10 +33,11 @@ export function scrapeCommand(perform: Perform): Command {
 
 /** Succeeds if at least one tracker answers. */
 async function scrapeAll(
-  { host, output, interrupts }: Context,
+  { host, env, output, interrupts }: Context,
   text: string,
   flags: ScrapeFlags,
 ): Promise<number> {
+  warnOfProxy({ env, output });
   const source = await readTorrentSource(host, text);
   const infoHash = infoHashOf(source);
   const own = source.kind === 'magnet' ? source.magnet.trackers : source.metainfo.trackers.flat();

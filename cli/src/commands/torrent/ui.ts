@@ -11,6 +11,7 @@ import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import type { RunnerChoice } from '../../runners/choice.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { printable } from '../../terminal/format.ts';
+import { warnOfProxy } from './proxy-warning.ts';
 import { bootstrapNodes, type NodeFlags, withLimitOptions, withNetworkOptions } from './torrent-options.ts';
 
 interface UiFlags extends NodeFlags {
@@ -84,6 +85,7 @@ async function start(
   setsNetwork: boolean,
 ): Promise<void> {
   const { host, env, output, interrupts } = context;
+  warnOfProxy(context);
   const choice = setsNetwork || !isWanted(directory) ? seedboxChoice(env, flags) : undefined;
   const { url, token } = await ensureDaemon(directory, choice, host.clock, interrupts.signal);
   const api = apiClient(host, url, token, interrupts.signal, directory);
