@@ -28,12 +28,12 @@ export async function openFiles(
   onError: (message: string) => void,
 ): Promise<FileComponents> {
   const state = stateDirectoryIn(env);
-  const uploads = new Uploads(host, join(state, 'uploads'));
-  if (!env.SKEP_SEEDBOX) return { uploads, gateway: new Gateway(host, join(state, 'gateway'), onError) };
+  const common = { uploads: new Uploads(host, join(state, 'uploads')), homeFolder: homedir() };
+  if (!env.SKEP_SEEDBOX) return { ...common, gateway: new Gateway(host, join(state, 'gateway'), onError) };
   const network = jsonIn(env, 'SKEP_SEEDBOX', Network);
   const outgoingHost = network.listen.host;
   // Connect from the listen address, because trackers record the source address of an announce.
   const own = ['0.0.0.0', '::'].includes(outgoingHost) ? host : createNodeHost({ outgoingHost });
   const options = { directory: join(state, 'seedbox'), defaultFolder: join(homedir(), 'Downloads') };
-  return { uploads, seedbox: await Seedbox.open(own, { ...options, network, onError }) };
+  return { ...common, seedbox: await Seedbox.open(own, { ...options, network, onError }) };
 }

@@ -204,7 +204,7 @@ async function main(): Promise<void> {
     following?.stop();
     await studies?.stop();
     const left = await api.deleteEphemeralClusters(SHUTDOWN_TIMEOUT_MS);
-    await Promise.all(Object.values(files).map((part) => part.close()));
+    await Promise.all([files.uploads, files.gateway, files.seedbox].map((part) => part?.close()));
     await api.stop();
     await listeners.close();
     launcher.close();

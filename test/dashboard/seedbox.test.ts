@@ -1,7 +1,7 @@
 /** Uses the page of `skep ui` in a real browser. */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -37,16 +37,19 @@ it('downloads a pasted magnet link, and saves the file through the browser', {
   await tab.fill('.add input', `${JSON.parse(await seed.line()).magnet}\n`);
   await tab.sees('.torrents tr', /film\.bin 100 %.*complete/);
   expect(readFileSync(join(folder, 'film.bin'))).toEqual(content);
+  await tab.sees('.detail tr', /film\.bin 100 %/);
   await tab.click('Save a copy');
   await vi.waitFor(() => expect(savedFiles(saved)).toEqual([content]), { timeout: 30_000 });
   await tab.confirm('Close');
 
   rmSync(join(folder, 'film.bin'));
-  await tab.sees('.torrents tr', 'error');
-  await tab.click('Stop');
-  await tab.click('Resume');
+  await tab.sees('.torrents tr', 'waits for its files');
+  await tab.click('Download again');
   await tab.sees('.torrents tr', /100 %.*complete/);
   expect(readFileSync(join(folder, 'film.bin'))).toEqual(content);
+
+  await tab.fill('.add input', '~/no-such-skep-file\n');
+  await tab.sees('.problem', join(homedir(), 'no-such-skep-file'));
 
   await tab.click('Settings');
   await tab.fill('[name=up]', '500000');

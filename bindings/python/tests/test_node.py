@@ -30,9 +30,8 @@ def test_a_folder_travels_between_two_nodes(tmp_path: Path) -> None:
         transfer.remove()
         assert next(events).kind == "removed"
 
-        with pytest.raises(SkepError) as raised:
-            seeder.download(shared.magnet)
-        assert raised.value.code == "torrent-exists"
+        assert seeder.download(shared.magnet).info_hash == shared.info_hash
+        assert len(seeder.torrents()) == 1
         with pytest.raises(SkepTimeout, match="increase `timeout`"):
             leech.download("magnet:?xt=urn:btih:" + "ab" * 20).wait(timeout=0)
 

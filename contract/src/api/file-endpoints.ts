@@ -36,7 +36,9 @@ export const TorrentSource = z
         .string()
         .min(1)
         .max(4_096)
-        .describe('Absolute path on the server: a .torrent file to download, or a file or folder to share.'),
+        .describe(
+          'Path on the server, from `/` or `~`: a .torrent file to download, or a file or folder to share.',
+        ),
     }),
     z.strictObject({ kind: z.literal('upload'), upload: UploadId.describe('A finished upload to share.') }),
   ])
@@ -70,10 +72,60 @@ export const DownloadSettings = TorrentSettings.extend({
 }).meta({ id: 'DownloadSettings' });
 export type DownloadSettings = z.infer<typeof DownloadSettings>;
 
+const Remedy = z.enum(['download', 'overwrite']);
+
+export const DownloadRetry = z
+  .strictObject({
+    folder: z
+      .string()
+      .min(1)
+      .max(4_096)
+      .optional()
+      .describe('Another folder for the content. Skep moves no files.'),
+    allow: Remedy.optional().describe(
+      '`download` fetches what a finished torrent has lost. `overwrite` also replaces the pieces that differ in existing files.',
+    ),
+  })
+  .meta({ id: 'DownloadRetry' });
+export type DownloadRetry = z.infer<typeof DownloadRetry>;
+
+const SourceView = z.object({
+  url: z.string().describe('Scheme, host and port. The rest may hold a passkey.'),
+  state: z.enum(['waiting', 'working', 'refused', 'failed', 'unsupported']),
+  peers: z.int().optional().describe('Number of peers in a tracker’s last answer.'),
+  message: z.string().optional().describe('The refusal, the warning or the reason for the failure.'),
+});
+
+export const DownloadDetail = z
+  .object({
+    files: z
+      .array(z.object({ path: z.string(), lengthBytes: z.number(), haveBytes: z.number() }))
+      .describe('The first 1,000 selected files.'),
+    peers: z.array(
+      z.object({
+        address: z.string(),
+        share: z.number().describe('The part of the pieces that the peer has, from 0 to 1.'),
+        downloadRate: z.number().describe('Bytes per second from the peer.'),
+        uploadRate: z.number().describe('Bytes per second to the peer.'),
+      }),
+    ),
+    trackers: z.array(SourceView).describe('Empty while the torrent does not look for peers.'),
+    webSeeds: z.array(SourceView),
+  })
+  .meta({ id: 'DownloadDetail' });
+export type DownloadDetail = z.infer<typeof DownloadDetail>;
+
 export const DownloadView = TorrentHolding.extend({
   magnet: z.string(),
   path: z.string().describe('The place of the content on disk.'),
   settings: DownloadSettings,
+  remedy: Remedy.optional().describe(
+    'The value of `allow` with which a retry overcomes the problem in `message`.',
+  ),
+  warnings: z
+    .array(z.string())
+    .optional()
+    .describe('Problems that do not stop the torrent, such as a tracker’s refusal.'),
   stalledMs: z.number().optional().describe('How long an unfinished download has received nothing.'),
 }).meta({ id: 'Download', description: 'A torrent of the seedbox.' });
 export type DownloadView = z.infer<typeof DownloadView>;
@@ -157,7 +209,8 @@ export const fileEndpoints = {
     method: 'POST',
     path: '/v1/downloads',
     access: 'admin',
-    summary: 'Makes the seedbox download a torrent, or share a path or an upload.',
+    summary:
+      'Makes the seedbox download a torrent, or share a path or an upload. A known torrent gains what is new.',
     body: TorrentSource,
     status: 201,
     response: DownloadView,
@@ -170,6 +223,17 @@ export const fileEndpoints = {
     body: DownloadSettings,
     response: DownloadView,
   }),
+  retryDownload: endpoint({
+    method: 'POST',
+    path: '/v1/downloads/{infoHash}/retry',
+    access: 'admin',
+    summary:
+      'Starts a torrent of the seedbox again, in another folder or with the permission to write if you say so.',
+    params: download,
+    body: DownloadRetry,
+    status: 200,
+    response: DownloadView,
+  }),
   removeDownload: endpoint({
     method: 'DELETE',
     path: '/v1/downloads/{infoHash}',
@@ -178,6 +242,13 @@ export const fileEndpoints = {
     params: download,
     status: 204,
     response: 'none',
+  }),
+  getDownloadDetail: endpoint({
+    ...read,
+    path: '/v1/downloads/{infoHash}/detail',
+    summary: 'Returns the files, peers, trackers and web seeds of a torrent of the seedbox.',
+    params: download,
+    response: DownloadDetail,
   }),
   getDownloadPieces: endpoint({
     ...read,

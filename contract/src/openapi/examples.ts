@@ -135,7 +135,16 @@ export const examples: Examples = {
   listDownloads: { response: [the.download] },
   addDownload: { body: the.source, response: the.download },
   setDownloadSettings: { body: the.settings, response: the.download },
+  retryDownload: { body: { allow: 'download' }, response: the.download },
   removeDownload: {},
+  getDownloadDetail: {
+    response: {
+      files: [{ path: the.file.name, lengthBytes: the.file.lengthBytes, haveBytes: the.file.lengthBytes }],
+      peers: [{ address: '192.0.2.7:6881', share: 0, downloadRate: 0, uploadRate: 0 }],
+      trackers: [{ url: 'https://tracker.example.org', state: 'working', peers: 1 }],
+      webSeeds: [],
+    },
+  },
   getDownloadPieces: { response: the.pieces },
   listDownloadFiles: { response: the.fileList },
   getSeedboxSettings: { response: the.seedbox },

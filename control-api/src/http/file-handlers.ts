@@ -16,12 +16,14 @@ import type { HandlerComponents, Handlers } from './handlers.ts';
 import { ProblemError } from './problems.ts';
 import { reportedTorrentView, torrentView } from './views.ts';
 
-/** The caller closes these. The control API refuses the calls that need a missing one. */
+/** The caller closes these parts. The control API refuses the calls that need a missing one. */
 export interface FileComponents {
   /** Only `skep ui` has a seedbox. A control API with a seedbox refuses clusters. */
   readonly seedbox?: Seedbox;
   readonly gateway?: Gateway;
   readonly uploads?: Uploads;
+  /** The folder that `~` stands for at the start of a path. */
+  readonly homeFolder?: string;
 }
 
 const TICKET_MS = 3_600_000;
@@ -45,6 +47,7 @@ export function createFileHandlers(
       `${name} runs a mix of clients, which supports neither imports nor torrent settings. Use a cluster without \`clients\`.`,
     );
   };
+  const expand = (path: string) => path.replace(/^~(?=\/|$)/, (tilde) => components.homeFolder ?? tilde);
   const withSource = async <T>(
     source: TorrentSource,
     { signal }: Request,
@@ -52,7 +55,13 @@ export function createFileHandlers(
   ) =>
     source.kind === 'upload'
       ? uploads().take(source.upload, use)
-      : use(await resolveSource(host, source, signal));
+      : use(
+          await resolveSource(
+            host,
+            source.kind === 'path' ? { ...source, path: expand(source.path) } : source,
+            signal,
+          ),
+        );
   /** A ticket names one file and an expiry time, followed by their signature. */
   const ticketFor = (...claim: (string | number | undefined)[]) => {
     const signature = host.compute.hmacSha256(
@@ -146,11 +155,19 @@ export function createFileHandlers(
     },
     listDownloads: async () => seedbox().list(),
     setDownloadSettings: async ({ params, body }) => seedbox().set(params.infoHash, body),
+    retryDownload: async ({ params, body }) =>
+      seedbox().retry(params.infoHash, { ...body, folder: body.folder && expand(body.folder) }),
+    getDownloadDetail: async ({ params }) => seedbox().detail(params.infoHash),
     removeDownload: async ({ params }) => void (await seedbox().remove(params.infoHash)),
     getDownloadPieces: async ({ params }) => seedbox().pieces(params.infoHash),
     listDownloadFiles: async ({ params }) => listFiles(seedbox(), params.infoHash),
     getSeedboxSettings: async () => seedbox().settings,
-    setSeedboxSettings: async ({ body }) => seedbox().configure(body),
+    setSeedboxSettings: async ({ body }) =>
+      seedbox().configure({
+        ...body,
+        folder: expand(body.folder),
+        watchFolder: body.watchFolder && expand(body.watchFolder),
+      }),
   };
 }
 

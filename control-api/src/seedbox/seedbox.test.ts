@@ -1,12 +1,23 @@
 /** Tests two seedboxes on loopback, with real files. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DownloadSettings, decodePieceMap } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { afterAll, afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { fileResponse, offeredFiles } from './content.ts';
 import { Seedbox } from './seedbox.ts';
 import { describeTorrent, resolveContent, resolveSource } from './sources.ts';
@@ -14,9 +25,18 @@ import { Uploads } from './uploads.ts';
 
 const real = createNodeHost();
 let hashedRanges = 0;
-/** Counts hashing, and notes the ports that the seedboxes get. */
+const written: string[] = [];
+/** Counts hashing, and notes the saved files and the ports that the seedboxes get. */
 const host: typeof real = {
   ...real,
+  files: new Proxy(real.files, {
+    get:
+      (files, name: 'writeAtomic') =>
+      (path: string, data: Uint8Array, ...rest: []) => {
+        if (name === 'writeAtomic') written.push(path);
+        return files[name](path, data, ...rest);
+      },
+  }),
   net: {
     ...real.net,
     connectTcp: (...args) => real.net.connectTcp(...args),
@@ -218,4 +238,97 @@ it.each(['v1', 'hybrid', 'v2'] as const)('offers only the selected file of a %s 
     expect(files.map(([, { path }]) => path)).toEqual(['set/b']);
     expect(bytes.equals(await (await fileResponse(host, stored, files[0]![0])).bytes())).toBe(true);
   }
+});
+
+const reaches = (box: Seedbox, hash: string, view: object) =>
+  expect.poll(() => box.view(hash), slowly).toMatchObject(view);
+
+it('waits for the files of a finished download, until they return or the user asks for them', async () => {
+  const { link, hash } = await share();
+  const first = await open('leech');
+  await first.add(link);
+  await reaches(first, hash, { state: 'seeding', downloadRate: 0 });
+  await first.close();
+  renameSync(at('leech'), at('unmounted'));
+  const leech = await open('leech');
+  const waiting = { state: 'error', remedy: 'download', message: expect.stringContaining('Skep waits') };
+  await reaches(leech, hash, waiting);
+  expect(existsSync(at('leech'))).toBe(false);
+  renameSync(at('unmounted'), at('leech'));
+  await reaches(leech, hash, { state: 'seeding', downloadedBytes: bytes.length });
+
+  renameSync(at('leech'), at('library'));
+  await leech.retry(hash, { folder: at('library') });
+  await reaches(leech, hash, { state: 'seeding', path: at('library/a.bin') });
+  rmSync(at('library/a.bin'));
+  await leech.retry(hash, {});
+  await reaches(leech, hash, waiting);
+  await leech.retry(hash, { allow: 'download' });
+  await reaches(leech, hash, { state: 'seeding', downloadedBytes: 2 * bytes.length });
+});
+
+it('uses the matching pieces of an existing file once the user allows it', async () => {
+  const { link, hash } = await share();
+  const leech = await open('leech');
+  mkdirSync(at('leech'));
+  writeFileSync(at('leech/a.bin'), Buffer.from(bytes).fill(0, 0, 16_384));
+  await leech.add(link);
+  await reaches(leech, hash, { state: 'error', remedy: 'overwrite' });
+  await leech.retry(hash, { allow: 'overwrite' });
+  await reaches(leech, hash, { state: 'seeding', downloadedBytes: 16_384 });
+  expect(readFileSync(at('leech/a.bin'))).toEqual(bytes);
+});
+
+it('merges the metadata, trackers and peers of a torrent that is added again, and shows a refusal', async () => {
+  const server = createServer((_, response) => response.end('d14:failure reason12:Unregisterede'));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { seed, source, link, hash } = await share();
+  const leech = await open('leech');
+  await leech.add(
+    await resolveSource(host, { kind: 'magnet', magnet: `${source.magnet}&tr=${url}/announce` }),
+  );
+  await leech.add({ ...source, contentRoot: undefined });
+  await reaches(leech, hash, {
+    state: 'downloading',
+    warnings: [expect.stringMatching(`${url}: .*Unregistered`)],
+  });
+  await expect.poll(() => errors.join(), slowly).toMatch(/a\.bin: .*Unregistered/);
+
+  await seed.set(hash, settings({ uploadBytesPerSecond: 1 }));
+  await leech.add(link);
+  await reaches(leech, hash, { haveBytes: 16_384 });
+  await expect
+    .poll(() => leech.detail(hash), slowly)
+    .toMatchObject({
+      files: [{ path: 'a.bin', lengthBytes: bytes.length, haveBytes: 16_384 }],
+      peers: [{ share: 1 }],
+      trackers: [{ url, state: 'refused' }],
+    });
+  // The average of the engine needs more than half a minute to reach 0.
+  await expect.poll(() => leech.view(hash).stalledMs, slowly).toBeGreaterThan(3_100);
+  expect([leech.view(hash).downloadRate, leech.list().length]).toEqual([0, 1]);
+  const running = leech.running(hash);
+  await leech.add(link);
+  expect(leech.running(hash)).toBe(running);
+});
+
+it('opens before its torrents run, keeps their order, and saves each one on its own', async () => {
+  const box = await open('box');
+  const hashes: string[] = [];
+  for (let n = 0; n < 10; n++) {
+    writeFileSync(at(`${n}.bin`), `${n}`);
+    hashes.push((await box.add(await resolveContent(host, at(`${n}.bin`)))).infoHash);
+  }
+  await box.close();
+  const again = await open('box');
+  expect(hashes.filter((hash) => again.running(hash))).toEqual([]);
+  expect(again.list()).toMatchObject(hashes.map((infoHash) => ({ infoHash, state: 'checking' })));
+  await again.remove(hashes.pop()!);
+  for (const hash of hashes) await reaches(again, hash, { state: 'seeding' });
+  written.length = 0;
+  await again.set(hashes[0]!, settings({ ratio: 2 }));
+  expect(written.filter((path) => path.endsWith('.json'))).toEqual([expect.stringContaining(hashes[0]!)]);
+  expect([again.list().length, errors]).toEqual([9, []]);
 });

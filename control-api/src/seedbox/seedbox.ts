@@ -4,36 +4,35 @@
  */
 
 import {
+  type DownloadDetail,
+  type DownloadRetry,
   DownloadSettings,
   type DownloadView,
   encodePieceMap,
   type PieceMap,
   rateLimitsOf,
-  SeedboxSettings,
+  type SeedboxSettings,
   type TorrentHolding,
 } from '@skep/contract';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
-import {
-  encodeMetainfo,
-  fitToDisk,
-  type Metainfo,
-  parseMagnet,
-  parseMetainfo,
-} from '@skep/p2p-core/metainfo';
-import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
+import { fitToDisk, parseMagnet, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { forEachLimit, KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
 import { ProblemError } from '../http/problems.ts';
 import { copyContent, type StoredContent } from './content.ts';
+import { type Entry, SavedList } from './saved-list.ts';
 import {
   absolutePath,
   describeTorrent,
   MAX_METAINFO_BYTES,
+  mergeSources,
   type ResolvedSource,
   readMetainfo,
   refuseOnFailure,
 } from './sources.ts';
+import * as views from './views.ts';
 
 export interface SeedboxOptions {
   /** Holds the list of torrents and their resume states. */
@@ -55,59 +54,49 @@ export interface SeedboxOptions {
   readonly onError: (message: string) => void;
 }
 
-interface Entry {
-  readonly infoHash: string;
-  readonly magnet: string;
-  readonly contentRoot: string;
-  readonly mode: 'seed' | 'download';
-  settings: DownloadSettings;
-  /** False until a magnet link's metadata has been saved as a .torrent file. */
-  hasMetainfo: boolean;
-  /** The state when the torrent was added or last stopped. */
-  last: { readonly holding: TorrentHolding; readonly pieces: PieceMap };
-}
-
-interface Saved {
-  settings: SeedboxSettings;
-  readonly entries: Record<string, Entry>;
-  /** The version of each watched file that was tried, by path. It keeps removed torrents from returning. */
-  readonly watched: Record<string, string>;
+/** Facts about a running torrent, as of the last tick. */
+interface Observed {
+  received: { readonly bytes: number; readonly atMs: number };
+  sent: { readonly bytes: number; readonly atMs: number };
+  logged: readonly string[];
+  /** The `FileStat.identity` of the content's file or folder when its check began. */
+  identity: string | undefined;
 }
 
 const TICK_MS = 1_000;
-const MAX_SAVED_BYTES = 100_000_000;
-const idle = { downloadRate: 0, uploadRate: 0, peers: 0 };
+/** Number of ticks between attempts to continue the torrents that wait for files or for a lock. */
+const RETRY_TICKS = 5;
+const PARALLEL_STARTS = 4;
 
 export class Seedbox {
   readonly #host: Host;
   readonly #node: Node;
   readonly #options: SeedboxOptions;
-  readonly #saved: Saved;
-  /** Orders the changes of each torrent, and the writes of the list. */
+  readonly #saved: SavedList;
+  /** Orders the changes of each torrent. */
   readonly #queue = new KeyedQueue();
-  readonly #lastReceived = new WeakMap<Torrent, { bytes: number; atMs: number }>();
+  readonly #observed = new WeakMap<Torrent, Observed>();
+  /** The reasons why saved torrents could not start. */
+  readonly #failures = new WeakMap<Entry, string>();
   readonly #end = new AbortController();
   /** The versions of the watched files at the previous tick. */
   #seen = new Map<string, string>();
-  #ticking: Promise<void> | undefined;
+  #background: Promise<unknown> | undefined;
 
-  /** Continues the saved torrents. Rejects with HostError, for example if the port is taken. */
+  /** Starts the saved torrents in the background. Rejects with HostError, for example if the port is taken. */
   static async open(host: Host, options: SeedboxOptions): Promise<Seedbox> {
-    const path = `${options.directory}/list.json`;
-    const saved: Saved = (await host.files.stat(path))
-      ? JSON.parse(new TextDecoder().decode(await host.files.read(path, MAX_SAVED_BYTES)))
-      : { settings: SeedboxSettings.parse({ folder: options.defaultFolder }), entries: {}, watched: {} };
+    const saved = new SavedList(host, options.directory, options.defaultFolder);
+    await saved.load(options.onError);
     const node = await createNode(
       { host },
       { ...options.network, ...rateLimitsOf(saved.settings), dataDirectory: options.directory },
     );
     const seedbox = new Seedbox(host, node, options, saved);
-    for (const entry of Object.values(saved.entries)) await seedbox.#apply(entry).catch(seedbox.#report);
-    seedbox.#ticking = seedbox.#run();
+    seedbox.#background = Promise.all([seedbox.#startAll(), seedbox.#run()]);
     return seedbox;
   }
 
-  private constructor(host: Host, node: Node, options: SeedboxOptions, saved: Saved) {
+  private constructor(host: Host, node: Node, options: SeedboxOptions, saved: SavedList) {
     this.#host = host;
     this.#node = node;
     this.#options = options;
@@ -126,187 +115,317 @@ export class Seedbox {
       await refuseOnFailure(() => this.#host.files.makeDirectory(path));
     this.#saved.settings = { ...settings, folder, watchFolder };
     this.#node.setLimits(rateLimitsOf(settings));
-    await this.#save();
+    await this.#saved.saveSettings();
     return this.settings;
   }
 
   /** Oldest first. */
   list(): DownloadView[] {
-    return Object.keys(this.#saved.entries).map((infoHash) => this.view(infoHash));
+    return [...this.#saved.entries.keys()].map((infoHash) => this.view(infoHash));
   }
 
   /** Returns undefined for an unknown torrent. */
   modeOf(infoHash: string): Entry['mode'] | undefined {
-    return this.#saved.entries[infoHash]?.mode;
+    return this.#saved.entries.get(infoHash)?.mode;
   }
 
-  /** Returns undefined for a stopped or unknown torrent. */
+  /** Returns undefined for a torrent that is unknown, stopped or not yet started. */
   running(infoHash: string): Torrent | undefined {
     return this.#node.torrents.get(infoHash);
   }
 
   view(infoHash: string): DownloadView {
-    const { magnet, contentRoot, settings, last } = this.#entry(infoHash);
+    const entry = this.#entry(infoHash);
+    const { magnet, settings, last } = entry;
     const torrent = this.running(infoHash);
-    const holding = torrent ? holdingOf(torrent) : last.holding;
-    const isWaiting = holding.state === 'metadata' || holding.state === 'downloading';
-    const received = isWaiting && torrent && this.#lastReceived.get(torrent);
+    const status = torrent?.status();
+    const holding = status ? views.holdingOf(status) : last.holding;
+    const view = { ...holding, magnet, path: views.pathOf(entry, holding), settings };
+    if (status === undefined) {
+      const message = this.#failures.get(entry);
+      return settings.stopped ? view : { ...view, state: message ? 'error' : 'checking', message };
+    }
+    const { received, sent } = this.#observed.get(torrent!) ?? {};
+    const quietMs = (seen: typeof sent, bytes: number) =>
+      seen?.bytes === bytes ? this.#host.clock.now() - seen.atMs : 0;
+    const stalledMs = Math.round(quietMs(received, holding.downloadedBytes));
+    const warnings = views.warningsOf(status);
     return {
-      ...holding,
-      magnet,
-      path: holding.lengthBytes === 0 ? contentRoot : `${contentRoot}/${holding.name}`,
-      settings,
-      ...(received && { stalledMs: Math.round(this.#host.clock.now() - received.atMs) }),
+      ...view,
+      ...views.problemOf(entry, status),
+      ...(warnings.length > 0 && { warnings }),
+      ...((holding.state === 'metadata' || holding.state === 'downloading') && { stalledMs }),
+      ...((stalledMs > views.QUIET_MS || holding.state === 'seeding') && { downloadRate: 0 }),
+      ...(quietMs(sent, holding.uploadedBytes) > views.QUIET_MS && { uploadRate: 0 }),
+    };
+  }
+
+  async detail(infoHash: string): Promise<DownloadDetail> {
+    // A torrent whose metadata is unusable has no files to show, and its view has the reason.
+    const info = await this.#infoOnDisk(this.#entry(infoHash)).catch(() => undefined);
+    const torrent = this.running(infoHash);
+    const { trackers = [], webSeeds = [] } = torrent?.status() ?? {};
+    return {
+      files: info ? views.filesOf(info, torrent ?? this.pieces(infoHash)) : [],
+      peers: torrent ? views.peersOf(torrent) : [],
+      trackers: [...trackers],
+      webSeeds: [...webSeeds],
     };
   }
 
   pieces(infoHash: string): PieceMap {
     const torrent = this.running(infoHash);
-    return torrent ? piecesOf(torrent) : this.#entry(infoHash).last.pieces;
+    return torrent ? views.piecesOf(torrent) : this.#entry(infoHash).last.pieces;
   }
 
   /** Resolves with undefined unless the seedbox has all selected files. */
   async content(infoHash: string): Promise<StoredContent | undefined> {
-    const { contentRoot, magnet } = this.#entry(infoHash);
+    const entry = this.#entry(infoHash);
     const { state, haveBytes, lengthBytes } = this.view(infoHash);
     if ((state !== 'seeding' && state !== 'stopped') || haveBytes < (lengthBytes || 1)) return undefined;
-    const info =
-      this.running(infoHash)?.info ??
-      (await fitToDisk(this.#host, contentRoot, (await this.#metainfo(infoHash)).info));
-    return { contentRoot, info: selectFiles(info, filterOf(parseMagnet(magnet).selection)).info };
+    const info = await this.#infoOnDisk(entry);
+    return info && { contentRoot: entry.contentRoot, info };
   }
 
-  /** `folder` receives a download. With `copies`, it also receives a copy of a single file to share. */
+  /**
+   * `folder` receives a download. With `copies`, it also receives a copy of a single file to share. A known torrent
+   * gains what is new in `source`: metadata, trackers, web seeds, peers, selected files, or the content that it lacks.
+   */
   add(source: ResolvedSource, { folder = this.settings.folder, copies = false } = {}): Promise<DownloadView> {
-    const { infoHash, name, magnet, lengthBytes, metainfo } = source;
+    const { infoHash, name } = source;
     const add = async () => {
-      if (this.modeOf(infoHash) !== undefined) {
-        throw new ProblemError({ code: 'torrent-exists', detail: `The seedbox already has ${name}.` });
-      }
-      let contentRoot = source.contentRoot ?? folder;
-      if (copies) {
+      const known = this.#saved.entries.get(infoHash);
+      const old = known && { ...known, metainfo: await this.#saved.metainfo(known).catch(() => undefined) };
+      const { magnet, metainfo, hasNews, hasMoreFiles } = mergeSources(old, source);
+      let contentRoot = known && (await this.content(infoHash)) ? undefined : source.contentRoot;
+      if (known && !hasNews && contentRoot === undefined) return this.view(infoHash);
+      if (copies && contentRoot !== undefined) {
         const isTaken = await this.#host.files.stat(`${folder}/${name}`);
         const target = isTaken ? `${folder}/upload-${this.#host.clock.wallTime().toFixed()}` : folder;
         await copyContent(this.#host, { contentRoot, info: metainfo!.info }, target);
         contentRoot = target;
       }
-      if (metainfo)
-        await this.#host.files.writeAtomic(this.#metainfoPath(infoHash), encodeMetainfo(metainfo));
-      const totals = { haveBytes: 0, downloadedBytes: 0, uploadedBytes: 0, wastedBytes: 0 };
-      const entry: Entry = {
-        infoHash,
-        magnet,
-        contentRoot,
-        mode: source.contentRoot === undefined ? 'download' : 'seed',
-        settings: DownloadSettings.parse({}),
-        hasMetainfo: metainfo !== undefined,
-        last: {
-          holding: { infoHash, name, lengthBytes, state: 'stopped', ...totals, ...idle },
-          pieces: encodePieceMap(metainfo?.info.pieceCount ?? 0, () => false),
-        },
-      };
-      await this.#apply(entry);
-      this.#saved.entries[infoHash] = entry;
-      await this.#save();
-      return this.view(infoHash);
+      const entry = known ?? this.#newEntry(source, folder);
+      await this.#stop(entry);
+      if (metainfo) await this.#saved.saveMetainfo(entry, metainfo);
+      entry.magnet = magnet;
+      entry.contentRoot = contentRoot ?? entry.contentRoot;
+      entry.isFinished = contentRoot !== undefined || (entry.isFinished && !hasMoreFiles);
+      return this.#commit(entry);
     };
     return this.#queue.run(infoHash, () => refuseOnFailure(add));
   }
 
   /** Also retries a torrent that has failed. */
   set(infoHash: string, settings: DownloadSettings): Promise<DownloadView> {
-    return this.#queue.run(infoHash, async () => {
-      const entry = this.#entry(infoHash);
+    return this.#change(infoHash, (entry) => {
       // A torrent that is resumed beyond its ratio would stop again at once, so it loses that limit.
       const isBeyond =
         entry.settings.stopped && !settings.stopped && this.#hasReached(entry.last.holding, settings);
       entry.settings = isBeyond ? { ...settings, ratio: 0 } : settings;
-      await refuseOnFailure(() => this.#apply(entry));
-      await this.#save();
-      return this.view(infoHash);
+      return this.#commit(entry);
+    });
+  }
+
+  /** Starts a torrent again. The permission to overwrite ends when the torrent next stops. */
+  retry(infoHash: string, { folder, allow }: DownloadRetry): Promise<DownloadView> {
+    return this.#change(infoHash, async (entry) => {
+      const contentRoot = folder === undefined ? entry.contentRoot : absolutePath(folder);
+      await this.#stop(entry);
+      entry.contentRoot = contentRoot;
+      entry.isFinished &&= allow === undefined;
+      entry.settings = { ...entry.settings, stopped: false };
+      return this.#commit(entry, allow === 'overwrite');
     });
   }
 
   /** The content stays on disk. */
   remove(infoHash: string): Promise<void> {
-    return this.#queue.run(infoHash, async () => {
-      this.#entry(infoHash);
-      delete this.#saved.entries[infoHash];
-      await this.#save();
+    return this.#change(infoHash, async () => {
+      await this.#saved.delete(infoHash);
       const torrent = this.running(infoHash);
       if (torrent !== undefined) await this.#node.remove(torrent);
-      await this.#host.files.remove(this.#stateDirectory(infoHash));
+      await this.#host.files.remove(this.#saved.folderOf(infoHash));
     });
   }
 
   async close(): Promise<void> {
     this.#end.abort();
-    await this.#ticking;
+    await this.#background;
+    // A download may have finished since the last tick.
+    await this.#checkAll(false);
     await this.#node.close();
   }
 
   #entry(infoHash: string): Entry {
-    const entry = this.#saved.entries[infoHash];
+    const entry = this.#saved.entries.get(infoHash);
     if (entry !== undefined) return entry;
     throw new ProblemError({ code: 'not-found', detail: `The seedbox has no torrent ${infoHash}.` });
   }
 
-  /** Starts, stops or limits the torrent to match its settings. */
-  async #apply(entry: Entry): Promise<void> {
-    const { infoHash, magnet, contentRoot, mode, settings } = entry;
-    const torrent = this.running(infoHash);
-    if (torrent === undefined) {
-      if (settings.stopped) return;
-      const { peers, selection } = parseMagnet(magnet);
-      const metainfo = entry.hasMetainfo ? await this.#metainfo(infoHash) : undefined;
-      // A .torrent file has no selection, and names a hybrid torrent by its v1 infohash.
-      const isSame = metainfo && selection === undefined && toHex(metainfo.info.infoHash) === infoHash;
-      const source = isSame ? { metainfo, peers } : { magnet };
-      await this.#node.add({
-        ...source,
-        contentRoot,
-        mode,
-        stateDirectory: this.#stateDirectory(infoHash),
-        ...rateLimitsOf(settings),
-      });
-    } else if (settings.stopped) {
-      // An interrupted check has not counted all pieces, so the previous figures are better.
-      const isChecking = torrent.status().state === 'checking';
-      await torrent.stop();
-      if (!isChecking)
-        entry.last = {
-          holding: { ...holdingOf(torrent), ...idle, state: 'stopped' },
-          pieces: piecesOf(torrent),
-        };
-      await this.#saveMetainfo(entry, torrent).finally(() => this.#node.remove(torrent, { keepState: true }));
-    } else {
-      torrent.setLimits(rateLimitsOf(settings));
+  #newEntry(source: ResolvedSource, folder: string): Entry {
+    const { infoHash, name, magnet, lengthBytes, metainfo, contentRoot } = source;
+    const totals = { haveBytes: 0, downloadedBytes: 0, uploadedBytes: 0, wastedBytes: 0 };
+    return {
+      infoHash,
+      position: this.#saved.nextPosition++,
+      magnet,
+      contentRoot: folder,
+      mode: contentRoot === undefined ? 'download' : 'seed',
+      isFinished: false,
+      settings: DownloadSettings.parse({}),
+      hasMetainfo: false,
+      last: {
+        holding: { infoHash, name, lengthBytes, state: 'stopped', ...totals, ...views.idle },
+        pieces: encodePieceMap(metainfo?.info.pieceCount ?? 0, () => false),
+      },
+    };
+  }
+
+  /** Runs `work` after the earlier changes of the torrent. */
+  #change<T>(infoHash: string, work: (entry: Entry) => Promise<T>): Promise<T> {
+    return this.#queue.run(infoHash, () => refuseOnFailure(() => work(this.#entry(infoHash))));
+  }
+
+  /** Starts, stops or limits the torrent to match its entry, and saves the entry. */
+  async #commit(entry: Entry, overwrite = false): Promise<DownloadView> {
+    const torrent = this.running(entry.infoHash);
+    if (entry.settings.stopped) await this.#stop(entry);
+    else if (torrent === undefined) await this.#start(entry, overwrite);
+    else {
+      torrent.setLimits(rateLimitsOf(entry.settings));
       torrent.resume();
     }
+    await this.#saved.save(entry);
+    return this.view(entry.infoHash);
+  }
+
+  async #start(entry: Entry, overwrite = false): Promise<Torrent> {
+    const { infoHash, magnet, contentRoot } = entry;
+    try {
+      const { peers, selection } = parseMagnet(magnet);
+      const metainfo = await this.#saved.metainfo(entry);
+      const identity = await this.#identityOf(entry);
+      // A .torrent file has no selection, and names a hybrid torrent by its v1 infohash.
+      const isSame = metainfo && selection === undefined && toHex(metainfo.info.infoHash) === infoHash;
+      const torrent = await this.#node.add({
+        ...(isSame ? { metainfo, peers } : { magnet }),
+        contentRoot,
+        mode: entry.isFinished ? 'seed' : 'download',
+        overwrite,
+        stateDirectory: this.#saved.folderOf(infoHash),
+        ...rateLimitsOf(entry.settings),
+      });
+      const none = { bytes: 0, atMs: this.#host.clock.now() };
+      this.#observed.set(torrent, { received: none, sent: none, logged: [], identity });
+      this.#failures.delete(entry);
+      return torrent;
+    } catch (error) {
+      const { message } = error as Error;
+      this.#failures.set(entry, `Skep cannot start it: ${message}. Add its .torrent file again.`);
+      throw error;
+    }
+  }
+
+  async #stop(entry: Entry): Promise<void> {
+    const torrent = this.running(entry.infoHash);
+    if (torrent === undefined) return;
+    const { state } = torrent.status();
+    await torrent.stop();
+    entry.isFinished ||= state === 'seeding';
+    // An interrupted check has not counted all pieces, so the previous figures are better.
+    if (state !== 'checking') await this.#remember(entry, torrent).catch(this.#report);
+    await this.#node.remove(torrent, { keepState: true });
+  }
+
+  /** Keeps the figures and the metadata that describe the torrent while it does not run. */
+  async #remember(entry: Entry, torrent: Torrent): Promise<void> {
+    const { info } = torrent;
+    const holding = { ...views.holdingOf(torrent.status()), ...views.idle, state: 'stopped' as const };
+    entry.last = { holding, pieces: views.piecesOf(torrent) };
+    if (entry.hasMetainfo || info === undefined) return;
+    const { trackers, webSeeds } = parseMagnet(entry.magnet);
+    const tiers = trackers.map((url) => [url]);
+    await this.#saved.saveMetainfo(entry, { info, trackers: tiers, webSeeds, nodes: [] });
+  }
+
+  /** Starts a few torrents at a time, so that the API stays responsive. Unfinished downloads come first. */
+  async #startAll(): Promise<void> {
+    const entries = [...this.#saved.entries.values()].sort((a, b) => +a.isFinished - +b.isFinished);
+    await forEachLimit(entries, PARALLEL_STARTS, async (entry) => {
+      const { infoHash } = entry;
+      const torrent = await this.#queue.run(infoHash, () => {
+        const isWanted = this.#saved.entries.get(infoHash) === entry && !entry.settings.stopped;
+        if (!isWanted || this.#end.signal.aborted || this.running(infoHash)) return undefined;
+        return this.#start(entry).catch(this.#report);
+      });
+      if (!torrent) return;
+      // A long hash check must not hold up the other torrents.
+      const late = Promise.withResolvers<void>();
+      const timer = this.#host.clock.setTimer(TICK_MS, late.resolve);
+      const checked = torrent.waitFor(({ state }) => state !== 'checking');
+      await Promise.race([checked, late.promise]).catch(() => undefined);
+      timer.cancel();
+    });
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#end;
-    while (!signal.aborted) {
-      for (const torrent of [...this.#node.torrents.values()]) this.#check(torrent);
+    for (let tick = 1; !signal.aborted; tick++) {
+      await this.#checkAll(tick % RETRY_TICKS === 0);
       await this.#watch().catch(this.#report);
       await sleep(this.#host.clock, TICK_MS, signal).catch(() => undefined);
     }
   }
 
-  /** Notes a torrent's progress, and stops it at its ratio. */
-  #check(torrent: Torrent): void {
-    const holding = holdingOf(torrent);
-    const { infoHash, downloadedBytes: bytes } = holding;
-    if (this.#lastReceived.get(torrent)?.bytes !== bytes || holding.state === 'checking')
-      this.#lastReceived.set(torrent, { bytes, atMs: this.#host.clock.now() });
-    const entry = this.#saved.entries[infoHash];
+  async #checkAll(mayRetry: boolean): Promise<void> {
+    for (const entry of this.#saved.entries.values()) await this.#check(entry, mayRetry).catch(this.#report);
+  }
+
+  /** Notes a torrent's progress, logs its new problems, continues it if it waits, and stops it at its ratio. */
+  async #check(entry: Entry, mayRetry: boolean): Promise<void> {
+    const { infoHash } = entry;
+    const torrent = this.running(infoHash);
+    const seen = torrent && this.#observed.get(torrent);
+    if (torrent === undefined || seen === undefined) return;
+    const status = torrent.status();
+    const { state, error, downloadedBytes, uploadedBytes } = status;
+    const atMs = this.#host.clock.now();
+    if (seen.received.bytes !== downloadedBytes || state === 'checking')
+      seen.received = { bytes: downloadedBytes, atMs };
+    if (seen.sent.bytes !== uploadedBytes) seen.sent = { bytes: uploadedBytes, atMs };
+    if (state === 'checking') return;
+
+    const problems = [views.problemOf(entry, status).message ?? [], views.warningsOf(status)].flat();
+    // Torrents and trackers choose parts of the text, which must not start a new line of the log.
+    for (const text of problems.filter((each) => !seen.logged.includes(each)))
+      this.#options.onError(`${status.name ?? infoHash}: ${text}`.replace(/\p{Cc}/gu, ' '));
+    seen.logged = problems;
+
+    if (state === 'seeding' && !entry.isFinished)
+      await this.#queue.run(infoHash, async () => {
+        if (this.running(infoHash) !== torrent) return;
+        entry.isFinished = true;
+        await this.#remember(entry, torrent);
+        await this.#saved.save(entry);
+      });
     if (
-      entry?.settings.stopped === false &&
-      holding.state === 'seeding' &&
-      this.#hasReached(holding, entry.settings)
+      state === 'seeding' &&
+      !entry.settings.stopped &&
+      this.#hasReached(views.holdingOf(status), entry.settings)
     )
       this.set(infoHash, { ...entry.settings, stopped: true }).catch(this.#report);
+    if (!mayRetry || state !== 'error') return;
+    if (error?.code === 'locked') return torrent.resume();
+    // A check may hash all files, so it is repeated only if they have come back or changed.
+    const identity = error?.code === 'content-incomplete' ? await this.#identityOf(entry) : seen.identity;
+    if (identity !== seen.identity) torrent.resume();
+    seen.identity = identity;
+  }
+
+  async #identityOf(entry: Entry): Promise<string | undefined> {
+    return (await this.#host.files.stat(views.pathOf(entry, entry.last.holding)).catch(() => undefined))
+      ?.identity;
   }
 
   #hasReached(
@@ -323,7 +442,9 @@ export class Seedbox {
     const { watchFolder } = this.settings;
     const before = this.#seen;
     this.#seen = new Map();
+    let hasTried = false;
     for (const { name } of watchFolder ? await files.list(watchFolder).catch(() => []) : []) {
+      if (this.#end.signal.aborted) break;
       const path = `${watchFolder}/${name}`;
       const stat = /\.torrent$/i.test(name) ? await files.stat(path).catch(() => undefined) : undefined;
       if (stat?.kind !== 'file') continue;
@@ -337,66 +458,18 @@ export class Seedbox {
         this.#options.onError(`Skipped ${path}: ${(error as Error).message}`);
       }
       this.#saved.watched[path] = version;
-      await this.#save();
+      hasTried = true;
     }
+    if (hasTried) await this.#saved.saveSettings();
   }
 
-  /** A stopped torrent needs its metadata to list its files. A running one has it in its resume state. */
-  async #saveMetainfo(entry: Entry, { info }: Torrent): Promise<void> {
-    if (entry.hasMetainfo || info === undefined) return;
-    const { trackers, webSeeds } = parseMagnet(entry.magnet);
-    await this.#host.files.writeAtomic(
-      this.#metainfoPath(entry.infoHash),
-      encodeMetainfo({ info, trackers: trackers.map((url) => [url]), webSeeds, nodes: [] }),
-    );
-    entry.hasMetainfo = true;
-  }
-
-  async #metainfo(infoHash: string): Promise<Metainfo> {
-    return parseMetainfo(
-      this.#host.compute,
-      await this.#host.files.read(this.#metainfoPath(infoHash), MAX_SAVED_BYTES),
-    );
-  }
-
-  #metainfoPath(infoHash: string): string {
-    return `${this.#stateDirectory(infoHash)}/saved.torrent`;
-  }
-
-  #stateDirectory(infoHash: string): string {
-    return `${this.#options.directory}/torrents/${infoHash}`;
-  }
-
-  #save(): Promise<void> {
-    return this.#queue.run('list', () =>
-      this.#host.files.writeAtomic(
-        `${this.#options.directory}/list.json`,
-        new TextEncoder().encode(JSON.stringify(this.#saved)),
-      ),
-    );
+  /** The selected files, under their names on disk. Resolves with undefined while the metadata is unknown. */
+  async #infoOnDisk(entry: Entry): Promise<TorrentInfo | undefined> {
+    const running = this.running(entry.infoHash)?.info;
+    const saved = running ? undefined : await this.#saved.metainfo(entry);
+    const info = saved ? await fitToDisk(this.#host, entry.contentRoot, saved.info) : running;
+    return info && selectFiles(info, filterOf(parseMagnet(entry.magnet).selection)).info;
   }
 
   readonly #report = (error: Error) => this.#options.onError(`seedbox: ${error.message}`);
-}
-
-function holdingOf(torrent: Torrent): TorrentHolding {
-  const status = torrent.status();
-  return {
-    infoHash: status.infoHash,
-    name: status.name?.slice(0, 1_000),
-    state: status.state,
-    message: status.error?.message,
-    lengthBytes: status.bytes.total,
-    haveBytes: status.bytes.have,
-    downloadRate: status.downloadBytesPerSecond,
-    uploadRate: status.uploadBytesPerSecond,
-    downloadedBytes: status.downloadedBytes,
-    uploadedBytes: status.uploadedBytes,
-    wastedBytes: status.wastedBytes,
-    peers: status.peers.connected,
-  };
-}
-
-function piecesOf({ info, detail }: Torrent): PieceMap {
-  return encodePieceMap(info?.pieceCount ?? 0, (index) => detail.hasPiece(index));
 }

@@ -77,6 +77,42 @@ export function describeTorrent(metainfo: Metainfo) {
   return { infoHash: toHex(infoHash), name, magnet, lengthBytes: sizeOf(metainfo.info) };
 }
 
+type Links = Pick<ResolvedSource, 'magnet' | 'metainfo'>;
+
+/** Combines two sources of one torrent. `hasNews` and `hasMoreFiles` compare the result with `old`. */
+export function mergeSources(old: Links | undefined, added: Links) {
+  if (old === undefined) return { ...added, hasNews: true, hasMoreFiles: false };
+  const [before, given] = [parseMagnet(old.magnet), parseMagnet(added.magnet)];
+  // A link without a selection asks for all files.
+  const selection = before.selection && given.selection && union(before.selection, given.selection);
+  const link = {
+    ...given,
+    ...before,
+    selection,
+    trackers: union(before.trackers, given.trackers),
+    webSeeds: union(before.webSeeds, given.webSeeds),
+    peers: union(before.peers, given.peers),
+  };
+  const magnet = formatMagnet(link);
+  const first = old.metainfo ?? added.metainfo;
+  const inTiers = new Set(first?.trackers.flat());
+  const metainfo = first && {
+    ...first,
+    trackers: [...first.trackers, ...link.trackers.filter((url) => !inTiers.has(url)).map((url) => [url])],
+    webSeeds: union(first.webSeeds, [...(added.metainfo?.webSeeds ?? []), ...link.webSeeds]),
+  };
+  // A magnet link leaves out some web seeds, so it does not show all news.
+  const hasNews =
+    magnet !== old.magnet ||
+    first !== old.metainfo ||
+    metainfo?.webSeeds.length !== (first && (first.webSeeds?.length ?? 0));
+  return { magnet, metainfo, hasNews, hasMoreFiles: selection?.length !== before.selection?.length };
+}
+
+function union<T>(first: readonly T[] = [], second: readonly T[] = []): T[] {
+  return [...new Map([...first, ...second].map((item) => [JSON.stringify(item), item])).values()];
+}
+
 export function readMetainfo(host: Host, bytes: Uint8Array): Metainfo {
   try {
     return parseMetainfo(host.compute, bytes, { maxFiles: MAX_FILES });
@@ -90,7 +126,9 @@ export function readMetainfo(host: Host, bytes: Uint8Array): Metainfo {
 export function absolutePath(path: string): string {
   if (path.startsWith('/') && !/\0|\/\.\.?(\/|$)/.test(path))
     return `/${path.split('/').filter(Boolean).join('/')}`;
-  throw badRequest(`${path} is not a plain absolute path. Start it with '/', and leave out '.' and '..'.`);
+  throw badRequest(
+    `${path} is not a plain absolute path. Start it with '/' or '~/', and leave out '.' and '..'.`,
+  );
 }
 
 /** Converts failures that the caller can correct, such as a missing file or a full disk, to ProblemError. */

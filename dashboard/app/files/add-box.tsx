@@ -91,9 +91,9 @@ export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknow
 function sourceOfText(text: string): TorrentSource {
   if (/^magnet:/i.test(text)) return { kind: 'magnet', magnet: text };
   if (/^[0-9a-f]{40}$/i.test(text)) return { kind: 'magnet', magnet: `magnet:?xt=urn:btih:${text}` };
-  if (text.startsWith('/')) return { kind: 'path', path: text };
+  if (/^~?\//.test(text)) return { kind: 'path', path: text };
   throw new Error(
-    'Enter a magnet link, or a path that starts with /. For a web address, download the .torrent file first.',
+    'Enter a magnet link, or a path that starts with / or ~/. For a web address, download the .torrent file first.',
   );
 }
 

@@ -6,6 +6,7 @@ import { usePoll } from '../shell/hooks.ts';
 import { amend, route } from '../shell/route.ts';
 import { api, isAdmin } from '../shell/session.ts';
 import { AddBox } from './add-box.tsx';
+import { Detail, Remedies } from './download-detail.tsx';
 import { PieceBars } from './piece-bars.tsx';
 import {
   FilesLayout,
@@ -17,6 +18,8 @@ import {
 } from './torrent-list.tsx';
 
 const MIN_STALLED_MS = 20_000;
+/** The table of trackers shows the rest. */
+const MAX_WARNINGS = 3;
 
 export function OwnFiles() {
   const { value: downloads, error, refresh } = usePoll('', () => api.listDownloads({}), 1_000);
@@ -30,7 +33,7 @@ export function OwnFiles() {
 
   return (
     <FilesLayout
-      rows={downloads?.map(rowOf) ?? []}
+      rows={downloads?.map(rowOf).reverse() ?? []}
       selected={download?.infoHash}
       emptyText={
         downloads
@@ -51,8 +54,7 @@ export function OwnFiles() {
 }
 
 /** Another program has changed or deleted the files of a complete torrent. */
-const isDamaged = ({ state, haveBytes, lengthBytes }: DownloadView) =>
-  state === 'seeding' && haveBytes < lengthBytes;
+const isDamaged = ({ remedy }: DownloadView) => remedy === 'download';
 
 function rowOf(download: DownloadView): TorrentRow {
   const { infoHash, name = infoHash, haveBytes, lengthBytes, downloadRate, peers, stalledMs = 0 } = download;
@@ -68,14 +70,15 @@ function rowOf(download: DownloadView): TorrentRow {
     checking: 'checks the files',
     downloading: timeLeft,
     seeding: 'complete, sharing',
+    stopped: 'stopped',
+    error: isDamaged(download) ? 'waits for its files' : 'error',
   };
   return {
     ...{ ...download, name, share },
     progress: `${formatShare(share)}, ${countOf(peers, 'peer')}`,
     group: state === 'stopped' || state === 'error' ? 'stopped' : state === 'seeding' ? 'complete' : 'active',
-    state:
-      state === 'stopped' || state === 'error' ? state : isStalled ? stalledWords(stalledMs) : words[state],
-    hasProblem: state === 'error' || isStalled,
+    state: `${isStalled ? stalledWords(stalledMs) : words[state]}${download.warnings ? ', has a warning' : ''}`,
+    hasProblem: state === 'error' || isStalled || download.warnings !== undefined,
   };
 }
 
@@ -148,7 +151,7 @@ function Selected({ download, refresh }: { download: DownloadView; refresh: () =
     api.setDownloadSettings({ params, body: { ...settings, ...changes } }).then(refresh);
   const limit = (values: Values) =>
     change({ ...limitsOf(values), ratio: values.text('ratio') === '' ? undefined : values.number('ratio') });
-  const stopped = state !== 'stopped' && state !== 'error';
+  const stopped = state !== 'stopped';
   const limitDialog = (
     <Dialog title={`Limit ${name}`} confirm="Apply" onConfirm={limit}>
       <LimitFields limits={settings} />
@@ -198,14 +201,13 @@ function Selected({ download, refresh }: { download: DownloadView; refresh: () =
         )}
         <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>
       </div>
-      <Problem
-        text={
-          isDamaged(download)
-            ? 'The files have changed on disk. Restore them, or stop and resume the torrent to check them again.'
-            : message
-        }
-      />
+      <Problem text={message} />
+      {isAdmin.value && (state === 'error' || download.remedy) && <Remedies {...{ download, refresh }} />}
+      {download.warnings?.slice(0, MAX_WARNINGS).map((text) => (
+        <Problem key={text} {...{ text }} />
+      ))}
       {pieces && pieces.pieceCount > 0 && <PieceBars rows={[pieces]} label="The pieces that are on disk" />}
+      <Detail {...{ infoHash }} />
     </figure>
   );
 }

@@ -16,6 +16,9 @@ const groups = {
   stopped: 'Stopped',
 } as const;
 
+/** Drawing thousands of rows every second would freeze the page. */
+const MAX_ROWS = 50;
+
 export interface TorrentRow {
   readonly infoHash: string;
   readonly name: string;
@@ -48,6 +51,8 @@ interface FilesProps {
 export function FilesLayout({ rows, selected, header, aside, emptyText, children }: FilesProps) {
   const [shown, setShown] = useState('all');
   const rowsIn = (wanted: string) => rows.filter(({ group }) => wanted === 'all' || group === wanted);
+  const [search, setSearch] = useState('');
+  const found = rowsIn(shown).filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
   return (
     <div class="split">
       <nav class="list groups" aria-label="Which files">
@@ -61,11 +66,22 @@ export function FilesLayout({ rows, selected, header, aside, emptyText, children
       <section class="result" id="stage" tabIndex={-1} aria-label="Files">
         <h1>Files</h1>
         {header}
+        {(rows.length > MAX_ROWS || search !== '') && (
+          <p class="hint">
+            <input
+              type="search"
+              aria-label="Filter by name"
+              placeholder="Filter by name"
+              onInput={(event) => setSearch(event.currentTarget.value)}
+            />{' '}
+            {found.length > MAX_ROWS && `The list shows the first ${MAX_ROWS} of ${found.length}.`}
+          </p>
+        )}
         {rows.length === 0 ? (
           <p class="hint">{emptyText}</p>
         ) : (
           <Table look="torrents" heads={['Name', 'Progress', 'State', 'Size', 'Receives', 'Sends', 'Ratio']}>
-            {rowsIn(shown).map((row) => (
+            {found.slice(0, MAX_ROWS).map((row) => (
               <tr
                 key={row.infoHash}
                 class={row.infoHash === selected ? 'lit' : ''}
@@ -82,8 +98,8 @@ export function FilesLayout({ rows, selected, header, aside, emptyText, children
                 </td>
                 <td class={row.hasProblem ? 'in-dead' : ''}>{row.state}</td>
                 <td>{row.lengthBytes > 0 ? formatBytes(row.lengthBytes) : '–'}</td>
-                <td>{row.downloadRate >= 1 ? formatRate(row.downloadRate) : '–'}</td>
-                <td>{row.uploadRate >= 1 ? formatRate(row.uploadRate) : '–'}</td>
+                <td>{formatRate(row.downloadRate)}</td>
+                <td>{formatRate(row.uploadRate)}</td>
                 <td>{(row.uploadedBytes / (row.lengthBytes || Infinity)).toFixed(2)}</td>
               </tr>
             ))}

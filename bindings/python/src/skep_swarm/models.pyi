@@ -615,6 +615,14 @@ class Download(TypedDict):
     """
     magnet: str
     settings: DownloadSettings
+    remedy: NotRequired[Literal['download', 'overwrite']]
+    """
+    The value of `allow` with which a retry overcomes the problem in `message`.
+    """
+    warnings: NotRequired[list[str]]
+    """
+    Problems that do not stop the torrent, such as a tracker’s refusal.
+    """
     stalledMs: NotRequired[float]
     """
     How long an unfinished download has received nothing.
