@@ -15,7 +15,14 @@ const RECOVERY_MS = 10_000;
 /** The fixture is rebuilt after this many successful writes, so that it stays small and usable. */
 const MAX_WRITES = 50;
 /** Besides deletions, these operations can keep others from succeeding. */
-const harmful: readonly EndpointName[] = ['killNode', 'injectFault', 'addTorrent', 'importTorrent', 'report'];
+const harmful: readonly EndpointName[] = [
+  'retryDownload',
+  'killNode',
+  'injectFault',
+  'addTorrent',
+  'importTorrent',
+  'report',
+];
 const seedboxPaths = /^\/v1\/(downloads|seedbox|files)/;
 const routes = (Object.entries(endpoints) as [EndpointName, Endpoint][]).map(([name, endpoint]) => ({
   ...endpoint,
