@@ -1,4 +1,4 @@
-"""Adds a peer that a partition cuts off from the swarm, then ends the partition and lets it catch up."""
+"""Cuts a peer off from the swarm, then ends the partition and lets the peer catch up."""
 
 import os
 import tempfile
@@ -7,18 +7,16 @@ from pathlib import Path
 
 from skep_swarm import Cluster, SkepTimeout
 
-with tempfile.TemporaryDirectory() as scratch, Cluster.start(bootstrap=1, peers=2) as cluster:
+with tempfile.TemporaryDirectory() as scratch, Cluster.start(bootstrap=1, peers=3) as cluster:
     file = Path(scratch, "honey.bin")
     file.write_bytes(os.urandom(2_000_000))
-    torrent = cluster.share(file)
-    cluster.wait_for_downloads(torrent)
 
-    # The new peer can still reach the control API, so it reports its progress.
-    late = cluster.add_node()["slot"]
-    partition = cluster.inject({"kind": "partition", "nodes": late, "from": "peer", "for": "10m"})
-    cluster.wait_for("node-serving", slot=late)
+    # The peer can still reach the control API, so it reports its progress.
+    partition = cluster.inject({"kind": "partition", "nodes": "peer-3", "from": ["peer-1", "peer-2"], "for": "10m"})
+    torrent = cluster.share(file)
+    cluster.wait_for_downloads(torrent, ["peer-2"])
     with suppress(SkepTimeout):
-        cluster.wait_for_downloads(torrent, [late], timeout=2)
+        cluster.wait_for_downloads(torrent, ["peer-3"], timeout=2)
     print("During the partition:", cluster.progress(torrent))
 
     cluster.end_fault(partition)
