@@ -32,7 +32,7 @@ interface ControlComponents {
 }
 
 export const CONTROL_ADDRESS = '10.0.0.1';
-const ADMIN_ADDRESS = '10.0.0.2';
+export const ADMIN_ADDRESS = '10.0.0.2';
 const SECOND_ADDRESS = '10.0.0.3';
 const PORT = 7700;
 const ADMIN_TOKEN = 'admin-token-of-the-simulation';

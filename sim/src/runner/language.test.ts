@@ -344,3 +344,13 @@ it('an index that has lost its files has no healing time, although its nodes ser
   expect(record.metrics).toHaveProperty('healingTime');
   expect(record.metrics).not.toHaveProperty('indexHealingTime');
 });
+
+it('does not lose the requests with which the run itself watches a lossy cluster', slow, async () => {
+  const fields = {
+    network: { latency: '20ms', lossRate: '30%' },
+    expect: { invariants: true },
+    for: '2m',
+    limit: '5m',
+  };
+  expect((await run(fields)).verdict).toBe('passed');
+});

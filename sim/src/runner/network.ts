@@ -1,5 +1,6 @@
 /** Converts a scenario's network conditions to simulator options. */
 import { type FaultNode, latencyBetweenMs, linkOf, type NetworkSpec, type Role } from '@skep/contract';
+import { ADMIN_ADDRESS } from '../cluster/control-plane.ts';
 import type { FleetOptions } from '../cluster/index.ts';
 import type { FabricOptions } from '../host/index.ts';
 
@@ -17,7 +18,8 @@ export function networkOptions(
     latencyMs:
       typeof latencyMs === 'number' ? Math.max(MIN_LATENCY_MS, latencyMs) : latencyByPair(spec, nodeAt),
     ...(jitterMs === undefined ? {} : { jitterMs }),
-    ...(lossRate === undefined ? {} : { lossRate }),
+    // The run watches the cluster from outside the scenario's network, as it does on the other runners.
+    ...(lossRate === undefined ? {} : { lossRate, losslessAddress: ADMIN_ADDRESS }),
   };
 }
 

@@ -28,6 +28,8 @@ export interface PathOptions {
   readonly jitterMs?: number;
   /** Fraction of packets lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmission. */
   readonly lossRate?: number;
+  /** The streams of the machine at this address lose nothing. */
+  readonly losslessAddress?: string;
   /** Fraction of datagrams lost in addition to `lossRate`. */
   readonly udpLossRate?: number;
   /** Fraction of datagrams that arrive twice. */
@@ -118,7 +120,8 @@ export class Paths {
 
   /** Loss rate for streams. Excludes cuts and `udpLossRate`. */
   lossRate(from: PathEnd, to: PathEnd): number {
-    return from === to ? 0 : (this.#options.lossRate ?? 0);
+    const { lossRate = 0, losslessAddress } = this.#options;
+    return from === to || from.address === losslessAddress || to.address === losslessAddress ? 0 : lossRate;
   }
 
   /** Decides at random whether to drop a datagram. Always true on a cut path. */
