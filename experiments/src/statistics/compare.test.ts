@@ -49,7 +49,9 @@ test('a chosen metric that is unfinished on both sides prevents a pass', () => {
 });
 
 test('a new failure is a regression even in a single run', () => {
-  expect(compared([madeUpRun(30)], [madeUpRun(30, { verdict: 'failed' })]).verdict).toBe('failed');
+  const { verdict, sentence } = compared([madeUpRun(30)], [madeUpRun(30, { verdict: 'failed' })]);
+  expect(verdict).toBe('failed');
+  expect(sentence).toMatch(/^Regression: runs of .* fail only in B\.$/);
 });
 
 test('equal systems rarely raise an alarm, although every metric is noisy', () => {

@@ -157,7 +157,8 @@ function conclude(
   if (newFailures.length > 0) {
     return {
       verdict: 'failed',
-      sentence: `Regression: runs of ${newFailures.join('; ')} fail only in B. ${tally}`,
+      // The tally counts only metrics, so its "0 worse" would seem to contradict the verdict.
+      sentence: `Regression: runs of ${newFailures.join('; ')} fail only in B.${by.worse ? ` ${tally}` : ''}`,
     };
   }
   if (by.worse) return { verdict: 'failed', sentence: `Regression. ${tally}` };
