@@ -41,6 +41,7 @@ export async function listFolder(
   const unreadable: string[] = [];
   const others: string[] = [];
   const padding: string[] = [];
+  const empty: string[] = [];
   const found: {
     path: string;
     kind: 'file' | 'link';
@@ -68,6 +69,8 @@ export async function listFolder(
     if (kind !== 'directory' && select?.(path.slice(name.length + 1)) === false) continue;
     if (kind === 'directory') {
       const entries = await unlessUnreadable(path, () => host.files.list(diskPathOf(path)));
+      if (entries?.length === 0 && path !== name && select?.(path.slice(name.length + 1)) !== false)
+        empty.push(path);
       // Push in reverse, so that the stack pops the entries in order.
       for (const entry of entries?.toReversed() ?? [])
         pending.push({ path: `${path}/${entry.name}`, kind: entry.kind });
@@ -104,6 +107,7 @@ export async function listFolder(
     ...warningOf('Files and folders without read permission', unreadable.sort()),
     ...warningOf('Sockets, pipes and devices', others),
     ...warningOf('Files with names that clients treat as padding', padding),
+    ...warningOf('Empty folders', empty),
   ];
   return { files, links, warnings };
 }
