@@ -81,7 +81,7 @@ export const DownloadRetry = z
       .min(1)
       .max(4_096)
       .optional()
-      .describe('Another folder for the content. Skep moves no files.'),
+      .describe('Another folder for the content, or the path of the content itself. Skep moves no files.'),
     allow: Remedy.optional().describe(
       '`download` fetches what a finished torrent has lost. `overwrite` also replaces the pieces that differ in existing files.',
     ),

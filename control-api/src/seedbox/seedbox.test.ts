@@ -267,6 +267,20 @@ it('waits for the files of a finished download, until they return or the user as
   await reaches(leech, hash, { state: 'seeding', downloadedBytes: 2 * bytes.length });
 });
 
+it('accepts the folder of the content itself as its new place', async () => {
+  mkdirSync(at('mine/mine'), { recursive: true });
+  writeFileSync(at('mine/mine/a.bin'), bytes);
+  const box = await open('seed');
+  const { infoHash } = await box.add(await resolveContent(host, at('mine')));
+  await reaches(box, infoHash, { state: 'seeding' });
+  mkdirSync(at('away'));
+  renameSync(at('mine'), at('away/mine'));
+  for (const folder of ['away/mine', 'away']) {
+    expect((await box.retry(infoHash, { folder: at(folder) })).path).toBe(at('away/mine'));
+    await reaches(box, infoHash, { state: 'seeding', haveBytes: bytes.length });
+  }
+});
+
 it('uses the matching pieces of an existing file once the user allows it', async () => {
   const { link, hash } = await share();
   const leech = await open('leech');

@@ -25,6 +25,7 @@ import { copyContent, type StoredContent } from './content.ts';
 import { type Entry, SavedList } from './saved-list.ts';
 import {
   absolutePath,
+  contentRootAt,
   describeTorrent,
   MAX_METAINFO_BYTES,
   mergeSources,
@@ -230,7 +231,10 @@ export class Seedbox {
   /** Starts a torrent again. The permission to overwrite ends when the torrent next stops. */
   retry(infoHash: string, { folder, allow }: DownloadRetry): Promise<DownloadView> {
     return this.#change(infoHash, async (entry) => {
-      const contentRoot = folder === undefined ? entry.contentRoot : absolutePath(folder);
+      const info = await this.#infoOnDisk(entry).catch(() => undefined);
+      const contentRoot = folder
+        ? await contentRootAt(this.#host, absolutePath(folder), info)
+        : entry.contentRoot;
       await this.#stop(entry);
       entry.contentRoot = contentRoot;
       entry.isFinished &&= allow === undefined;

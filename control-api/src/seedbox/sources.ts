@@ -11,6 +11,7 @@ import {
   parseMagnet,
   parseMetainfo,
   sizeOf,
+  type TorrentInfo,
 } from '@skep/p2p-core/metainfo';
 import { ProblemError } from '../http/problems.ts';
 
@@ -69,6 +70,15 @@ export async function resolveContent(
   if (metainfo.info.files.length > MAX_FILES)
     throw badRequest(`${path} has more than ${MAX_FILES} files. Share a smaller folder.`);
   return { ...describeTorrent(metainfo), metainfo, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' };
+}
+
+/** Returns `path`, or its parent if `path` is the torrent's own file or folder. */
+export async function contentRootAt(host: Host, path: string, info?: TorrentInfo): Promise<string> {
+  if (info === undefined || !path.endsWith(`/${info.name}`)) return path;
+  const parent = path.slice(0, -info.name.length - 1) || '/';
+  const hasContent = async (root: string) =>
+    (await host.files.stat(`${root}/${info.files[0]!.path}`).catch(() => undefined))?.kind === 'file';
+  return (await hasContent(parent)) && !(await hasContent(path)) ? parent : path;
 }
 
 export function describeTorrent(metainfo: Metainfo) {
