@@ -112,6 +112,8 @@ export interface AddOptions {
    * this option, the torrent fails with `content-exists` if such a file differs. @default false
    */
   readonly overwrite?: boolean;
+  /** Hashes all existing files, even those that the resume state covers. @default false */
+  readonly recheck?: boolean;
   /** Chooses the files to download. Once they are complete, the state is `seeding`. @default the magnet's `so`, or all */
   readonly select?: FileFilter | undefined;
   /** Receives the metadata before any file is created. If it throws, the torrent fails with that error. */
@@ -367,6 +369,7 @@ class TorrentNode implements Node {
         stateDirectory: options.stateDirectory ?? (dataDirectory && `${dataDirectory}/torrents`),
         mode: options.mode,
         overwrite: options.overwrite ?? false,
+        recheck: options.recheck,
         peers: peers.filter(isLiteral),
         suggests: options.suggest ?? true,
         uploadBytesPerSecond: options.uploadBytesPerSecond ?? Infinity,

@@ -130,7 +130,12 @@ it('skep share puts a folder, an uploaded file and a magnet link on every peer',
   };
   const shared = await skep('share', at('album'));
   expectCopies(shared, album);
+  writeFileSync(join(shared.copies[1].path, 'a.bin'), 'oops', { flag: 'r+' });
+  rmSync(join(shared.copies[2].path, 'empty'));
+  mkdirSync(at('album/drafts'));
   const again = await runCli(['share', at('album')], at('state'));
+  expectCopies(shared, album);
+  expect(again.stderr).toContain('Empty folders were left out: album/drafts.');
   expect(again.stdout).toContain('3 copies of album are verified');
   expect(again.stdout).toContain(shared.copies[2].path);
 

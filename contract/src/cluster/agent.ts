@@ -246,8 +246,8 @@ export const Command = z
       metainfo: z.base64().optional(),
       /** Replaces the magnet link in a mix of clients, and for an imported torrent. */
       leechMetainfo: z.base64().optional(),
-      /** Set if a user imported the torrent. The node then reports where its copy is. */
-      isImport: z.literal(true).optional(),
+      /** Set if a user imported the torrent. Each new value makes the node verify its copy and report its path. */
+      importId: z.number().optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
       contentSeed: z.string().optional(),

@@ -301,6 +301,11 @@ export const TorrentView = z
     settings: TorrentSettings.optional().describe(
       'The limits apply to each node. Absent until they are set.',
     ),
+    importId: z
+      .number()
+      .optional()
+      .describe('Grows with each import. A node reports it once it has verified its copy again.'),
+    warnings: z.array(z.string()).optional().describe('Only in the response to an import: what it left out.'),
   })
   .meta({ id: 'Torrent' });
 export type TorrentView = z.infer<typeof TorrentView>;

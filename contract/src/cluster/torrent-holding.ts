@@ -29,6 +29,8 @@ export const TorrentHolding = z
     sha256: z.string().max(64).optional(),
     /** The place of an imported torrent's content on the node's machine, once `sha256` is known. */
     path: z.string().max(8_192).optional(),
+    /** The latest import after which the node has verified its whole copy. Present together with `path`. */
+    importId: Amount.optional(),
   })
   .meta({ id: 'TorrentHolding', description: 'The state of one torrent on one node.' });
 export type TorrentHolding = z.infer<typeof TorrentHolding>;

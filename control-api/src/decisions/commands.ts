@@ -161,7 +161,7 @@ function silences({ slots }: ClusterState, silent: readonly Silent[], now: numbe
 }
 
 function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): PublicCommand | undefined {
-  const { infoHash, magnet, settings } = torrent;
+  const { infoHash, magnet, settings, importId } = torrent;
   const hold = { kind: 'hold-torrent', infoHash, magnet, ...(settings && { settings }) } as const;
   const seed = torrent.seeds.find((candidate) => candidate.slot === slot);
   if (seed !== undefined) {
@@ -170,10 +170,9 @@ function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): Pu
   }
   if (torrent.leeches === 'all' || torrent.leeches.includes(slot)) {
     // Without a seed in the cluster, there may be no peer that serves the metadata.
-    const isImport = torrent.seeds.length === 0;
-    const needsFile = state.about.spec.clients !== undefined || isImport;
+    const needsFile = state.about.spec.clients !== undefined || torrent.seeds.length === 0;
     const leechMetainfo = needsFile && metainfoOf(state, torrent);
-    return { ...hold, ...(leechMetainfo && { leechMetainfo }), ...(isImport && { isImport }) };
+    return { ...hold, ...(leechMetainfo && { leechMetainfo }), ...(importId !== undefined && { importId }) };
   }
   return undefined;
 }

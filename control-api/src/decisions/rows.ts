@@ -98,6 +98,8 @@ export interface TorrentRow {
   readonly seeds: readonly Seed[];
   readonly leeches: 'all' | readonly string[];
   readonly settings?: TorrentSettings;
+  /** Set for an imported torrent. It starts at the wall time, so it also grows if the torrent was removed. */
+  readonly importId?: number;
 }
 
 /** One part of a large .torrent file. */

@@ -1,5 +1,4 @@
 /** Decisions that add, change and remove a cluster's torrents. */
-import type { TorrentSettings } from '@skep/contract';
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
 import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
@@ -95,14 +94,14 @@ export function decideSetLeeches(
   );
 }
 
-export function decideSetSettings(
+export function decideChangeTorrent(
   state: ClusterState,
   infoHash: string,
-  settings: TorrentSettings,
+  change: (known: TorrentRow) => Pick<TorrentRow, 'settings' | 'importId'>,
 ): Decision<TorrentRow> {
   const known = state.torrents.get(infoHash);
   if (known === undefined) return refuse('not-found', `${state.about.name} has no torrent ${infoHash}`);
-  const torrent = { ...known, settings };
+  const torrent = { ...known, ...change(known) };
   return { answer: torrent, changes: [put.torrent(torrent)], guards: ['about'] };
 }
 

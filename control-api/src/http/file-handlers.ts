@@ -5,7 +5,7 @@ import { HostError } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
-import { decideRemoveTorrent, decideSetSettings } from '../decisions/torrents.ts';
+import { decideChangeTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
 import type { Gateway } from '../seedbox/gateway.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
@@ -97,12 +97,13 @@ export function createFileHandlers(
       return withSource(body, request, async (source) => {
         const { metainfo, contentRoot, ...about } = source;
         const file = metainfo && toBase64(encodeMetainfo(metainfo));
-        const known = record.torrents.get(about.infoHash);
-        const isRepeated = known?.seeds.length === 0;
+        const isRepeated = record.torrents.get(about.infoHash)?.seeds.length === 0;
+        const first = { seeds: [], leeches: 'all', importId: Math.floor(host.clock.wallTime()) } as const;
+        const next = ({ importId = 0 }) => ({ importId: Math.max(importId + 1, first.importId) });
         // The row comes first, because the gateway deletes torrents that no cluster has.
         const row = isRepeated
-          ? known
-          : await storeTorrent(clusters, record, { ...about, metainfo: file, seeds: [], leeches: 'all' });
+          ? await clusters.transact(record, (state) => decideChangeTorrent(state, about.infoHash, next))
+          : await storeTorrent(clusters, record, { ...about, metainfo: file, ...first });
         try {
           if (contentRoot !== undefined) await gateway().share(source, body.kind === 'upload');
         } catch (error) {
@@ -110,13 +111,15 @@ export function createFileHandlers(
             await clusters.transact(record, (state) => decideRemoveTorrent(state, row.infoHash));
           throw error;
         }
-        return torrentView(row);
+        return { ...torrentView(row), warnings: [...(metainfo?.warnings ?? [])] };
       });
     },
 
     async setTorrentSettings({ params, body }) {
       const record = findWithoutMix(params.cluster);
-      const row = await clusters.transact(record, (state) => decideSetSettings(state, params.infoHash, body));
+      const row = await clusters.transact(record, (state) =>
+        decideChangeTorrent(state, params.infoHash, () => ({ settings: body })),
+      );
       return reportedTorrentView(record, row, liveness);
     },
 

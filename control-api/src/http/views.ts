@@ -118,6 +118,7 @@ export function torrentView({
   seeds,
   leeches,
   settings,
+  importId,
 }: TorrentRow): TorrentView {
   return {
     infoHash,
@@ -127,6 +128,7 @@ export function torrentView({
     seeds: seeds.map((seed) => seed.slot),
     leeches: leeches === 'all' ? 'all' : [...leeches],
     ...(settings && { settings }),
+    ...(importId !== undefined && { importId }),
   };
 }
 

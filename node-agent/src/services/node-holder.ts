@@ -1,9 +1,9 @@
-/** Holds torrents in the agent's own BitTorrent node, and hashes completed content. */
-import type { TorrentHolding } from '@skep/contract';
+/** Holds torrents in the agent's own BitTorrent node, hashes completed content, and repairs damaged downloads. */
+import type { TorrentHolding, TorrentSettings } from '@skep/contract';
 import { rateLimitsOf } from '@skep/contract/cluster/cluster';
 import type { Node, Torrent } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs, SerialQueue, sleep } from '@skep/p2p-core/timing';
 import { DiskCheck } from '../clients/disk-check.ts';
 import { countersOf } from '../clients/skep.ts';
 import type { Holder } from './torrents.ts';
@@ -18,7 +18,10 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs
     const elapsedMs = () => Math.round(host.clock.now() - sinceMs);
     let torrent = await node.add(options);
     let end = new AbortController();
-    let isStopped = false;
+    let settings: TorrentSettings | undefined;
+    let hasCompleted = false;
+    /** Orders the restarts and the removal. */
+    const queue = new SerialQueue();
     const measured: Pick<TorrentHolding, 'firstPeerMs' | 'seconds' | 'sha256'> = {};
 
     async function follow(torrent: Torrent, signal: AbortSignal): Promise<void> {
@@ -26,16 +29,35 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs
       measured.firstPeerMs ??= elapsedMs();
       await torrent.waitFor(({ state }) => state === 'seeding');
       if (measured.sha256 === undefined) {
-        measured.seconds = elapsedMs() / 1_000;
+        measured.seconds ??= elapsedMs() / 1_000;
         const sha256 = await new DiskCheck(host, torrent.info!, options.contentRoot).sha256();
-        // A stop and a resume during the hashing start a second check.
-        const isFirst = measured.sha256 === undefined;
+        // A restart during the hashing makes the result outdated.
+        if (signal.aborted) return;
         measured.sha256 = sha256;
-        if (isFirst) onComplete({ seconds: measured.seconds, sha256 });
+        if (!hasCompleted) onComplete({ seconds: measured.seconds, sha256 });
+        hasCompleted = true;
       }
-      if (seedForMs === undefined || options.mode === 'seed') return;
-      await sleep(host.clock, seedForMs, signal);
-      await torrent.stop();
+      if (options.mode === 'seed') return;
+      if (seedForMs !== undefined) return sleep(host.clock, seedForMs, signal).then(() => torrent.stop());
+      // A seeding torrent reports damage but never writes. This copy belongs to Skep, so download it again.
+      await torrent.waitFor(
+        ({ error, warning }) => error?.code === 'content-incomplete' || warning !== undefined,
+      );
+      delete measured.sha256;
+      await sleep(host.clock, retry.firstMs, signal);
+      await queue.run(() => (signal.aborted ? undefined : restart()));
+    }
+
+    /** Stops the torrent, and starts it again if the settings allow it. Hashes all files unless they are verified. */
+    async function restart(): Promise<void> {
+      end.abort();
+      end = new AbortController();
+      const { signal } = end;
+      await node.remove(torrent, { keepState: true });
+      if (settings?.stopped || signal.aborted) return;
+      const limits = settings && rateLimitsOf(settings);
+      torrent = await node.add({ ...options, ...limits, recheck: measured.sha256 === undefined });
+      void followWithRetries(torrent, signal).catch(() => undefined);
     }
 
     /** Disk errors may be temporary. Wrong content stays wrong and is slow to hash, so it gets no retry. */
@@ -63,27 +85,26 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs
           ...countersOf(status),
           ...(status.corruptBytes > 0 && { corruptBytes: status.corruptBytes }),
           ...measured,
-          ...(isStopped && { state: 'stopped', downloadRate: 0, uploadRate: 0 }),
+          ...(settings?.stopped && { state: 'stopped', downloadRate: 0, uploadRate: 0 }),
         };
       },
-      async configure(settings) {
-        const wasStopped = isStopped;
-        isStopped = settings.stopped;
-        if (isStopped && !wasStopped) {
-          end.abort();
-          await node.remove(torrent, { keepState: true });
-        } else if (wasStopped && !isStopped) {
-          torrent = await node.add(options);
-          end = new AbortController();
-          void followWithRetries(torrent, end.signal).catch(() => undefined);
-        }
-        torrent.setLimits(rateLimitsOf(settings));
-      },
+      configure: (next) =>
+        queue.run(() => {
+          const wasStopped = settings?.stopped ?? false;
+          settings = next;
+          return next.stopped === wasStopped ? torrent.setLimits(rateLimitsOf(next)) : restart();
+        }),
+      verify: () =>
+        queue.run(() => {
+          delete measured.sha256;
+          return restart();
+        }),
       close: () => end.abort(),
-      remove() {
-        end.abort();
-        return node.remove(torrent);
-      },
+      remove: () =>
+        queue.run(() => {
+          end.abort();
+          return node.remove(torrent);
+        }),
     };
   };
 }

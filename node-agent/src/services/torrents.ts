@@ -22,6 +22,8 @@ export interface Holding {
   report(): TorrentHolding;
   /** Stops, resumes or limits the torrent. Other clients than Skep's own node lack this method. */
   configure?(settings: TorrentSettings): Promise<void>;
+  /** Hashes all files again and repairs them. Reports lack `sha256` until then. Only Skep's own node has it. */
+  verify?(): Promise<void>;
   /** Removes the torrent from the client. */
   remove(): Promise<void>;
   /** Cancels timers. The client closes the torrent itself. */
@@ -60,6 +62,8 @@ export class TorrentService implements Service {
   readonly #options: TorrentServiceOptions;
   readonly #held = new Map<string, Holding>();
   readonly #fetching = new Map<string, Fetching>();
+  /** The `importId` for which each holding last began to verify its copy. */
+  readonly #importIds = new WeakMap<Holding, number | undefined>();
   #wanted: readonly HoldTorrent[] = [];
 
   constructor(components: { host: Host; holder: Holder }, options: TorrentServiceOptions) {
@@ -90,19 +94,20 @@ export class TorrentService implements Service {
     for (const command of wanted) {
       if (this.#fetching.has(command.infoHash)) continue;
       const holding = this.#held.get(command.infoHash);
-      const work = holding ? command.settings && holding.configure?.(command.settings) : this.#hold(command);
-      if (work !== undefined) await work.catch((error) => failures.push(error));
+      await (holding ? this.#update(holding, command) : this.#hold(command)).catch((error) =>
+        failures.push(error),
+      );
     }
     if (failures.length > 0) throw failures[0];
   }
 
   /** Includes only the first 1,000 torrents, which is the limit for a report. */
   report(): { torrents: TorrentHolding[] } {
-    const imports = new Set(this.#wanted.filter(({ isImport }) => isImport).map(({ infoHash }) => infoHash));
     const held = [...this.#held].map(([infoHash, holding]) => {
       const report = holding.report();
-      if (report.sha256 === undefined || !imports.has(infoHash)) return report;
-      return { ...report, path: `${this.#contentRoot(infoHash)}/${report.name}` };
+      const importId = this.#importIds.get(holding);
+      if (report.sha256 === undefined || importId === undefined) return report;
+      return { ...report, importId, path: `${this.#contentRoot(infoHash)}/${report.name}` };
     });
     const fetching = [...this.#fetching].map(([infoHash, each]) => fetchingOf(infoHash, each));
     return { torrents: [...held, ...fetching].slice(0, MAX_REPORTED) };
@@ -118,6 +123,12 @@ export class TorrentService implements Service {
   /** Torrents with the same name would overwrite each other in a shared folder. */
   #contentRoot(infoHash: string): string {
     return `${this.#options.dataDirectory}/content/${infoHash}`;
+  }
+
+  async #update(holding: Holding, { settings, importId }: HoldTorrent): Promise<void> {
+    if (settings !== undefined) await holding.configure?.(settings);
+    if (importId !== this.#importIds.get(holding)) await holding.verify?.();
+    this.#importIds.set(holding, importId);
   }
 
   async #hold(command: HoldTorrent): Promise<void> {
@@ -176,7 +187,8 @@ export class TorrentService implements Service {
       this.#options.onEvent({ kind: 'content-complete', data: { infoHash, ...result } }),
     );
     this.#held.set(infoHash, holding);
-    const settings = this.#wanted.find((command) => command.infoHash === infoHash)?.settings;
+    const { settings, importId } = this.#wanted.find((command) => command.infoHash === infoHash) ?? {};
+    this.#importIds.set(holding, importId);
     if (settings !== undefined) await holding.configure?.(settings);
   }
 }

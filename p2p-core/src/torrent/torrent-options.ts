@@ -55,6 +55,8 @@ export interface TorrentOptions {
   readonly mode: 'seed' | 'download';
   /** Allows writes to existing files that Skep did not create. Their valid pieces are kept. */
   readonly overwrite: boolean;
+  /** See `AddOptions.recheck`. */
+  readonly recheck?: boolean | undefined;
   readonly peers: readonly Address[];
   /** Whether to suggest pieces while seeding (BEP 6). */
   readonly suggests: boolean;

@@ -559,6 +559,7 @@ class TorrentHolding(TypedDict):
     firstPeerMs: NotRequired[float]
     sha256: NotRequired[str]
     path: NotRequired[str]
+    importId: NotRequired[float]
 
 
 class TorrentSettings(TypedDict):
@@ -613,6 +614,7 @@ class Download(TypedDict):
     """
     The place of the content on disk.
     """
+    importId: NotRequired[float]
     magnet: str
     settings: DownloadSettings
     remedy: NotRequired[Literal['download', 'overwrite']]
@@ -937,6 +939,14 @@ class Torrent(TypedDict):
     settings: NotRequired[TorrentSettings]
     """
     The limits apply to each node. Absent until they are set.
+    """
+    importId: NotRequired[float]
+    """
+    Grows with each import. A node reports it once it has verified its copy again.
+    """
+    warnings: NotRequired[list[str]]
+    """
+    Only in the response to an import: what it left out.
     """
 
 

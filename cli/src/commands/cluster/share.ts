@@ -1,7 +1,7 @@
 /** `skep share`: imports content into a cluster, and waits until every peer has a verified copy. */
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import type { ApiClient, NodeView, TorrentSource, TorrentView } from '@skep/contract';
+import type { ApiClient, NodeView, TorrentHolding, TorrentSource, TorrentView } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
 import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
@@ -22,7 +22,7 @@ import { exitCodes } from '../../exit-codes.ts';
 import { CliError, isTransient, notFoundError, usageError } from '../../failure.ts';
 import { type Board, createBoard } from '../../terminal/board.ts';
 import { formatBytes, printable } from '../../terminal/format.ts';
-import { readTorrentSource } from '../torrent/torrent-source.ts';
+import { noteWarnings, readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface ShareFlags extends ClusterFlags {
   readonly timeout: number;
@@ -62,7 +62,8 @@ async function share(context: Context, content: string, flags: ShareFlags): Prom
   const body = await sourceOf(sharing, content, isOwnApi(context, url));
   if (body.kind === 'path' || body.kind === 'upload') output.note(`Hashing ${printable(content)}`);
   const torrent = await api.importTorrent({ params, body, timeoutMs: Infinity });
-  const { infoHash, magnet } = torrent;
+  const { infoHash, magnet, warnings = [] } = torrent;
+  noteWarnings(output, warnings);
   const peers = await awaitCopies(sharing, torrent, flags.timeout)
     .finally(() => board.settle())
     .catch(async (error) => {
@@ -78,7 +79,7 @@ async function share(context: Context, content: string, flags: ShareFlags): Prom
     machine: peer.machine,
     path: holdingOf(peer, infoHash)!.path,
   }));
-  output.result({ ok: true, cluster, name, infoHash, magnet, lengthBytes, sha256, copies });
+  output.result({ ok: true, cluster, name, infoHash, magnet, lengthBytes, sha256, copies, warnings });
   const [count, size] = [copies.length, formatBytes(lengthBytes)];
   output.line(
     printable(
@@ -132,10 +133,10 @@ async function peersOf({ api, cluster }: Sharing): Promise<NodeView[]> {
   return peers;
 }
 
-/** Resolves with the peers when each has checked all pieces, and has read the same SHA-256 back from its disk. */
+/** Resolves with the peers when each has checked all pieces since this import, and has read the same SHA-256. */
 async function awaitCopies(
   sharing: Sharing,
-  { infoHash, settings }: TorrentView,
+  { infoHash, settings, importId = 0 }: TorrentView,
   timeoutSeconds: number,
 ): Promise<NodeView[]> {
   const {
@@ -146,6 +147,8 @@ async function awaitCopies(
   const failed = (message: string) => new CliError('share-failed', exitCodes.failed, message);
   if (settings?.stopped)
     throw failed('The cluster has this torrent, but it is stopped. Resume it in the dashboard.');
+  const withoutOldDigest = (holding: TorrentHolding) =>
+    (holding.importId ?? 0) < importId ? { ...holding, sha256: undefined } : holding;
   let peers: NodeView[] = [];
   let last = { progress: '', atMs: 0 };
   for (; ; await sleep(clock, POLL_MS, interrupts.signal)) {
@@ -154,28 +157,31 @@ async function awaitCopies(
     );
     const slots = peers.map(({ slot }) => slot);
     // The last report of a dead or silent peer says nothing about its disk now.
-    const living = peers.map((peer) =>
-      peer.state === 'serving' && !peer.silent ? peer : { ...peer, torrents: [] },
-    );
+    const living = peers.map((peer) => ({
+      ...peer,
+      torrents: peer.state === 'serving' && !peer.silent ? peer.torrents.map(withoutOldDigest) : [],
+    }));
     const holdings = living.map((peer) => holdingOf(peer, infoHash));
     const digests = new Set(holdings.flatMap((holding) => holding?.sha256 ?? []));
     const [sha256 = ''] = digests;
     if (digests.size > 1)
       throw failed('The copies differ from each other. Check the disks with `skep test`.');
     board.show(downloadRows(living, slots, infoHash, sha256));
-    if (holdings.every((holding) => holding?.path !== undefined && holding.haveBytes === holding.lengthBytes))
-      return peers;
+    const waiting = slots.filter((_, at) => {
+      const holding = holdings[at];
+      return holding?.sha256 === undefined || holding.haveBytes < holding.lengthBytes;
+    });
+    if (waiting.length === 0) return peers;
     const error = torrentErrorOf(living, infoHash);
     if (error !== undefined)
       throw failed(`${error} The peer keeps trying. Run this command again to wait for it.`);
     const progress = holdings.map((holding) => `${holding?.haveBytes} ${holding?.sha256}`).join();
     if (progress !== last.progress) last = { progress, atMs: clock.now() };
     if (clock.now() - last.atMs < timeoutSeconds * 1000) continue;
-    const waiting = slots.filter((_, at) => holdings[at]?.path === undefined).slice(0, 5);
     throw new CliError(
       'timeout',
       exitCodes.timeout,
-      `No progress for ${timeoutSeconds} s: ${progressSummary(living, waiting, infoHash)}. Check \`skep nodes\`, and that ` +
+      `No progress for ${timeoutSeconds} s: ${progressSummary(living, waiting.slice(0, 5), infoHash)}. Check \`skep nodes\`, and that ` +
         'the content is unchanged or has a seed. The peers keep trying; run this command again to wait for them.',
     );
   }

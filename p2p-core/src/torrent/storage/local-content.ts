@@ -188,13 +188,13 @@ export class LocalContent {
    * if the disk fails.
    */
   async open(hooks: OpenHooks): Promise<PieceStore | undefined> {
-    const { contentRoot, mode, overwrite, select, approve } = this.#options;
+    const { contentRoot, mode, overwrite, recheck, select, approve } = this.#options;
     const info = await fitToDisk(this.#host, contentRoot, this.#info!);
     this.#fitted = info;
     approve?.(info);
     const { store, unverified, snapshot } = await PieceStore.open(
       { host: this.#host, resume: this.#resume },
-      { info, contentRoot, readOnly: mode === 'seed', overwrite, select },
+      { info, contentRoot, readOnly: mode === 'seed', overwrite, recheck, select },
     );
     if (hooks.isCancelled()) {
       await store.close();

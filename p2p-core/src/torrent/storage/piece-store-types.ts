@@ -14,6 +14,8 @@ export interface PieceStoreOptions {
   readonly readOnly: boolean;
   /** Files of other programs may be replaced. */
   readonly overwrite: boolean;
+  /** Trust no piece without hashing it. */
+  readonly recheck?: boolean | undefined;
 }
 
 /** The part of a snapshot that the store does not know itself. */

@@ -114,7 +114,8 @@ export class PieceStore {
       state: own,
       isProtected: false,
     }));
-    const { known, unverified } = wantedPieces(knownPieces(files, info, journal.saved), wanted, snapshot);
+    const trusted = options.recheck ? undefined : journal.saved;
+    const { known, unverified } = wantedPieces(knownPieces(files, info, trusted), wanted, snapshot);
     const have = new StoredPieces({ ...info, files: selected }, wanted);
     for (const index of known) have.set(index);
     const history = new PieceHistory(known, unverified);
