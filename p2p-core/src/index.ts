@@ -5,6 +5,7 @@ export * from './host/transport.ts';
 export * from './node.ts';
 export type { TransportPolicy } from './peer-port.ts';
 export type { PortMappingState, PortMappingStatus } from './port-mapping/index.ts';
+export * from './torrent/download/piece-policy.ts';
 export type * from './torrent/extensions/extension.ts';
 export {
   type FileFilter,
@@ -15,4 +16,10 @@ export {
   type TrackerStatus,
   type WebSeedStatus,
 } from './torrent/index.ts';
-export * from './torrent/upload/choke-policy.ts';
+export {
+  type ChokePeer,
+  type ChokePolicy,
+  type ChokeRound,
+  defaultChokePolicy,
+  type UploadPlan,
+} from './torrent/upload/choke-policy.ts';

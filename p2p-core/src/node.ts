@@ -31,6 +31,7 @@ import { type ReputationPolicyName, reputationPolicies } from './reputation/poli
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
 import { TokenBucket } from './timing/token-bucket.ts';
+import { defaultPiecePolicy, type PiecePolicy } from './torrent/download/piece-policy.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { builtInExtensions } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
@@ -80,7 +81,9 @@ export interface NodeOptions {
   readonly peerIdPrefix?: string;
   /** Wire extensions (BEP 10) in addition to the built-in ones. @default none */
   readonly extensions?: readonly Extension[];
-  /** Ranks peers for upload slots. @default defaultChokePolicy */
+  /** Chooses the next piece to download. @default defaultPiecePolicy */
+  readonly piecePolicy?: PiecePolicy;
+  /** Chooses the peers to upload to. @default defaultChokePolicy */
   readonly chokePolicy?: ChokePolicy;
   /** Gives each peer the priority that `chokePolicy` sees. Bans apply under every policy. @default 'shares' */
   readonly reputation?: ReputationPolicyName | ReputationPolicy;
@@ -351,6 +354,7 @@ class TorrentNode implements Node {
           ...(webSeeds.length === 0 ? [] : [webSeedSource(this.#host, webSeeds)]),
         ],
         extensions: this.#extensions,
+        piecePolicy: this.#options.piecePolicy ?? defaultPiecePolicy,
         chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
         reputation: this.reputation,
         portsFor: (peer) => this.#portsFor(peer),

@@ -73,16 +73,16 @@ test('credit survives a restart, counts in other torrents, and is divided among 
   await world.complete(before.close());
   let priorities: string[] = [];
   const chokePolicy: ChokePolicy = {
-    rank(peers, round) {
-      priorities = peers.map((peer) => `${peer.address.host} ${(peer.unchokePriority / LENGTH).toFixed(2)}`);
-      return defaultChokePolicy.rank(peers, round);
+    choosePeers(round) {
+      priorities = round.peers.map((peer) => `${peer.subnet} ${(peer.priority / LENGTH).toFixed(2)}`);
+      return defaultChokePolicy.choosePeers(round);
     },
   };
   const bob = await start(BOB, { ...slow, dataDirectory: '/state', chokePolicy });
   await seed(bob, 'b');
   for (const node of [ann, await start(ANN), await start(EVE)]) await get(node, 'b', [bob]);
   await runFor(15);
-  expect(priorities.sort()).toEqual([`${ANN} 0.50`, `${ANN} 0.50`, `${EVE} 0.00`]);
+  expect(priorities.sort()).toEqual(['10.0.1.0/24 0.50', '10.0.1.0/24 0.50', '10.0.6.0/24 0.00']);
 });
 
 test('a seed learns from a witness which leech uploads', async () => {

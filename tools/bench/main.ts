@@ -11,6 +11,10 @@ interface Benchmark {
 }
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
+  bound: {
+    description: 'download times of simulated swarms, divided by the minimum that their links allow',
+    options: '[SCENARIO...] [--repeats N] [--seed N] [--json] | --random N [--against FILE] [--json]',
+  },
   create: {
     description: 'time to create a torrent of 4 GiB, compared with mktorrent',
     options: '[--mib N] [--rounds N] [--dir DIR] [--json]',

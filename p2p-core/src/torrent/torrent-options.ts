@@ -5,6 +5,7 @@ import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
 import type { TokenBucket } from '../timing/token-bucket.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
+import type { PiecePolicy } from './download/piece-policy.ts';
 import type { Extension } from './extensions/extension.ts';
 import type { PeerSourceKind } from './peers/peer-source.ts';
 import type { SharedLimits } from './shared-limits.ts';
@@ -26,6 +27,7 @@ export interface TorrentComponents extends SharedLimits {
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;
+  readonly piecePolicy: PiecePolicy;
   readonly reputation: Reputation;
   /** The ports at which `peer` can reach us. `dhtPort` is undefined without a DHT. */
   readonly portsFor: (peer: Address) => { listenPort: number; dhtPort: number | undefined };

@@ -4,7 +4,7 @@ import type { Invariant } from './invariants.ts';
 import type { PeerMessage } from './peer-wire.ts';
 
 /** Min number of upload slots, with and without an upload limit. Includes the optimistic unchoke. */
-const uploadSlots = { limited: 3, unlimited: 9 };
+const uploadSlots = { limited: 3, unlimited: 4 };
 
 /**
  * The choker gives no slot to a peer that has read nothing for 10 s. This limit is lower, because the choker checks

@@ -18,7 +18,7 @@ export const MAX_ALLOWED_FAST = 128;
  */
 export interface DownloadView<P> {
   /** Undefined until the peer joins the transfer. */
-  readonly picks: Readonly<Pick<PickerPeer<P>, 'has' | 'interesting'>> | undefined;
+  readonly picks: Readonly<Pick<PickerPeer<P>, 'has' | 'interesting' | 'isChoking'>> | undefined;
   readonly meter: RateReading;
   readonly isSnubbed: boolean;
   readonly lastPayloadMs: number;
@@ -49,7 +49,7 @@ export class DownloadState<P> implements DownloadView<P> {
 
   constructor(nowMs: number) {
     this.meter = new RateMeter(nowMs);
-    this.pipeline = new RequestPipeline(nowMs);
+    this.pipeline = new RequestPipeline();
     this.lastPayloadMs = nowMs;
     this.waitingSinceMs = nowMs;
     this.blockBegunMs = nowMs;

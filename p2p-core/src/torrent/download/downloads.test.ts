@@ -11,6 +11,7 @@ import { createClaimMemory } from './early-claims.ts';
 import { Picker } from './picker.ts';
 import { BLOCK_LENGTH } from './picks.ts';
 import { PieceBudget } from './piece-budget.ts';
+import { defaultPiecePolicy } from './piece-policy.ts';
 
 const block = { index: 0, begin: 0, length: BLOCK_LENGTH };
 
@@ -27,6 +28,8 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
   const picker = new Picker<Peer>(
     {
       random: { bytes: (n) => new Uint8Array(n), float: () => 0 },
+      clock,
+      policy: defaultPiecePolicy,
       allocate,
       budget: new PieceBudget(memoryBudget().pieceBytes),
       have: new Bitfield(pieceCount),

@@ -165,13 +165,16 @@ export class Downloads<P extends DownloadPeer<P>> {
     const mayAsk = state.amInterested && (!picks.isChoking || picks.allowedFast !== undefined);
     if (!mayAsk || this.#isPaused || this.#isClosed || peer.connection.isClosed) return;
     if (this.#isDiskBehind) return;
-    const room = state.pipeline.depth - picks.asked.size;
+    const pending = picks.asked.size + (picks.arriving === undefined ? 0 : 1);
+    const room = state.pipeline.depth - pending;
     if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_DIVISOR))) return;
     const blocks: Block[] = [];
     if (picks.asked.size === 0) state.waitingSinceMs = this.#parts.clock.now() - state.waitedMs;
     if (this.#parts.limit.isUnlimited) this.#parts.picker.pick(picks, room, blocks);
     else this.#pickWithinLimit(peer, room, blocks);
-    if (blocks.length > 0) peer.connection.sendBytes(encodeBlocks('request', blocks));
+    if (blocks.length === 0) return;
+    state.pipeline.asked(blocks.length, pending + blocks.length, this.#parts.clock.now());
+    peer.connection.sendBytes(encodeBlocks('request', blocks));
   }
 
   #pickWithinLimit(peer: P, room: number, blocks: Block[]): void {

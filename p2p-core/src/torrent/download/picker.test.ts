@@ -7,6 +7,7 @@ import { Bitfield } from '../bitfield.ts';
 import { Picker } from './picker.ts';
 import { BLOCK_LENGTH, type PickerPeer } from './picks.ts';
 import { PieceBudget } from './piece-budget.ts';
+import { defaultPiecePolicy, type PiecePolicy } from './piece-policy.ts';
 import { RarityOrder } from './rarity-order.ts';
 
 type P = PickerPeer<string>;
@@ -33,6 +34,7 @@ class World {
     tail?: number;
     maxPieces?: number;
     seed?: number;
+    policy?: PiecePolicy;
   }) {
     const pieceLength = (options.blocks ?? 4) * BLOCK_LENGTH;
     this.have = new Bitfield(options.pieces);
@@ -43,6 +45,8 @@ class World {
     this.picker = new Picker<string>(
       {
         random: seededRandom(options.seed ?? 1),
+        clock: { now: () => 0 },
+        policy: options.policy ?? defaultPiecePolicy,
         allocate,
         budget: new PieceBudget(memoryBudget().pieceBytes),
         have: this.have,
@@ -89,7 +93,7 @@ const keys = (blocks: readonly Block[]) =>
   blocks.map(({ index, begin }) => `${index}/${begin / BLOCK_LENGTH}`);
 
 describe('piece selection', () => {
-  test('picks the rarest piece after the first few random ones', () => {
+  test('picks the rarest piece', () => {
     const world = new World({ pieces: 8, blocks: 1 });
     const seed = world.peer('seed', 'all');
     for (let i = 0; i < 4; i++) world.deliver(seed, world.ask(seed, 1)[0]!);
@@ -378,4 +382,27 @@ test('searches the new pieces once per call while it continues started pieces', 
   expect(world.ask(peer, 100)).toHaveLength(100);
   expect(search).toHaveBeenCalledOnce();
   search.mockRestore();
+});
+
+describe('a piece policy', () => {
+  test('chooses among the pieces that the peer has and that still have a free block', () => {
+    const world = new World({
+      pieces: 5,
+      blocks: 2,
+      policy: { pickPiece: ({ candidates }) => candidates().at(-1) },
+    });
+    expect(world.ask(world.peer('a', [0, 2, 3]), 3).map(({ index }) => index)).toEqual([3, 3, 2]);
+    expect(world.ask(world.peer('b', [1, 2, 3]), 9).map(({ index }) => index)).toEqual([2, 1, 1]);
+  });
+
+  test('may wait, and is asked again', () => {
+    let index: number | undefined;
+    const world = new World({ pieces: 2, policy: { pickPiece: () => index } });
+    const peer = world.peer('a', [1]);
+    expect(world.ask(peer, 1)).toEqual([]);
+    index = 1;
+    expect(world.ask(peer, 1)).toHaveLength(1);
+    index = 0;
+    expect(() => world.ask(peer, 1)).toThrow('piece 0, which is no candidate');
+  });
 });

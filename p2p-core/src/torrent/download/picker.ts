@@ -1,9 +1,7 @@
 /**
- * Decides which blocks to request from which peer. It uses no sockets and no clock.
+ * Decides which blocks to request from which peer. It uses no sockets and no timers.
  *
- * - Pieces that a peer suggests come first, because no other peer is likely to have them soon.
- * - The first few pieces are random, to get something to trade quickly. After that, the rarest come first.
- * - Among pieces of similar rarity, partial ones come first. This saves memory and completes them sooner.
+ * - The `PiecePolicy` chooses the piece, and the picker requests its blocks in order.
  * - Each block is requested from one peer until all blocks are requested. Then the end game starts: idle
  *   peers get a few duplicate requests, last block first, and the slower request is cancelled.
  * - A corrupt piece from several peers is fetched again from one peer, so that another failure identifies the
@@ -11,7 +9,7 @@
  *
  * Piece states: wanted → partial → storing → stored.
  */
-import type { PieceBuffer, Random } from '../../host/host.ts';
+import type { Clock, PieceBuffer, Random } from '../../host/host.ts';
 import type { Block } from '../../wire/peer-messages.ts';
 import { Bitfield } from '../bitfield.ts';
 import { BlockLayout, type ContentSize } from './block-layout.ts';
@@ -27,10 +25,9 @@ import {
   type Sender,
 } from './picks.ts';
 import type { PieceBudget } from './piece-budget.ts';
+import type { PieceChoice, PiecePolicy } from './piece-policy.ts';
 import { RarityOrder } from './rarity-order.ts';
 
-/** Pieces are picked at random until we have this many. */
-const RANDOM_FIRST_PIECES = 4;
 /** Max number of peers with a request for the same block in the end game. */
 const END_GAME_PEERS = 2;
 /** Max number of end game requests per peer. It is small because each block may arrive twice. */
@@ -48,6 +45,7 @@ export class Picker<Owner> {
   readonly #maxPieces: number;
   readonly #pieceLength: number;
   readonly #budget: PieceBudget;
+  readonly #parts: { clock: Pick<Clock, 'now'>; random: Random; policy: PiecePolicy };
   readonly #layout: BlockLayout;
   readonly #have: Bitfield;
   readonly #wanted: Bitfield;
@@ -64,7 +62,9 @@ export class Picker<Owner> {
   /** `have` is shared with the caller, and `stored` updates it. */
   constructor(
     components: {
+      clock: Pick<Clock, 'now'>;
       random: Random;
+      policy: PiecePolicy;
       allocate: (length: number, index: number) => PieceBuffer;
       budget: PieceBudget;
       have: Bitfield;
@@ -72,6 +72,7 @@ export class Picker<Owner> {
     options: PickerOptions,
   ) {
     const { random, allocate, budget, have } = components;
+    this.#parts = components;
     this.#budget = budget;
     this.#pieceLength = options.pieceLength;
     this.#maxPieces = options.maxPieces;
@@ -166,6 +167,8 @@ export class Picker<Owner> {
 
   setChoking(peer: PickerPeer<Owner>, isChoking: boolean): void {
     peer.isChoking = isChoking;
+    // The peer now suggests these pieces to others.
+    if (isChoking) peer.suggested = undefined;
     peer.exhaustedAt = -1;
   }
 
@@ -189,13 +192,15 @@ export class Picker<Owner> {
   /** Appends up to `count` blocks to `out`, and marks them as requested from `peer`. */
   pick(peer: PickerPeer<Owner>, count: number, out: Block[]): void {
     const until = out.length + count;
+    const choice = this.#choiceFor(peer);
     this.#searched = undefined;
     while (out.length < until && peer.exhaustedAt !== this.#ledger.freed) {
-      const piece = this.#suggestion(peer) ?? this.#rarest(peer);
-      // Other torrents hold all the memory. No event reports freed memory, so the next call tries again.
-      if (piece === undefined && this.#isAtMemoryLimit && this.bufferedPieces === 0) break;
-      if (piece === undefined) peer.exhaustedAt = this.#ledger.freed;
-      else this.#takeFree(peer, piece, until, out);
+      const index = this.#parts.policy.pickPiece(choice);
+      const piece = index === undefined ? undefined : this.#open(peer, index, choice);
+      if (piece !== undefined) this.#takeFree(peer, piece, until, out);
+      // No event reports that other torrents have freed memory, or that the policy has changed its mind.
+      else if (index === undefined ? hasCandidate(choice) : this.bufferedPieces === 0) break;
+      else peer.exhaustedAt = this.#ledger.freed;
     }
     const isEndGame = this.#order.size === 0 && this.#ledger.open.size === 0;
     if (isEndGame && peer.asked.size === 0)
@@ -239,40 +244,51 @@ export class Picker<Owner> {
     return true;
   }
 
-  /** Returns a suggested piece that has a free block, and drops obsolete suggestions. */
-  #suggestion(peer: PickerPeer<Owner>): PartialPiece<Owner> | undefined {
-    if (peer.suggested === undefined) return undefined;
-    for (const index of peer.suggested) {
-      const piece = this.#ledger.partials.get(index);
-      if (piece === undefined ? !this.#order.has(index) : piece.freeCount === 0) {
-        peer.suggested.delete(index);
-        continue;
-      }
-      if (!this.#mayServe(peer, index)) continue;
-      if (piece === undefined && this.#mayBegin(peer, index)) return this.#begin(peer, index);
-      if (piece !== undefined && mayContribute(peer, piece)) return piece;
-    }
-    return undefined;
+  #isCandidate(peer: PickerPeer<Owner>, index: number): boolean {
+    const piece = this.#ledger.partials.get(index);
+    if (piece === undefined) return this.#order.has(index) && this.#mayBegin(peer, index);
+    return piece.freeCount > 0 && this.#mayServe(peer, index) && mayContribute(peer, piece);
   }
 
-  /** Returns the rarest piece that the peer can serve. Prefers a partial piece of similar rarity. */
-  #rarest(peer: PickerPeer<Owner>): PartialPiece<Owner> | undefined {
-    let begun: PartialPiece<Owner> | undefined;
-    let begunRarity = Infinity;
-    for (const piece of this.#ledger.open) {
-      if (!this.#mayServe(peer, piece.index) || !mayContribute(peer, piece)) continue;
-      const rarity = rarityClass(this.#order.availability(piece.index));
-      if (rarity < begunRarity) [begun, begunRarity] = [piece, rarity];
-    }
-    const isFirst = this.#have.count < RANDOM_FIRST_PIECES;
-    if ((begun !== undefined && isFirst) || peer.interesting === 0 || this.#order.size === 0) return begun;
-    const serves = (index: number) => this.#mayBegin(peer, index);
-    this.#searched ??= {
-      index: isFirst ? this.#order.random(serves) : this.#order.rarest(serves, peer.has.isFull ? 0 : 1),
+  #choiceFor(peer: PickerPeer<Owner>): PieceChoice {
+    const isCandidate = (index: number) => this.#isCandidate(peer, index);
+    return {
+      nowMs: this.#parts.clock.now(),
+      random: () => this.#parts.random.float(),
+      pieceCount: this.#have.size,
+      isFromSeed: peer.has.isFull,
+      has: (index) => this.#have.has(index),
+      availability: (index) => this.#order.availability(index),
+      candidates: () => [...peer.has].filter(isCandidate),
+      started: () => Array.from(this.#ledger.open, ({ index }) => index).filter(isCandidate),
+      suggested: () => {
+        for (const index of peer.suggested ?? []) if (this.#isObsolete(index)) peer.suggested!.delete(index);
+        return [...(peer.suggested ?? [])].filter(isCandidate);
+      },
+      rarest: () => {
+        if (peer.interesting === 0) return undefined;
+        this.#searched ??= {
+          index: this.#order.rarest((index) => this.#mayBegin(peer, index), peer.has.isFull ? 0 : 1),
+        };
+        return this.#searched.index;
+      },
     };
-    const { index } = this.#searched;
-    if (index === undefined || begunRarity <= rarityClass(this.#order.availability(index))) return begun;
-    return this.#begin(peer, index) ?? begun;
+  }
+
+  /** A suggestion is obsolete when all blocks of the piece are requested, or when a leech could send it. */
+  #isObsolete(index: number): boolean {
+    const piece = this.#ledger.partials.get(index);
+    return piece === undefined
+      ? !this.#order.has(index) || this.#order.availability(index) > 0
+      : piece.freeCount === 0;
+  }
+
+  /** Returns the piece that the policy chose. If there is no memory to start it, returns a started one. */
+  #open(peer: PickerPeer<Owner>, index: number, choice: PieceChoice): PartialPiece<Owner> | undefined {
+    if (!this.#isCandidate(peer, index))
+      throw new RangeError(`The policy chose piece ${index}, which is no candidate.`);
+    const { partials } = this.#ledger;
+    return partials.get(index) ?? this.#begin(peer, index) ?? partials.get(choice.started()[0] ?? -1);
   }
 
   #begin(peer: PickerPeer<Owner>, index: number): PartialPiece<Owner> | undefined {
@@ -388,7 +404,4 @@ export class Picker<Owner> {
   }
 }
 
-/** Groups pieces of similar availability: 0 peers, 1, 2 to 3, 4 to 7, and so on. */
-function rarityClass(availability: number): number {
-  return 32 - Math.clz32(availability);
-}
+const hasCandidate = ({ started, rarest }: PieceChoice) => started().length > 0 || rarest() !== undefined;

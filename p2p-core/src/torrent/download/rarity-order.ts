@@ -87,17 +87,6 @@ export class RarityOrder {
     return undefined;
   }
 
-  /** Returns a random piece that passes `accepts`, if any. */
-  random(accepts: (piece: number) => boolean): number | undefined {
-    const size = this.size;
-    const start = Math.floor(this.#random.float() * size);
-    for (let i = 0; i < size; i++) {
-      const piece = this.#pieces[(start + i) % size]!;
-      if (accepts(piece)) return piece;
-    }
-    return undefined;
-  }
-
   #put(piece: number, place: number): void {
     this.#pieces[place] = piece;
     this.#place[piece] = place;

@@ -1,58 +1,58 @@
 /**
  * Chooses the number of pending requests for a peer. With too few, the connection idles between responses.
- * With too many, blocks wait in a slow peer's queue although other peers could send them.
+ * With too many, rare blocks wait in a busy peer's queue although other peers could send them.
  *
- * The depth grows by one per received block, so it doubles each round trip. Once the rate stops keeping up,
- * the depth follows the number of blocks that the peer delivers in `HORIZON_MS`.
+ * As in TCP Vegas, the depth grows while responses are almost as fast as the fastest one, and shrinks otherwise.
  */
 
-const HORIZON_MS = 1_500;
-const ADAPT_EVERY_MS = 500;
-const MIN_DEPTH = 8;
+const MIN_DEPTH = 2;
 export const MAX_DEPTH = 1024;
+/** A response is late if it takes longer than `LATE_FACTOR` times the fastest one, plus `LATE_MS`. */
+const LATE_FACTOR = 1.5;
+const LATE_MS = 100;
+/** If even the shortest pipeline is late for this long, the path has become slower, and we measure it again. */
+const FORGET_MS = 10_000;
 /** Assumed queue size of a peer that announces none (`reqq` in the extension handshake, BEP 10). */
 const DEFAULT_QUEUE_SIZE = 250;
 
 export class RequestPipeline {
-  #depth = MIN_DEPTH;
+  #window = MIN_DEPTH;
   #limit = DEFAULT_QUEUE_SIZE;
-  #isGrowing = true;
-  #adaptedMs: number;
-  #blocks = 0;
-
-  constructor(nowMs: number) {
-    this.#adaptedMs = nowMs;
-  }
+  #fastestMs = Infinity;
+  /** When the window was last above its minimum. */
+  #grownMs = 0;
+  /** When each pending request was sent, oldest first. */
+  readonly #sentMs: number[] = [];
 
   get depth(): number {
-    return this.#depth;
+    return Math.min(this.#limit, Math.floor(this.#window));
   }
 
   /** Sets the queue size that the peer announced as `reqq`. */
   setLimit(requests: number): void {
     this.#limit = Math.max(1, Math.min(MAX_DEPTH, requests));
-    this.#depth = Math.min(this.#depth, this.#limit);
+  }
+
+  /** Records `count` new requests. `pending` includes them, but no rejected or cancelled ones. */
+  asked(count: number, pending: number, nowMs: number): void {
+    for (let i = 0; i < count; i++) this.#sentMs.push(nowMs);
+    if (this.#sentMs.length > pending) this.#sentMs.splice(0, this.#sentMs.length - pending);
   }
 
   blockArrived(nowMs: number): void {
-    this.#blocks++;
-    if (this.#isGrowing) this.#depth = Math.min(this.#depth + 1, this.#limit);
-    const elapsedMs = nowMs - this.#adaptedMs;
-    if (elapsedMs < ADAPT_EVERY_MS) return;
-    const wanted = Math.ceil((this.#blocks * HORIZON_MS) / elapsedMs);
-    if (wanted < this.#depth) this.#isGrowing = false;
-    if (!this.#isGrowing) {
-      // Move only halfway to the goal, so that one short delay does not drain the pipeline.
-      const goal = Math.max(MIN_DEPTH, wanted);
-      this.#depth = Math.min(this.#limit, Math.ceil((this.#depth + goal) / 2));
-    }
-    this.#blocks = 0;
-    this.#adaptedMs = nowMs;
+    const isUsed = 2 * this.#sentMs.length >= this.depth;
+    const sentMs = this.#sentMs.shift();
+    if (sentMs === undefined) return;
+    const tookMs = nowMs - sentMs;
+    this.#fastestMs = nowMs - this.#grownMs > FORGET_MS ? tookMs : Math.min(this.#fastestMs, tookMs);
+    if (tookMs > LATE_FACTOR * this.#fastestMs + LATE_MS) this.#window -= 0.5;
+    else if (isUsed) this.#window++;
+    this.#window = Math.min(this.#limit, Math.max(MIN_DEPTH, this.#window));
+    if (this.#window > MIN_DEPTH) this.#grownMs = nowMs;
   }
 
   /** Requests one block at a time until the peer delivers again. */
   stalled(): void {
-    this.#depth = 1;
-    this.#isGrowing = true;
+    this.#window = 1;
   }
 }

@@ -1,17 +1,14 @@
 /**
  * Batches `have` messages. Sending each one to every peer separately would take more sends than the payload.
  *
- * A peer is notified promptly if it lacks the piece and could request it. That means it is unchoked, or it is
+ * A peer is notified at once if it lacks the piece and could request it. That means it is unchoked, or it is
  * not yet interested and an upload slot is free. All other peers receive a batch every `BATCH_MS`.
  */
-import type { Clock, Timer } from '../../host/host.ts';
+import type { Clock } from '../../host/host.ts';
 import { encodeHaves } from '../../wire/peer-messages.ts';
 import type { Peer } from './peer.ts';
 
 const BATCH_MS = 4_000;
-/** A prompt notification waits for at most this many pieces, or for `SOON_MS`. */
-const SOON_PIECES = 8;
-const SOON_MS = 250;
 
 export interface HavesComponents {
   readonly clock: Clock;
@@ -28,10 +25,6 @@ export class Haves {
   /** The number of log entries that each peer has been notified of. */
   readonly #known = new WeakMap<Peer, number>();
   #nextBatchMs: number;
-  #notifiedMs = Number.NEGATIVE_INFINITY;
-  /** Length of the log at the last prompt notification. */
-  #notifiedCount = 0;
-  #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(components: HavesComponents) {
@@ -48,9 +41,9 @@ export class Haves {
   add(index: number): void {
     if (this.#isClosed) return;
     this.#log.push(index);
-    const waitMs = this.#notifiedMs + SOON_MS - this.#parts.clock.now();
-    if (waitMs <= 0 || this.#log.length - this.#notifiedCount >= SOON_PIECES) this.#notifyWaitingPeers();
-    else this.#timer ??= this.#parts.clock.setTimer(waitMs, () => this.#notifyWaitingPeers());
+    const hasRoom = this.#parts.hasRoom();
+    const mayAsk = (peer: Peer) => !peer.upload.amChoking || (!peer.isInterested && hasRoom);
+    this.#flush(this.#parts.peers, (peer) => mayAsk(peer) && !peer.hasPiece(index));
   }
 
   /** Call this every second. */
@@ -68,21 +61,6 @@ export class Haves {
   /** Pieces that are stored after this call are not announced. */
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
-  }
-
-  #notifyWaitingPeers(): void {
-    const newPieces = this.#log.slice(this.#notifiedCount);
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#notifiedMs = this.#parts.clock.now();
-    this.#notifiedCount = this.#log.length;
-    let room: boolean | undefined;
-    const hasRoom = () => (room ??= this.#parts.hasRoom());
-    this.#flush(this.#parts.peers, (peer) => {
-      const mayAsk = !peer.upload.amChoking || (!peer.isInterested && hasRoom());
-      return mayAsk && newPieces.some((index) => !peer.hasPiece(index));
-    });
   }
 
   #flush(peers: Iterable<Peer>, shouldNotify: (peer: Peer) => boolean): void {

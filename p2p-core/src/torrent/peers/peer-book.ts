@@ -90,6 +90,13 @@ export class PeerBook {
     entry.nextTryMs = Math.min(entry.nextTryMs, nowMs + FIRST_RETRY_MS);
   }
 
+  /** Ends the retry delays of peers that once answered and then fell silent. */
+  retryLost(nowMs: number): void {
+    for (const entry of this.#entries.values())
+      if (entry.wasConnected && entry.failure === 'timeout')
+        entry.nextTryMs = Math.min(entry.nextTryMs, nowMs);
+  }
+
   /** Forgets the addresses that only public sources have named (BEP 27). */
   forgetPublic(): void {
     for (const [key, { isPublic }] of this.#entries) if (isPublic) this.#entries.delete(key);

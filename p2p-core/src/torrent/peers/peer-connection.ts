@@ -137,6 +137,11 @@ export class PeerConnection implements TcpHandler {
     return this.#tcp.remote;
   }
 
+  /** When the peer last sent anything. */
+  get receivedMs(): number {
+    return this.#receivedMs;
+  }
+
   get isOutgoing(): boolean {
     return this.#options.infoHash !== undefined;
   }

@@ -118,6 +118,19 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
     return this.download.picks?.has.has(index) === true;
   }
 
+  measure(nowMs: number) {
+    return {
+      connectedMs: this.connectedMs,
+      priority: this.#unchokePriority,
+      isUnchokingUs: this.download.picks?.isChoking === false,
+      isSnubbed: this.isSnubbed,
+      downloadRate: this.downloadRate(nowMs),
+      uploadRate: this.uploadRate(nowMs),
+      downloadedBytes: this.download.meter.total,
+      uploadedBytes: this.upload.meter.total,
+    };
+  }
+
   downloadRate(nowMs: number): number {
     return this.download.meter.bytesPerSecond(nowMs);
   }

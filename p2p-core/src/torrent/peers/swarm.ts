@@ -24,6 +24,11 @@ const MAX_CONNECTING = 20;
  */
 export const failedDials: Rate = { perSecond: 100, burst: 500 };
 const CONNECT_TIMEOUT_MS = 10_000;
+/** A download without a source calls its lost peers without a pause for this many ticks, with a shorter timeout. */
+const HURRY_TICKS = 120;
+const HURRIED_TIMEOUT_MS = 3_500;
+/** A snubbed peer that sends nothing at all for this long is disconnected. */
+const SILENT_MS = 20_000;
 /** If two peers connect to each other within this time, both keep the connection from the higher peer id. */
 const CROSSING_MS = 5_000;
 const SHORT_LIFE_MS = 10_000;
@@ -101,7 +106,12 @@ export class Swarm {
   tick(nowMs: number): void {
     // Another torrent may have banned one of our peers.
     for (const peer of this.peers) this.#closeIfBanned(peer);
+    // TCP's retries become rare during a long outage, so a new connection recovers sooner.
+    for (const { connection, isSnubbed } of this.peers)
+      if (isSnubbed && nowMs - connection.receivedMs > SILENT_MS)
+        connection.close('The peer fell silent.', 'timeout');
     this.#ticksWithoutSource = this.#lacksSources(nowMs) ? this.#ticksWithoutSource + 1 : 0;
+    if (this.#isHurried) this.book.retryLost(nowMs);
     // A banned peer may be the only source, and its fault may have been a single memory error.
     if (this.#ticksWithoutSource >= PAROLE_TICKS)
       for (const address of this.book.addresses) this.#reputation.parole(peerNameOf(address));
@@ -112,6 +122,10 @@ export class Swarm {
     this.#nextRebalanceMs = nowMs + REBALANCE_MS;
     const crowding = new Crowding(this.peers, this.#reputation.groupOf);
     this.#dial(MAX_CONNECTING, ({ host }) => crowding.surplusFor(host) !== undefined, 1);
+  }
+
+  get #isHurried(): boolean {
+    return this.#ticksWithoutSource > 2 && this.#ticksWithoutSource < HURRY_TICKS;
   }
 
   #lacksSources(nowMs: number): boolean {
@@ -151,7 +165,9 @@ export class Swarm {
         },
       });
       this.#connecting.add(connection);
-      this.#connector.connect(address, connection, infoHash, { timeoutMs: CONNECT_TIMEOUT_MS });
+      this.#connector.connect(address, connection, infoHash, {
+        timeoutMs: this.#isHurried ? HURRIED_TIMEOUT_MS : CONNECT_TIMEOUT_MS,
+      });
     }
   }
 
@@ -181,10 +197,12 @@ export class Swarm {
   /** Chooses between two connections to one peer, the same way on both sides. True if the new one wins. */
   #replaces(old: Peer, connection: PeerConnection): boolean {
     const isOursHigher = toHex(this.#options.peerId) > connection.peerIdHex;
+    const nowMs = this.#host.clock.now();
     const isCrossing =
-      this.#host.clock.now() - old.connectedMs < CROSSING_MS &&
-      old.connection.isOutgoing !== connection.isOutgoing;
-    if (!isCrossing || connection.isOutgoing !== isOursHigher) {
+      nowMs - old.connectedMs < CROSSING_MS && old.connection.isOutgoing !== connection.isOutgoing;
+    // A peer that calls again has lost the old connection, even if we have not noticed.
+    const isStale = !connection.isOutgoing && nowMs - old.connection.receivedMs > CROSSING_MS;
+    if (!isStale && (!isCrossing || connection.isOutgoing !== isOursHigher)) {
       // Record the address of the existing peer, to avoid repeated attempts to connect to it.
       if (connection.isOutgoing) old.learnListenAddress(connection.remoteAddress);
       return false;

@@ -10,6 +10,7 @@ import { Downloads } from '../download/downloads.ts';
 import { Picker } from '../download/picker.ts';
 import type { DepartedPeer } from '../download/picks.ts';
 import type { PieceBudget } from '../download/piece-budget.ts';
+import type { PiecePolicy } from '../download/piece-policy.ts';
 import type { RateLimit } from '../rate.ts';
 import type { TorrentError } from '../status.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
@@ -42,6 +43,7 @@ export interface TransferComponents {
   readonly info: TorrentInfo;
   readonly store: PieceStore;
   readonly chokePolicy: ChokePolicy;
+  readonly piecePolicy: PiecePolicy;
   readonly reputation: Reputation;
   /** Whether to suggest pieces while seeding. */
   readonly suggests: boolean;
@@ -80,7 +82,7 @@ export class Transfer {
       return piece;
     };
     const picker = new Picker<Peer>(
-      { random, allocate, budget, have: store.have },
+      { clock, random, allocate, budget, have: store.have, policy: components.piecePolicy },
       {
         pieceCount: info.pieceCount,
         pieceLength: info.pieceLength,
@@ -96,7 +98,7 @@ export class Transfer {
       random,
       info,
       store,
-      picker,
+      availability: (index) => picker.availability(index),
       suggests,
       limit: uploadLimit,
       longQueues: components.longQueues,
@@ -119,28 +121,35 @@ export class Transfer {
         onStoreError: (error) => events.onStoreError(error),
       },
     });
-    const groupOf = ({ address, name }: Peer) =>
+    const subnetOf = ({ address, name }: Peer) =>
       isLocalhost(address.host) ? name : reputation.groupOf(address.host);
     this.#choker = new Choker(
-      { random, groupOf, policy: components.chokePolicy },
-      { uploadBytesPerSecond: uploadLimit.rateBytesPerSecond },
+      {
+        random,
+        subnetOf,
+        policy: components.chokePolicy,
+        setChoked: (peer, isChoked) => (isChoked ? this.uploads.choke(peer) : this.#unchoke(peer)),
+        setLimit: (peer, bytesPerSecond) => this.uploads.setLimit(peer, bytesPerSecond),
+      },
+      this.#uploadRates(clock.now()),
     );
     this.#haves = new Haves({
       clock,
       peers: components.peers,
-      hasRoom: () => this.#choker.hasRoom(clock.now()),
+      hasRoom: () => this.#choker.freeSlots(clock.now()) > 0,
     });
   }
 
   /** Adds a peer with the pieces that it has announced so far. Announce our pieces to it before this call. */
   join(peer: Peer): void {
     this.#haves.introduced(peer);
+    this.#choker.add(peer, this.#parts.host.clock.now());
     peer.join(this);
     this.fillSlots();
   }
 
   leave(peer: Peer): void {
-    this.#choker.removePeer(peer);
+    this.#choker.remove(peer);
     this.uploads.drop(peer);
     this.downloads.removePeer(peer);
     this.fillSlots();
@@ -148,15 +157,11 @@ export class Transfer {
 
   /** Keeps the upload slots full, but not overfull. Call this when a peer's interest changes. */
   fillSlots(): void {
-    const { host, peers } = this.#parts;
-    const nowMs = host.clock.now();
-    for (const peer of this.#choker.trim(nowMs)) this.uploads.choke(peer);
-    for (const peer of this.#choker.fill(peers, nowMs)) this.#unchoke(peer);
+    this.#choker.update(this.#parts.host.clock.now());
   }
 
   onLimitsChanged(): void {
-    this.#choker.setUploadLimit(this.#parts.uploadLimit.rateBytesPerSecond);
-    this.uploads.onLimitChanged();
+    this.uploads.pumpAll();
     this.downloads.onLimitChanged();
   }
 
@@ -169,7 +174,6 @@ export class Transfer {
 
   /** Call this every second. */
   tick(nowMs: number): void {
-    const { peers } = this.#parts;
     if (nowMs >= this.#nextCheckMs) {
       this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
       this.downloads.tick(nowMs);
@@ -180,10 +184,19 @@ export class Transfer {
       }
     }
     this.#haves.tick(nowMs);
-    this.uploads.tick();
-    if (this.#choker.isDue(nowMs)) this.#updatePriorities();
-    if (this.#choker.tick(peers, this.picker.isComplete, nowMs)) this.#applyChoking();
+    if (this.#choker.isDue(nowMs)) {
+      this.#updatePriorities();
+      this.#choker.runRound(this.picker.isComplete, this.#uploadRates(nowMs), nowMs);
+    }
     this.fillSlots();
+    this.uploads.tick();
+  }
+
+  #uploadRates(nowMs: number) {
+    return {
+      limit: this.#parts.uploadLimit.rateBytesPerSecond,
+      measured: this.uploads.meter.bytesPerSecond(nowMs),
+    };
   }
 
   /** Stops uploads and haves. Call `downloads.close` separately to wait for pending writes. */
@@ -202,16 +215,7 @@ export class Transfer {
     }
   }
 
-  #applyChoking(): void {
-    this.uploads.renewSuggestions();
-    for (const peer of this.#parts.peers) {
-      if (this.#choker.unchoked.has(peer)) this.#unchoke(peer);
-      else this.uploads.choke(peer);
-    }
-  }
-
   #unchoke(peer: Peer): void {
-    if (!peer.upload.amChoking) return;
     // Send pending haves first, so that the peer can choose from all of our pieces.
     this.#haves.flush([peer]);
     this.uploads.unchoke(peer);

@@ -7,9 +7,9 @@ const swarm = new LocalSwarm();
 test("a node's torrents use the policy from its options", async () => {
   const isSeeding = Promise.withResolvers<boolean>();
   const chokePolicy: ChokePolicy = {
-    rank(peers, round) {
+    choosePeers(round) {
       isSeeding.resolve(round.isSeeding);
-      return peers;
+      return { queue: round.peers };
     },
   };
   await swarm.seed(await swarm.makeNode({ chokePolicy }), await swarm.makeContent({ a: 100 }));

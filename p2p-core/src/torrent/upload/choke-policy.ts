@@ -1,76 +1,106 @@
-/** The ranking that decides which peers get the regular upload slots. */
-import type { Address } from '../../host/host.ts';
+/** The choice of the peers to upload to. See docs/explanation/scheduler.md. */
 
-export interface RankedPeer {
-  readonly peerIdHex: string;
-  readonly address: Address;
+/** A peer that wants our data. The object stays the same for a whole connection, so it can be the key of a map. */
+export interface ChokePeer {
+  /** The peer's subnet. Identities are free, but subnets are not. */
+  readonly subnet: string;
+  readonly connectedMs: number;
   /** The peer's credit according to the node's reputation policy. 0 for a stranger. */
-  readonly unchokePriority: number;
+  readonly priority: number;
+  /** The peer's priority, added up over the rounds since its last turn. */
+  readonly points: number;
+  /** The time of the last round that found the peer in a slot, or -1. */
+  readonly lastServedMs: number;
+  /** Whether we let the peer download now. */
+  readonly isUnchoked: boolean;
+  /** Whether the peer lets us download now. */
+  readonly isUnchokingUs: boolean;
   /** The peer has not answered our requests for a long time. */
   readonly isSnubbed: boolean;
-  readonly connectedMs: number;
-  /** Bytes per second from the peer. */
-  downloadRate(nowMs: number): number;
-  /** Bytes per second to the peer. */
-  uploadRate(nowMs: number): number;
+  /** Payload from the peer, in bytes per second, averaged over about 5 s. */
+  readonly downloadRate: number;
+  /** Payload to the peer, in bytes per second, averaged over about 5 s. */
+  readonly uploadRate: number;
+  /** Payload from the peer since it connected. */
+  readonly downloadedBytes: number;
+  /** Payload to the peer since it connected. */
+  readonly uploadedBytes: number;
 }
 
-/**
- * A peer's turn is `waiting` while it is choked, `running` for the first minute after an unchoke, and then
- * `over`.
- */
-export type Turn = 'running' | 'waiting' | 'over';
-
-export interface ChokeRound<P> {
+/** What a node knows about one torrent at the start of a round. */
+export interface ChokeRound {
   readonly nowMs: number;
+  /** Returns a number in [0, 1). It repeats with the seed of a simulated run. */
+  readonly random: () => number;
   readonly isSeeding: boolean;
-  turnOf(peer: P): Turn;
+  /** The upload limit in bytes per second. Without a limit, the highest rate that this torrent has reached. */
+  readonly capacity: number;
+  /** The number of slots that Skep would use, including the optimistic one. */
+  readonly slots: number;
+  readonly peers: readonly ChokePeer[];
+  /** One of `peers`, drawn at random every 30 s (BEP 3, "optimistic unchoking"). */
+  readonly optimistic: ChokePeer | undefined;
+}
+
+/** Who may download until the next round. */
+export interface UploadPlan {
   /**
-   * The peer's priority, added up over the rounds since it last lost a slot. A sum is safer than waiting time ×
-   * current priority, which an attacker could raise by moving its praise to the identity that waited longest.
+   * Peers of the round, best first. The first ones get the slots. When one of them has nothing to ask for, the next
+   * one takes its slot. Peers that become interested during the round join the end. A peer that is left out is choked.
    */
-  pointsOf(peer: P): number;
-  /** The time at which the peer last lost a slot, or -1. */
-  lastServedMs(peer: P): number;
+  readonly queue: readonly ChokePeer[];
+  /** How many peers may download at once. @default round.slots */
+  readonly slots?: number;
+  /** Upload limits for single peers, in bytes per second and above 0. @default none */
+  readonly limits?: ReadonlyMap<ChokePeer, number>;
 }
 
 export interface ChokePolicy {
-  /**
-   * Orders a torrent's interested peers, best first. Called every 10 s; must not throw. A peer that is left out
-   * loses its regular slot. It can still get the optimistic slot, or one that would stay empty.
-   */
-  rank<P extends RankedPeer>(peers: readonly P[], round: ChokeRound<P>): readonly P[];
+  /** Called every 3 s for each torrent. */
+  choosePeers(round: ChokeRound): UploadPlan;
 }
 
 /** A connection's rate counts in full from this age on. A short burst would otherwise look like a high rate. */
 const PROVEN_RATE_MS = 5_000;
 
-const provenRateOf = (peer: RankedPeer, nowMs: number) =>
-  peer.downloadRate(nowMs) * Math.min(1, (nowMs - peer.connectedMs) / PROVEN_RATE_MS);
-
-const turnOrder: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
-
 /**
  * A leech prefers the peers that send it the most (tit-for-tat), because nobody can forge that. Priority breaks
- * ties. A seed gives turns to the peers with the most points first, like eMule's queue. Strangers come after
- * that, longest wait first.
+ * ties. A seed gives turns to the peers with the most points, like eMule's queue, and then to those that have waited
+ * longest. The last slot goes to the optimistic peer.
  */
 export const defaultChokePolicy: ChokePolicy = {
-  rank(peers, { nowMs, isSeeding, turnOf, pointsOf, lastServedMs }) {
-    if (!isSeeding)
-      return peers
-        .filter((peer) => !peer.isSnubbed)
-        .map((peer) => ({ peer, rate: provenRateOf(peer, nowMs) }))
-        .sort((a, b) => b.rate - a.rate || b.peer.unchokePriority - a.peer.unchokePriority)
-        .map(({ peer }) => peer);
-    return peers
-      .map((peer) => {
-        const turn = turnOf(peer);
-        const servedMs = turn === 'waiting' ? lastServedMs(peer) : 0;
-        const points = turn === 'waiting' ? pointsOf(peer) : 0;
-        return { peer, order: turnOrder[turn], points, servedMs, rate: peer.uploadRate(nowMs) };
-      })
-      .sort((a, b) => a.order - b.order || b.points - a.points || a.servedMs - b.servedMs || b.rate - a.rate)
-      .map(({ peer }) => peer);
+  choosePeers({ nowMs, isSeeding, slots, peers, optimistic }) {
+    const rateOf = ({ downloadRate, connectedMs, isSnubbed }: ChokePeer) =>
+      isSeeding || isSnubbed ? 0 : downloadRate * Math.min(1, (nowMs - connectedMs) / PROVEN_RATE_MS);
+    const ranked = isSeeding
+      ? peers.toSorted(byTurn)
+      : peers.toSorted(
+          (a, b) => +a.isSnubbed - +b.isSnubbed || rateOf(b) - rateOf(a) || b.priority - a.priority,
+        );
+    // Hearsay and order of arrival are easy to forge, so one subnet must not win all slots with them.
+    const queue = alternateSubnets(ranked, (peer) => rateOf(peer) > 0);
+    const place = optimistic === undefined ? -1 : queue.indexOf(optimistic);
+    if (place >= slots) queue.splice(slots - 1, 0, ...queue.splice(place, 1));
+    return { queue };
   },
 };
+
+/** Sorts by points, and then by the time of waiting. */
+export const byTurn = (a: ChokePeer, b: ChokePeer): number =>
+  b.points - a.points || a.lastServedMs - b.lastServedMs;
+
+/** Moves each subnet's second peer behind the first peers of all subnets, and so on. Exempt peers stay. */
+export function alternateSubnets<P extends ChokePeer>(
+  peers: readonly P[],
+  isExempt = (_peer: P) => false,
+): P[] {
+  const counts = new Map<string, number>();
+  return peers
+    .map((peer) => {
+      const place = counts.get(peer.subnet) ?? 0;
+      counts.set(peer.subnet, place + 1);
+      return { peer, place: isExempt(peer) ? 0 : place };
+    })
+    .sort((a, b) => a.place - b.place)
+    .map(({ peer }) => peer);
+}

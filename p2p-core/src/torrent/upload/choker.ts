@@ -1,225 +1,180 @@
 /**
- * Chooses the peers to upload to. Only a few are unchoked at a time, so that each gets a useful rate:
- * - The regular slots go to the peers that the `ChokePolicy` ranks highest. An address group gets a second
- *   slot only if every group has one, or for a peer that sends us data.
- * - One optimistic slot goes to a random address group, and then to a random peer in it, so more identities in
- *   one group win nothing. New peers are three times as likely to get it (BEP 3, "Choking and Optimistic
- *   Unchoking").
- *
- * The choker reassigns the slots every 10 s, and fills a free slot immediately. An idle peer stays unchoked,
- * but does not occupy a slot until it downloads again. If too many peers download then, a stand-in loses its slot.
+ * Gives out the upload slots. In each round, the `ChokePolicy` puts the interested peers in a queue. Until the next
+ * round, the choker keeps the slots full from that queue. An idle peer stays unchoked, but occupies no slot.
  */
 import type { Random } from '../../host/host.ts';
-import type { ChokePolicy, RankedPeer, Turn } from './choke-policy.ts';
+import { alternateSubnets, byTurn, type ChokePeer, type ChokePolicy } from './choke-policy.ts';
 
-const RECHOKE_MS = 10_000;
+const ROUND_MS = 3_000;
 const OPTIMISTIC_MS = 30_000;
 const NEWCOMER_MS = 60_000;
-const SEED_TURN_MS = 60_000;
+const MAX_SLOTS = 50;
+/** Few slots finish pieces soon, but a fast link needs more of them. */
+const MIN_SLOTS = 4;
+const SLOT_BYTES_PER_SECOND = 384 * 1024;
 
-export interface ChokerPeer extends RankedPeer {
+export interface ChokerPeer {
   readonly isInterested: boolean;
   /** Whether the peer has stopped requesting or reading our data. */
   isUploadIdle(nowMs: number): boolean;
+  /** What the policy may know about the peer. */
+  measure(nowMs: number): Omit<ChokePeer, 'subnet' | 'points' | 'lastServedMs' | 'isUnchoked'>;
 }
 
-export interface ChokerOptions {
-  /** The upload limit, which determines the number of slots. Infinity means unlimited. */
-  readonly uploadBytesPerSecond: number;
+export interface ChokerComponents<P> {
+  readonly random: Random;
+  readonly policy: ChokePolicy;
+  readonly subnetOf: (peer: P) => string;
+  /** Called at once when a peer is choked or unchoked. */
+  readonly setChoked: (peer: P, isChoked: boolean) => void;
+  /** Called for every peer in each round. */
+  readonly setLimit: (peer: P, bytesPerSecond: number | undefined) => void;
 }
 
-/** Number of regular slots. The thresholds come from the original BitTorrent client. */
-export function slotsFor(uploadBytesPerSecond: number): number {
-  if (uploadBytesPerSecond === Infinity) return 8;
-  const kib = uploadBytesPerSecond / 1024;
-  if (kib < 9) return 2;
-  if (kib < 15) return 3;
-  if (kib < 42) return 4;
-  return Math.min(50, Math.floor(Math.sqrt(kib * 0.6)));
+/** The upload limit, or Infinity, and the current upload rate. Both are in bytes per second. */
+export interface UploadRates {
+  readonly limit: number;
+  readonly measured: number;
 }
+
+/** The number of slots, including the optimistic one. The steps under a limit are the original BitTorrent client's. */
+export function slotsFor({ limit, measured }: UploadRates): number {
+  if (limit === Infinity)
+    return Math.min(MAX_SLOTS, MIN_SLOTS + Math.floor(measured / SLOT_BYTES_PER_SECOND));
+  const kib = limit / 1024;
+  return kib < 9
+    ? 3
+    : kib < 15
+      ? 4
+      : kib < 42
+        ? 5
+        : Math.min(MAX_SLOTS, 1 + Math.floor(Math.sqrt(kib * 0.6)));
+}
+
+type Entry = { -readonly [Key in keyof ChokePeer]: ChokePeer[Key] };
 
 export class Choker<P extends ChokerPeer> {
-  readonly #random: Random;
-  readonly #policy: ChokePolicy;
-  readonly #groupOf: (peer: P) => string;
-  #slots: number;
-  /** Maps each unchoked peer to the time at which its turn started. */
-  readonly #unchoked = new Map<P, number>();
-  /** The time at which each peer was last choked. */
-  readonly #servedMs = new WeakMap<P, number>();
-  /** See `ChokeRound.pointsOf`. */
-  readonly #points = new WeakMap<P, number>();
-  /** The peers that won a slot in the last round. All other unchoked peers are stand-ins. */
-  #chosen = new Set<P>();
-  #optimistic: P | undefined;
-  #nextRechokeMs = 0;
-  #nextOptimisticMs = 0;
+  readonly #parts: ChokerComponents<P>;
+  readonly #entries = new Map<P, Entry>();
+  /** The place in the queue of each peer of the last round. -1 means that the policy left the peer out. */
+  #places = new Map<ChokePeer, number>();
+  #slots = 0;
+  #fastest = 0;
+  #optimistic: Entry | undefined;
+  #nextRoundMs = 0;
+  #nextDrawMs = 0;
 
-  constructor(
-    components: { random: Random; policy: ChokePolicy; groupOf: (peer: P) => string },
-    options: ChokerOptions,
-  ) {
-    this.#random = components.random;
-    this.#policy = components.policy;
-    this.#groupOf = components.groupOf;
-    this.#slots = slotsFor(options.uploadBytesPerSecond);
+  constructor(components: ChokerComponents<P>, rates: UploadRates) {
+    this.#parts = components;
+    this.#slots = slotsFor(rates);
   }
 
-  /** The number of slots follows the new limit in the next round. */
-  setUploadLimit(bytesPerSecond: number): void {
-    this.#slots = slotsFor(bytesPerSecond);
+  add(peer: P, nowMs: number): void {
+    const subnet = this.#parts.subnetOf(peer);
+    this.#entries.set(peer, {
+      ...peer.measure(nowMs),
+      subnet,
+      points: 0,
+      lastServedMs: -1,
+      isUnchoked: false,
+    });
   }
 
-  /** The caller must unchoke these peers and choke all others. */
-  get unchoked(): ReadonlyMap<P, number> {
-    return this.#unchoked;
+  remove(peer: P): void {
+    this.#entries.delete(peer);
   }
 
-  /** Whether a slot is free. */
-  hasRoom(nowMs: number): boolean {
-    let taken = 0;
-    for (const peer of this.#unchoked.keys()) if (needsSlot(peer, nowMs)) taken++;
-    return taken <= this.#slots;
+  /** The number of slots that no peer uses. It is negative when idle peers have returned. */
+  freeSlots(nowMs: number): number {
+    let free = this.#slots;
+    for (const [peer, { isUnchoked }] of this.#entries) if (isUnchoked && needsSlot(peer, nowMs)) free--;
+    return free;
   }
 
-  /** Assigns free slots to interested peers, by points and then by wait. Returns the peers that got one. */
-  fill(peers: Iterable<P>, nowMs: number): P[] {
-    if (!this.hasRoom(nowMs)) return [];
-    const assigned: P[] = [];
-    const waiting = [...peers].filter((peer) => needsSlot(peer, nowMs) && !this.#unchoked.has(peer));
-    waiting.sort((a, b) => this.#waitingSince(a) - this.#waitingSince(b));
-    const queue = this.#alternateGroups(waiting).sort((a, b) => this.#pointsOf(b) - this.#pointsOf(a));
-    for (const peer of queue) {
-      if (!this.hasRoom(nowMs)) break;
-      this.#unchoked.set(peer, nowMs);
-      assigned.push(peer);
+  /** Fills free slots, or chokes the surplus. Without the latter, any number of peers could get in by looking idle. */
+  update(nowMs: number): void {
+    const free = this.freeSlots(nowMs);
+    if (free === 0) return;
+    const isSurplus = free < 0;
+    const queue = this.#queue((peer, entry) => entry.isUnchoked === isSurplus && needsSlot(peer, nowMs));
+    for (const peer of isSurplus ? queue.slice(free) : queue.slice(0, free)) this.#set(peer, !isSurplus);
+  }
+
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.#nextRoundMs;
+  }
+
+  /** Asks the policy for a new queue, and reassigns the slots. */
+  runRound(isSeeding: boolean, rates: UploadRates, nowMs: number): void {
+    const { policy, random, setLimit } = this.#parts;
+    this.#nextRoundMs = nowMs + ROUND_MS;
+    this.#fastest = Math.max(this.#fastest, rates.measured);
+    const peers: Entry[] = [];
+    for (const [peer, entry] of this.#entries) {
+      Object.assign(entry, peer.measure(nowMs));
+      // A sum is safer than waiting time × priority, which an attacker could raise by moving its praise.
+      entry.points = entry.priority + (entry.isUnchoked ? 0 : entry.points);
+      if (entry.isUnchoked) entry.lastServedMs = nowMs;
+      if (peer.isInterested) peers.push(entry);
     }
-    return assigned;
+    if (nowMs >= this.#nextDrawMs || !peers.includes(this.#optimistic!)) {
+      this.#optimistic = this.#draw(
+        peers.filter(({ isUnchoked }) => !isUnchoked),
+        nowMs,
+      );
+      this.#nextDrawMs = nowMs + OPTIMISTIC_MS;
+    }
+    const slots = slotsFor(rates);
+    const capacity = rates.limit === Infinity ? this.#fastest : rates.limit;
+    const round = { nowMs, isSeeding, capacity, slots, peers, optimistic: this.#optimistic };
+    const plan = policy.choosePeers({ ...round, random: () => random.float() });
+    this.#slots = plan.slots ?? slots;
+    this.#places = new Map(peers.map((entry) => [entry, plan.queue.indexOf(entry)]));
+
+    const chosen = new Set<P>();
+    let free = this.#slots;
+    for (const peer of this.#queue(({ isInterested }) => isInterested)) {
+      if (free <= 0) break;
+      chosen.add(peer);
+      if (needsSlot(peer, nowMs)) free--;
+    }
+    for (const [peer, entry] of this.#entries) {
+      setLimit(peer, plan.limits?.get(entry));
+      if (!chosen.has(peer)) this.#set(peer, false);
+    }
+    for (const peer of chosen) this.#set(peer, true);
+  }
+
+  /** Returns the peers that pass `test`: first those of the policy's queue, and then those that came later. */
+  #queue(test: (peer: P, entry: Entry) => boolean): P[] {
+    const found = new Map<Entry, P>();
+    for (const [peer, entry] of this.#entries)
+      if (test(peer, entry) && this.#places.get(entry) !== -1) found.set(entry, peer);
+    const placeOf = (entry: Entry) => this.#places.get(entry) ?? this.#places.size;
+    return alternateSubnets([...found.keys()].sort(byTurn))
+      .sort((a, b) => placeOf(a) - placeOf(b))
+      .map((entry) => found.get(entry)!);
+  }
+
+  #set(peer: P, isUnchoked: boolean): void {
+    const entry = this.#entries.get(peer)!;
+    if (entry.isUnchoked === isUnchoked) return;
+    entry.isUnchoked = isUnchoked;
+    this.#parts.setChoked(peer, !isUnchoked);
   }
 
   /**
-   * Chokes stand-ins until the downloading peers fit into the slots, and returns them. Otherwise any number of
-   * identities could get unchoked by looking idle for a moment.
+   * Draws a subnet, and then a peer in it, so that more identities win nothing. A subnet that has only new peers is
+   * three times as likely to win (BEP 3).
    */
-  trim(nowMs: number): P[] {
-    const room = this.#slots + 1;
-    if (this.#unchoked.size <= room) return [];
-    const active = [...this.#unchoked.keys()].filter((peer) => needsSlot(peer, nowMs));
-    if (active.length <= room) return [];
-    const surplus = this.#alternateGroups(active.sort((a, b) => this.#pointsOf(b) - this.#pointsOf(a)))
-      .filter((peer) => !this.#chosen.has(peer))
-      .slice(room - active.length);
-    // They had no whole turn, so they keep their points and their place in the queue.
-    for (const peer of surplus) this.#unchoked.delete(peer);
-    return surplus;
-  }
-
-  /** Moves each group's second peer behind the first peers of all groups, and so on. Exempt peers stay. */
-  #alternateGroups(peers: readonly P[], isExempt = (_peer: P) => false): P[] {
-    const counts = new Map<string, number>();
-    return peers
-      .map((peer) => {
-        const group = this.#groupOf(peer);
-        const place = counts.get(group) ?? 0;
-        counts.set(group, place + 1);
-        return { peer, place: isExempt(peer) ? 0 : place };
-      })
-      .sort((a, b) => a.place - b.place)
-      .map(({ peer }) => peer);
-  }
-
-  #pointsOf(peer: P): number {
-    return this.#points.get(peer) ?? 0;
-  }
-
-  #waitingSince(peer: P): number {
-    return this.#servedMs.get(peer) ?? -1;
-  }
-
-  #endTurn(peer: P, nowMs: number): void {
-    this.#servedMs.set(peer, nowMs);
-    // One round's points keep the peer ahead of strangers.
-    this.#points.set(peer, peer.unchokePriority);
-    if (this.#optimistic === peer) this.#optimistic = undefined;
-  }
-
-  removePeer(peer: P): void {
-    this.#unchoked.delete(peer);
-    if (this.#optimistic === peer) {
-      this.#optimistic = undefined;
-      this.#nextOptimisticMs = 0;
-    }
-  }
-
-  /** Whether `tick` would reassign the slots. */
-  isDue(nowMs: number): boolean {
-    return nowMs >= this.#nextRechokeMs;
-  }
-
-  /** Reassigns the slots if a round is due. Returns true if it was, so `unchoked` may have changed. */
-  tick(peers: Iterable<P>, isSeeding: boolean, nowMs: number): boolean {
-    if (!this.isDue(nowMs)) return false;
-    this.#nextRechokeMs = nowMs + RECHOKE_MS;
-    const all = [...peers];
-    for (const peer of all) this.#points.set(peer, this.#pointsOf(peer) + peer.unchokePriority);
-    const interested = all.filter((peer) => needsSlot(peer, nowMs));
-    const ranked = this.#policy.rank(this.#alternateGroups(interested), {
-      nowMs,
-      isSeeding,
-      turnOf: (peer) => this.#turnOf(peer, nowMs),
-      pointsOf: (peer) => this.#pointsOf(peer),
-      lastServedMs: (peer) => this.#waitingSince(peer),
-    });
-    // Hearsay and order of arrival are easy to forge, so one group must not win all slots with them.
-    const isSender = (peer: P) => !isSeeding && peer.downloadRate(nowMs) > 0;
-    const chosen = new Set(this.#alternateGroups(ranked, isSender).slice(0, this.#slots));
-    // A peer that keeps its slot after its turn is over starts a new turn.
-    for (const peer of chosen)
-      if (isSeeding && this.#turnOf(peer, nowMs) === 'over') this.#unchoked.set(peer, nowMs);
-
-    const stillThere = this.#optimistic !== undefined && ranked.includes(this.#optimistic);
-    if (nowMs >= this.#nextOptimisticMs || !stillThere || chosen.has(this.#optimistic!)) {
-      // Snubbed peers are included, so that they have a way to recover.
-      const rest = interested.filter((peer) => !chosen.has(peer));
-      this.#optimistic = this.#draw(rest, nowMs);
-      this.#nextOptimisticMs = nowMs + OPTIMISTIC_MS;
-    }
-    if (this.#optimistic !== undefined) chosen.add(this.#optimistic);
-
-    for (const peer of this.#unchoked.keys()) {
-      if (chosen.has(peer)) continue;
-      const staysUnchoked = peer.isInterested && peer.isUploadIdle(nowMs);
-      // A pause at the end of a turn must not save the peer's points.
-      if (!staysUnchoked || this.#chosen.has(peer)) this.#endTurn(peer, nowMs);
-      if (!staysUnchoked) this.#unchoked.delete(peer);
-    }
-    this.#chosen = chosen;
-    for (const peer of chosen) if (!this.#unchoked.has(peer)) this.#unchoked.set(peer, nowMs);
-    return true;
-  }
-
-  #turnOf(peer: P, nowMs: number): Turn {
-    const sinceMs = this.#unchoked.get(peer);
-    if (sinceMs === undefined) return 'waiting';
-    // The optimistic peer's turn counts as `over`. As `running`, it would rank first and take a regular slot.
-    return peer !== this.#optimistic && nowMs - sinceMs < SEED_TURN_MS ? 'running' : 'over';
-  }
-
-  #draw(peers: P[], nowMs: number): P | undefined {
-    const weight = (peer: P) => (nowMs - peer.connectedMs < NEWCOMER_MS ? 3 : 1);
-    const groups = [...Map.groupBy(peers, this.#groupOf).values()];
-    // A group is only as new as its oldest peer, so a fresh identity does not raise its chance.
-    const group = this.#pick(groups, (members) => Math.min(...members.map(weight)));
-    return group && this.#pick(group, weight);
-  }
-
-  #pick<T>(items: T[], weight: (item: T) => number): T | undefined {
-    let ticket = this.#random.float() * items.reduce((sum, item) => sum + weight(item), 0);
-    for (const item of items) {
-      ticket -= weight(item);
-      if (ticket < 0) return item;
-    }
-    return items.at(-1);
+  #draw(peers: Entry[], nowMs: number): Entry | undefined {
+    const pick = <T>(items: T[]) => items[Math.floor(this.#parts.random.float() * items.length)];
+    const tickets = [...Map.groupBy(peers, ({ subnet }) => subnet).values()].flatMap((members) =>
+      members.every(({ connectedMs }) => nowMs - connectedMs < NEWCOMER_MS)
+        ? [members, members, members]
+        : [members],
+    );
+    return pick(pick(tickets) ?? []);
   }
 }
 

@@ -15,41 +15,56 @@ function seedOf(pieceCount: number, startFraction = 0) {
 describe('Suggestions', () => {
   test('suggests each piece to one peer, up to the requested number', () => {
     const { suggestions } = seedOf(6);
-    expect(suggestions.advise('a', 2)).toEqual([0, 1]);
-    expect(suggestions.advise('b', 2)).toEqual([2, 3]);
-    expect(suggestions.advise('a', 2)).toEqual([]);
+    expect(suggestions.advise('a', 2, 0)).toEqual([0, 1]);
+    expect(suggestions.advise('b', 2, 0)).toEqual([2, 3]);
+    expect(suggestions.advise('a', 2, 0)).toEqual([]);
     suggestions.asked('a', 0);
-    expect(suggestions.advise('a', 2)).toEqual([4]);
+    expect(suggestions.advise('a', 2, 0)).toEqual([4]);
   });
 
   test('skips pieces that a leech already has', () => {
     const { had, suggestions } = seedOf(3, 0.5);
     had[1] = 1;
-    expect(suggestions.advise('a', 5)).toEqual([2, 0]);
+    expect(suggestions.advise('a', 5, 0)).toEqual([2, 0]);
     had.fill(1);
-    expect(suggestions.advise('b', 5)).toEqual([]);
+    expect(suggestions.advise('b', 5, 0)).toEqual([]);
   });
 
   test('reassigns the pieces of a dropped peer', () => {
     const { suggestions } = seedOf(2);
-    expect(suggestions.advise('a', 5)).toEqual([0, 1]);
-    expect(suggestions.advise('b', 1)).toEqual([]);
+    expect(suggestions.advise('a', 5, 0)).toEqual([0, 1]);
+    suggestions.asked('a', 0);
+    expect(suggestions.advise('b', 1, 0)).toEqual([]);
     suggestions.drop('a');
-    expect(suggestions.advise('b', 1)).toEqual([0]);
+    expect(suggestions.advise('b', 1, 0)).toEqual([0]);
+  });
+
+  test('moves suggestions from a peer that is behind to one that has none', () => {
+    const { suggestions } = seedOf(4);
+    suggestions.advise('a', 4, 0);
+    expect(suggestions.advise('b', 4, 0)).toEqual([3, 2]);
+  });
+
+  test('waits 10 s for the `have` of a piece that it has sent', () => {
+    const { suggestions } = seedOf(1);
+    suggestions.sent(0, 16_384, 0);
+    expect(suggestions.advise('a', 1, 9_000)).toEqual([]);
+    suggestions.renew();
+    expect(suggestions.advise('a', 1, 11_000)).toEqual([0]);
   });
 
   test('after `renew`, suggests a piece that no leech has any more', () => {
     const { had, suggestions } = seedOf(2);
     had.fill(1);
-    expect(suggestions.advise('a', 1)).toEqual([]);
+    expect(suggestions.advise('a', 1, 0)).toEqual([]);
     had[1] = 0;
-    expect(suggestions.advise('a', 1)).toEqual([]);
+    expect(suggestions.advise('a', 1, 0)).toEqual([]);
     suggestions.renew();
-    expect(suggestions.advise('a', 1)).toEqual([1]);
+    expect(suggestions.advise('a', 1, 0)).toEqual([1]);
   });
 });
 
-test('never suggests a piece to two peers at the same time', () => {
+test('suggests no piece twice while others are left', () => {
   const peer = fc.constantFrom('a', 'b', 'c');
   const step = fc.oneof(
     fc.record({ do: fc.constant('advise' as const), peer, ahead: fc.nat(4) }),
@@ -62,7 +77,7 @@ test('never suggests a piece to two peers at the same time', () => {
       fc.array(step, { maxLength: 60 }),
       fc.double({ min: 0, max: 0.99, noNaN: true }),
       (steps, startFraction) => {
-        const { had, suggestions } = seedOf(10, startFraction);
+        const { had, suggestions } = seedOf(300, startFraction);
         const owner = new Map<number, string>();
         for (const each of steps) {
           if (each.do === 'has') had[each.index] = 1;
@@ -71,7 +86,7 @@ test('never suggests a piece to two peers at the same time', () => {
             suggestions.drop(each.peer);
             for (const [index, of] of owner) if (of === each.peer) owner.delete(index);
           } else {
-            for (const index of suggestions.advise(each.peer, each.ahead)) {
+            for (const index of suggestions.advise(each.peer, each.ahead, 0)) {
               expect(had[index]).toBe(0);
               expect(owner.has(index)).toBe(false);
               owner.set(index, each.peer);

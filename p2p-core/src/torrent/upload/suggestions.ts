@@ -1,13 +1,14 @@
 /**
- * Chooses the pieces that a seed suggests (BEP 6, "Suggest Piece"). It picks pieces that no connected leech
- * has, and suggests each to only one peer.
+ * A seed's memory of what it has sent, and the pieces that it suggests (BEP 6, "Suggest Piece").
  *
- * Without suggestions, several peers fetch the same rare piece from the seed at once. While the seed is the
- * only source, every byte that it sends twice delays the whole swarm. Peers may safely ignore suggestions.
+ * While the seed is the only source, every byte that it sends twice delays the whole swarm. So it suggests pieces
+ * that no leech has or is getting, each to one peer. Peers may safely ignore suggestions.
  */
 
 /** Max number of suggested pieces that a peer has not yet requested. */
 const MAX_AHEAD = 32;
+/** A piece that we sent counts as available for this long, because its `have` may be late. */
+const SENT_MS = 10_000;
 
 export interface SuggestionOptions {
   readonly pieceCount: number;
@@ -17,17 +18,13 @@ export interface SuggestionOptions {
   readonly startFraction: number;
 }
 
-/** The pieces suggested to one peer. A piece moves from `ahead` to `asked` at its first request. */
-interface Advised {
-  readonly ahead: Set<number>;
-  readonly asked: Set<number>;
-}
-
 export class Suggestions<P> {
   readonly #options: SuggestionOptions;
-  readonly #peers = new Map<P, Advised>();
-  /** Suggested pieces that no leech is known to have yet. */
-  readonly #promised = new Set<number>();
+  /** The suggested pieces that each peer has not yet requested. */
+  readonly #ahead = new Map<P, Set<number>>();
+  /** The peer to which a piece is suggested, or which has requested it, until we start to send it. */
+  readonly #promised = new Map<number, P>();
+  readonly #sent = new Map<number, { bytes: number; atMs: number }>();
   #next: number;
   /** No piece is left to suggest. The search is skipped until `renew` or `drop`. */
   #isExhausted = false;
@@ -37,65 +34,74 @@ export class Suggestions<P> {
     this.#next = Math.floor(options.startFraction * options.pieceCount);
   }
 
-  /** Returns new suggestions, so that the peer has up to `ahead` pieces left to request. */
-  advise(peer: P, ahead: number): number[] {
-    if (this.#isExhausted) return [];
-    let advised = this.#peers.get(peer);
-    if (advised === undefined) {
-      advised = { ahead: new Set(), asked: new Set() };
-      this.#peers.set(peer, advised);
-    }
-    this.#prune(advised.ahead);
+  /** Returns new suggestions, so that the peer has up to `count` pieces left to request. */
+  advise(peer: P, count: number, nowMs: number): number[] {
+    const ahead = this.#ahead.get(peer) ?? new Set();
+    this.#ahead.set(peer, ahead);
+    for (const pieces of this.#ahead.values())
+      for (const index of pieces) if (!this.#isNew(index, nowMs)) pieces.delete(index);
     const advice: number[] = [];
-    while (advised.ahead.size < Math.min(ahead, MAX_AHEAD)) {
-      const index = this.#find();
+    while (ahead.size < Math.min(count, MAX_AHEAD)) {
+      const index = this.#find(nowMs) ?? this.#takeOver(ahead);
       if (index === undefined) break;
-      advised.ahead.add(index);
-      this.#promised.add(index);
+      ahead.add(index);
+      this.#promised.set(index, peer);
       advice.push(index);
     }
     return advice;
   }
 
-  /** Records that the peer requested a block of the piece. */
+  /** Records that the peer requested a block of the piece, which it may have chosen itself. */
   asked(peer: P, index: number): void {
-    const advised = this.#peers.get(peer);
-    if (advised?.ahead.delete(index)) advised.asked.add(index);
+    this.#ahead.get(peer)?.delete(index);
+    if (!this.#promised.has(index)) this.#promised.set(index, peer);
   }
 
-  /** Releases the suggestions of a choked or disconnected peer. */
+  sent(index: number, bytes: number, atMs: number): void {
+    this.#promised.delete(index);
+    this.#sent.set(index, { bytes: this.sentBytes(index) + bytes, atMs });
+  }
+
+  /** The bytes of the piece that we have sent to all peers together. */
+  sentBytes(index: number): number {
+    return this.#sent.get(index)?.bytes ?? 0;
+  }
+
+  /** Releases the pieces of a choked or disconnected peer. */
   drop(peer: P): void {
-    const advised = this.#peers.get(peer);
-    if (advised === undefined) return;
-    for (const index of advised.ahead) this.#promised.delete(index);
-    for (const index of advised.asked) this.#promised.delete(index);
-    this.#peers.delete(peer);
-    this.#isExhausted = false;
+    this.#ahead.delete(peer);
+    for (const [index, owner] of this.#promised) if (owner === peer) this.#promised.delete(index);
+    this.renew();
   }
 
   /** Call this periodically, because the only leech with a piece may have left. */
   renew(): void {
     this.#isExhausted = false;
-    for (const { asked } of this.#peers.values()) this.#prune(asked);
   }
 
-  /** Removes pieces that a leech now has. */
-  #prune(pieces: Set<number>): void {
-    for (const index of pieces) {
-      if (this.#options.availability(index) === 0) continue;
-      pieces.delete(index);
-      this.#promised.delete(index);
-    }
+  #isNew(index: number, nowMs: number): boolean {
+    return (
+      this.#options.availability(index) === 0 && nowMs - (this.#sent.get(index)?.atMs ?? -Infinity) > SENT_MS
+    );
   }
 
-  #find(): number | undefined {
-    const { pieceCount, availability } = this.#options;
-    for (let tried = 0; tried < pieceCount; tried++) {
+  #find(nowMs: number): number | undefined {
+    const { pieceCount } = this.#options;
+    for (let tried = 0; tried < pieceCount && !this.#isExhausted; tried++) {
       const index = this.#next;
       this.#next = (this.#next + 1) % pieceCount;
-      if (availability(index) === 0 && !this.#promised.has(index)) return index;
+      if (!this.#promised.has(index) && this.#isNew(index, nowMs)) return index;
     }
     this.#isExhausted = true;
     return undefined;
+  }
+
+  /** Takes the last suggestion from the peer that is furthest behind. */
+  #takeOver(taker: Set<number>): number | undefined {
+    const most = [...this.#ahead.values()].reduce((a, b) => (b.size > a.size ? b : a));
+    if (most.size < taker.size + 2) return undefined;
+    const index = [...most].at(-1)!;
+    most.delete(index);
+    return index;
   }
 }

@@ -2,8 +2,8 @@
  * The state that `Uploads` keeps for one peer. It is stored on the peer to avoid a lookup for each request.
  * All other code sees only `UploadView`.
  */
-import { BLOCK_LENGTH } from '../download/picks.ts';
-import { RateMeter, type RateReading } from '../rate.ts';
+import type { Block } from '../../wire/peer-messages.ts';
+import { type RateLimit, RateMeter, type RateReading } from '../rate.ts';
 import { RequestQueue } from './request-queue.ts';
 
 /** A peer that reads no data for this long is idle, and may lose its upload slot. */
@@ -27,13 +27,17 @@ export class UploadState implements UploadView {
   readonly requests = new RequestQueue();
   amChoking = true;
   lastAskedPiece = -1;
+  lastBlock: Block | undefined;
+  /** The piece that the peer may finish while it is choked, and the bytes that it may still ask for. */
+  rest: { readonly index: number; bytes: number } | undefined;
+  /** The limit that the choke policy has set for this peer. */
+  limit: RateLimit | undefined;
   lastPayloadMs: number;
   /** Payload that had left the send queue at the last `trackReads`, and when the peer last kept up. */
   #readBytes = 0;
   #readMs: number;
   /** The time of the last unchoke or block. */
   #servedMs: number;
-  #savedTurns = 0;
 
   constructor(nowMs: number) {
     this.meter = new RateMeter(nowMs);
@@ -51,13 +55,10 @@ export class UploadState implements UploadView {
     this.#servedMs = nowMs;
   }
 
-  /**
-   * Counts a turn under a rate limit, and returns whether the next block may go. A block costs one turn per
-   * 16 KiB. The peer pays in advance, because it could escape a debt by reconnecting.
-   */
-  takeTurn(): boolean {
-    if (++this.#savedTurns * BLOCK_LENGTH < this.requests.oldest!.length) return false;
-    this.#savedTurns = 0;
+  /** Returns whether the block belongs to `rest`, and counts it. */
+  takeRest({ index, length }: Block): boolean {
+    if (this.rest?.index !== index || this.rest.bytes < length) return false;
+    this.rest.bytes -= length;
     return true;
   }
 

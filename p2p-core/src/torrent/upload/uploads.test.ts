@@ -4,7 +4,6 @@ import type { TorrentInfo } from '../../metainfo/index.ts';
 import { TokenBucket } from '../../timing/token-bucket.ts';
 import { Bitfield } from '../bitfield.ts';
 import { createClaimMemory } from '../download/early-claims.ts';
-import type { Picker } from '../download/picker.ts';
 import { Peer, type PeerSwarm } from '../peers/peer.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';
 import { byteRate, RateLimit } from '../rate.ts';
@@ -21,8 +20,8 @@ function makeUploads(changes: Partial<UploadComponents<Peer>> = {}): Uploads<Pee
     info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
     store: { have: Bitfield.full(1), serves: () => true } as unknown as PieceStore,
     limit: new RateLimit(),
-    random: {} as Random,
-    picker: {} as Picker<Peer>,
+    random: { float: () => 0 } as Random,
+    availability: () => 0,
     suggests: false,
     longQueues: new LongQueues(64),
     ...changes,
@@ -80,24 +79,24 @@ test.each([
   let nowMs = 0;
   const timers: { atMs: number; run: () => void }[] = [];
   const setTimer: Clock['setTimer'] = (delayMs, run) => {
-    timers.push({ atMs: nowMs + delayMs, run });
+    timers[0] = { atMs: nowMs + delayMs, run };
     return { cancel() {} };
   };
-  const uploads = new Uploads({
+  const uploads = new Uploads<Peer>({
     onSent() {},
     clock: { now: () => nowMs, setTimer } as Clock,
-    info: { pieceCount: 1_000, pieceLength: 131_072, length: 131_072_000 } as TorrentInfo,
-    store: { serves: () => true } as unknown as PieceStore,
+    info: { pieceCount: 2_000, pieceLength: 131_072, length: 262_144_000 } as TorrentInfo,
+    store: { have: Bitfield.full(2_000), serves: () => true } as unknown as PieceStore,
     limit: new RateLimit(new TokenBucket(byteRate(16_384), 0)),
-    random: {} as Random,
-    picker: {} as Picker<Peer>,
+    random: { float: () => 0 } as Random,
+    availability: () => 0,
     suggests: false,
     longQueues: new LongQueues(64),
   });
-  const connect = (length: number) => {
+  const connect = (length: number, first: number) => {
     const connection = { tcp: { queuedBytes: 0, highWaterBytes: 1, sendBlocks() {} }, send() {} };
     const peer = unchokedPeer(uploads, connection);
-    for (let index = 0; index < 1_000; index++) uploads.request(peer, { index, begin: 0, length });
+    for (let at = 0; at < 1_000; at++) uploads.request(peer, { index: first + at, begin: 0, length });
     uploads.pump(peer);
     return peer;
   };
@@ -109,7 +108,7 @@ test.each([
       timer.run();
     }
   };
-  const [honest, greedy] = [connect(16_384), connect(greedyLength)];
+  const [honest, greedy] = [connect(16_384, 0), connect(greedyLength, 1_000)];
   runUntil(400_000);
   expect(greedy.upload.meter.total / honest.upload.meter.total).toBeCloseTo(1, 1);
   // Without a competitor, the peer gets the whole limit.

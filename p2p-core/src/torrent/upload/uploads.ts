@@ -2,12 +2,13 @@
  * The upload side of a torrent. It queues requests and sends blocks from disk in batches, as fast as each
  * connection and the rate limit allow.
  */
-import type { Clock, OutgoingBlock, Random, Timer } from '../../host/host.ts';
+import type { Clock, Random, Timer } from '../../host/host.ts';
 import { pieceLengthAt, type TorrentInfo } from '../../metainfo/index.ts';
+import { TokenBucket } from '../../timing/token-bucket.ts';
 import { type Block, defaultWireLimits, encodePieceHeader, WireError } from '../../wire/peer-messages.ts';
-import type { Picker } from '../download/picker.ts';
+import { BLOCK_LENGTH } from '../download/picks.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';
-import { type RateLimit, RateMeter } from '../rate.ts';
+import { byteRate, RateLimit, RateMeter, type RateReading } from '../rate.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
 import type { LongQueues } from './request-queue.ts';
 import { Suggestions } from './suggestions.ts';
@@ -16,14 +17,17 @@ import type { UploadState, UploadView } from './upload-state.ts';
 /** Max number of queued requests per peer, announced as `reqq`. */
 export const MAX_QUEUED_REQUESTS = 2048;
 const BATCH_BLOCKS = 64;
-/** Suggestions cover this many seconds of upload to the peer. The minimum covers its first requests. */
-const SUGGEST_AHEAD_S = 4;
-const MIN_SUGGEST_AHEAD_BYTES = 256 * 1024;
+/** A peer gets this many suggestions, and more for `SUGGEST_AHEAD_S` of upload to it. */
+const MIN_SUGGESTIONS = 3;
+const SUGGEST_AHEAD_S = 0.5;
+/** Under a limit, a peer that has waited this long for a block goes first. Otherwise it would give up on us. */
+const STARVED_MS = 15_000;
 
 /** The part of a peer that `Uploads` uses. */
 export interface UploadPeer {
   readonly connection: PeerConnection;
   readonly upload: UploadView;
+  readonly download: { readonly meter: RateReading };
   readonly isInterested: boolean;
   readonly isSeed: boolean;
   uploadRate(nowMs: number): number;
@@ -38,7 +42,8 @@ export interface UploadComponents<P> {
   /** Shared by all torrents of the node. */
   readonly longQueues: LongQueues;
   readonly random: Random;
-  readonly picker: Picker<P>;
+  /** Number of connected leeches that have the piece. */
+  readonly availability: (index: number) => number;
   /** Whether a seed suggests pieces. */
   readonly suggests: boolean;
   readonly onSent: (peer: P, bytes: number) => void;
@@ -47,26 +52,57 @@ export interface UploadComponents<P> {
 /** A peer exposes only an `UploadView`. This cast gives this file, and no other, write access. */
 const stateOf = (peer: UploadPeer) => peer.upload as UploadState;
 
+const isReady = ({ upload, connection }: UploadPeer) =>
+  upload.hasRequests && !connection.isClosed && connection.tcp.queuedBytes < connection.tcp.highWaterBytes;
+
 export class Uploads<P extends UploadPeer> {
   readonly meter: RateMeter;
   readonly #parts: UploadComponents<P>;
-  /** Peers with requests waiting, in the order in which they are served next. */
-  readonly #waiting = new Set<P>();
+  /** Peers with requests, and since when each has waited for its next block. */
+  readonly #waiting = new Map<P, number>();
   /** Requests for pieces that are being hashed again. */
   readonly #postponed: [P, Block][] = [];
+  readonly #suggestions: Suggestions<P>;
   #limitTimer: Timer | undefined;
-  #suggestions: Suggestions<P> | undefined;
 
   constructor(components: UploadComponents<P>) {
     this.#parts = components;
-    this.meter = new RateMeter(components.clock.now());
+    const { clock, info, random, availability } = components;
+    this.meter = new RateMeter(clock.now());
+    this.#suggestions = new Suggestions({
+      pieceCount: info.pieceCount,
+      availability,
+      startFraction: random.float(),
+    });
   }
 
+  /** Call this only for a peer that is currently unchoked. */
   choke(peer: P): void {
-    if (peer.upload.amChoking) return;
     stateOf(peer).amChoking = true;
+    this.#allowRest(peer);
     peer.connection.send({ type: 'choke' });
     this.drop(peer);
+  }
+
+  /** Half a piece is of no use to the swarm, so a choked peer may finish a piece that only we have (BEP 6). */
+  #allowRest(peer: P): void {
+    const { info, store, availability } = this.#parts;
+    const state = stateOf(peer);
+    if (state.lastBlock === undefined || !peer.connection.isFast || !store.have.isFull) return;
+    const { index, begin, length } = state.lastBlock;
+    state.lastBlock = undefined;
+    const bytes = pieceLengthAt(info, index) - begin - length;
+    if (bytes === 0 || availability(index) > 0) return;
+    state.rest = { index, bytes };
+    peer.connection.send({ type: 'allowed-fast', index });
+  }
+
+  /** Limits the upload to one peer. Undefined removes the limit. */
+  setLimit(peer: P, bytesPerSecond: number | undefined): void {
+    const [state, nowMs] = [stateOf(peer), this.#parts.clock.now()];
+    if (bytesPerSecond === undefined) state.limit = undefined;
+    else if (state.limit !== undefined) state.limit.setOwnRate(bytesPerSecond, nowMs);
+    else state.limit = new RateLimit(new TokenBucket(byteRate(bytesPerSecond), nowMs));
   }
 
   /** Call this only for a peer that is currently choked. */
@@ -92,7 +128,7 @@ export class Uploads<P extends UploadPeer> {
       block.begin + block.length <= pieceLengthAt(info, block.index);
     if (!isValid) throw new WireError('bad-field', 'The peer requested an invalid block range.');
     const isServed =
-      !state.amChoking &&
+      (!state.amChoking || state.takeRest(block)) &&
       peer.isInterested &&
       store.serves(block.index) &&
       state.requests.length < MAX_QUEUED_REQUESTS &&
@@ -107,115 +143,124 @@ export class Uploads<P extends UploadPeer> {
       return;
     }
     state.requests.add(block);
-    this.#waiting.add(peer);
-    if (block.index !== state.lastAskedPiece) {
+    if (!this.#waiting.has(peer)) this.#waiting.set(peer, this.#parts.clock.now());
+    if (block.index !== state.lastAskedPiece && !state.amChoking) {
       state.lastAskedPiece = block.index;
-      this.#suggestions?.asked(peer, block.index);
+      this.#suggestions.asked(peer, block.index);
       this.#suggest(peer);
     }
   }
 
-  /** Retries postponed requests. Call this about once per second. */
+  /** Retries postponed requests and suggestions. Call this about once per second. */
   tick(): void {
-    for (const [peer, block] of this.#postponed.splice(0)) {
-      if (peer.connection.isClosed || peer.upload.amChoking) continue;
-      this.request(peer, block);
-      this.pump(peer);
-    }
+    for (const [peer, block] of this.#postponed.splice(0))
+      if (!peer.connection.isClosed && !peer.upload.amChoking) this.request(peer, block);
+    this.#suggestions.renew();
+    this.pumpAll();
   }
 
   /** While seeding, suggests the pieces that the peer should request next. */
   #suggest(peer: P): void {
-    const { clock, info, store, random, picker, suggests } = this.#parts;
+    const { clock, info, store, suggests } = this.#parts;
     if (!suggests || !store.have.isFull || !peer.connection.isFast || peer.isSeed) return;
-    const { pieceCount, pieceLength } = info;
-    this.#suggestions ??= new Suggestions({
-      pieceCount,
-      availability: (index) => picker.availability(index),
-      startFraction: random.float(),
-    });
-    const rate = peer.uploadRate(clock.now());
-    const aheadBytes = Math.max(MIN_SUGGEST_AHEAD_BYTES, rate * SUGGEST_AHEAD_S);
-    for (const index of this.#suggestions.advise(peer, 1 + Math.ceil(aheadBytes / pieceLength))) {
+    const nowMs = clock.now();
+    const count = MIN_SUGGESTIONS + Math.floor((peer.uploadRate(nowMs) * SUGGEST_AHEAD_S) / info.pieceLength);
+    for (const index of this.#suggestions.advise(peer, count, nowMs))
       peer.connection.send({ type: 'suggest', index });
-    }
-  }
-
-  /** Call this after each choking round. */
-  renewSuggestions(): void {
-    this.#suggestions?.renew();
   }
 
   cancel(peer: P, block: Block): void {
     if (stateOf(peer).requests.cancel(block)) peer.reject([block]);
+    if (!peer.upload.hasRequests) this.#waiting.delete(peer);
   }
 
   /** Drops the requests and suggestions of a choked or disconnected peer. */
   drop(peer: P): void {
-    this.#suggestions?.drop(peer);
+    this.#suggestions.drop(peer);
     this.#waiting.delete(peer);
     peer.reject(stateOf(peer).requests.take());
   }
 
-  /** Sends requested blocks until the send queue is full or the rate limit is reached. */
+  /** Sends requested blocks until the send queue is full or a limit is reached. */
   pump(peer: P): void {
-    // While peers wait for the limit, a well-timed message must not take another peer's turn.
-    if (this.#limitTimer !== undefined) return;
-    const { clock, limit, store } = this.#parts;
-    const state = stateOf(peer);
-    const { tcp } = peer.connection;
-    const batch = limit.isUnlimited ? BATCH_BLOCKS : 1;
-    while (state.requests.length > 0 && !peer.connection.isClosed && tcp.queuedBytes < tcp.highWaterBytes) {
-      const nowMs = clock.now();
-      const waitMs = limit.waitMs(nowMs);
-      if (waitMs > 0 || (!limit.isUnlimited && !state.takeTurn())) {
-        this.#limitTimer = clock.setTimer(waitMs, () => this.#limitLifted());
+    if (!this.#parts.limit.isUnlimited || stateOf(peer).limit !== undefined) this.#serveWithinLimits();
+    else while (isReady(peer)) this.#send(peer, BATCH_BLOCKS);
+  }
+
+  /** Call this after a limit has changed. */
+  pumpAll(): void {
+    for (const peer of this.#waiting.keys()) this.pump(peer);
+  }
+
+  /** Under a limit, all peers share one queue. The next block goes to the peer with the lowest cost. */
+  #serveWithinLimits(): void {
+    const { clock, limit } = this.#parts;
+    const nowMs = clock.now();
+    this.#limitTimer?.cancel();
+    for (;;) {
+      let next: { peer: P; waitMs: number; cost: number } | undefined;
+      const sharedWaitMs = limit.waitMs(nowMs);
+      for (const [peer, sinceMs] of this.#waiting) {
+        if (!isReady(peer)) continue;
+        const waitMs = Math.max(sharedWaitMs, stateOf(peer).limit?.waitMs(nowMs) ?? 0);
+        const cost = waitMs > 0 ? 0 : this.#costOf(peer, nowMs - sinceMs);
+        if (next === undefined || (waitMs - next.waitMs || cost - next.cost) < 0)
+          next = { peer, waitMs, cost };
+      }
+      if (next === undefined) return;
+      if (next.waitMs > 0) {
+        this.#limitTimer = clock.setTimer(next.waitMs, () => this.#serveWithinLimits());
         return;
       }
-      const blocks = state.requests.take(batch);
-      const bytes = blocks.reduce((sum, block) => sum + block.length, 0);
-      limit.spend(bytes, clock.now());
-      this.meter.add(bytes, nowMs);
-      state.blocksSent(bytes, nowMs);
-      this.#parts.onSent(peer, bytes);
-      tcp.sendBlocks(
-        store.content,
-        blocks.map((block) => this.#outgoing(block)),
-      );
+      this.#send(next.peer, 1);
     }
-    if (state.requests.length === 0) this.#waiting.delete(peer);
   }
 
-  #outgoing(block: Block): OutgoingBlock {
-    return {
-      header: encodePieceHeader(block),
-      offset: block.index * this.#parts.info.pieceLength + block.begin,
-      length: block.length,
-    };
+  /**
+   * A leech serves the peer that owes it least. A seed serves the piece that it has sent least, and finishes it
+   * first. The longest wait breaks ties. A larger block must wait longer, or it would win more bytes.
+   */
+  #costOf(peer: P, sinceMs: number): number {
+    const { info, store } = this.#parts;
+    const { index, begin, length } = stateOf(peer).requests.oldest!;
+    const waitedMs = (sinceMs * BLOCK_LENGTH) / Math.max(BLOCK_LENGTH, length);
+    if (waitedMs > STARVED_MS) return -waitedMs;
+    const debt = (peer.upload.meter.total - peer.download.meter.total) / info.pieceLength;
+    const copies = Math.floor(this.#suggestions.sentBytes(index) / info.pieceLength);
+    // A debt of less than one piece is free, so that a newcomer gets something to trade.
+    const cost = store.have.isFull ? copies - (0.9 * begin) / info.pieceLength : debt < 1 ? 0 : debt;
+    return cost - waitedMs / 1e9;
   }
 
-  /** Ends a wait that the old limit caused. */
-  onLimitChanged(): void {
-    if (this.#limitTimer === undefined) return;
-    this.#limitTimer.cancel();
-    this.#limitLifted();
-  }
-
-  #limitLifted(): void {
-    this.#limitTimer = undefined;
-    for (const peer of [...this.#waiting]) {
-      // Move the peer to the back, so that peers share the limited bandwidth.
-      this.#waiting.delete(peer);
-      this.#waiting.add(peer);
-      this.pump(peer);
-      if (this.#limitTimer !== undefined) return;
-    }
+  #send(peer: P, count: number): void {
+    const { clock, info, limit, store } = this.#parts;
+    const nowMs = clock.now();
+    const state = stateOf(peer);
+    const blocks = state.requests.take(count);
+    const bytes = blocks.reduce((sum, block) => sum + block.length, 0);
+    if (store.have.isFull)
+      for (const { index, length } of blocks) this.#suggestions.sent(index, length, nowMs);
+    limit.spend(bytes, nowMs);
+    state.limit?.spend(bytes, nowMs);
+    this.meter.add(bytes, nowMs);
+    state.blocksSent(bytes, nowMs);
+    state.lastBlock = blocks.at(-1);
+    if (state.hasRequests) this.#waiting.set(peer, nowMs);
+    else this.#waiting.delete(peer);
+    this.#parts.onSent(peer, bytes);
+    peer.connection.tcp.sendBlocks(
+      store.content,
+      blocks.map((block) => ({
+        header: encodePieceHeader(block),
+        offset: block.index * info.pieceLength + block.begin,
+        length: block.length,
+      })),
+    );
   }
 
   close(): void {
     this.#limitTimer?.cancel();
-    this.#limitTimer = undefined;
-    for (const peer of this.#waiting) stateOf(peer).requests.take();
+    for (const peer of this.#waiting.keys()) stateOf(peer).requests.take();
     this.#waiting.clear();
     this.#postponed.length = 0;
   }

@@ -1,0 +1,54 @@
+/** The choice of the next piece to download. See docs/explanation/scheduler.md. */
+
+/**
+ * What a node knows when a peer can take more requests. Pieces are named by their index. The lists contain only
+ * pieces that this peer can send now, and of which a block is still to be requested.
+ */
+export interface PieceChoice {
+  readonly nowMs: number;
+  /** Returns a number in [0, 1). It repeats with the seed of a simulated run. */
+  readonly random: () => number;
+  readonly pieceCount: number;
+  /** Whether the peer has every piece. */
+  readonly isFromSeed: boolean;
+  /** Whether we have verified the piece. */
+  readonly has: (index: number) => boolean;
+  /** The number of connected leeches that have the piece. Seeds do not count. */
+  readonly availability: (index: number) => number;
+  /** All pieces to choose from, in the order of the file. It costs one step per piece of the torrent. */
+  readonly candidates: () => number[];
+  /** The pieces that we have started. */
+  readonly started: () => number[];
+  /** The pieces that the peer suggests (BEP 6), because it has sent them to nobody. */
+  readonly suggested: () => number[];
+  /** A piece that we have not started, with the lowest availability. Ties are random. */
+  readonly rarest: () => number | undefined;
+}
+
+export interface PiecePolicy {
+  /**
+   * Returns one of `choice.candidates()`, or undefined to ask this peer for nothing now. The node then asks again
+   * within 2 s. Once every block is requested, the end game takes over.
+   */
+  pickPiece(choice: PieceChoice): number | undefined;
+}
+
+/** Groups pieces of similar availability: 0 peers, 1, 2 to 3, 4 to 7, and so on. */
+const rarityClass = (availability: number) => 32 - Math.clz32(availability);
+
+/**
+ * Rarest first (BEP 3), with two exceptions. A suggested piece comes first, because it is new to the swarm. A leech
+ * is asked to finish a started piece, because only whole pieces can be passed on. A seed's upload is too valuable
+ * for that, unless the started piece is about as rare as any other.
+ */
+export const defaultPiecePolicy: PiecePolicy = {
+  pickPiece({ isFromSeed, availability, started, suggested, rarest }) {
+    const [suggestion] = suggested();
+    if (suggestion !== undefined) return suggestion;
+    const rarity = (index: number) => rarityClass(availability(index));
+    const [partial] = started().sort((a, b) => rarity(a) - rarity(b));
+    if (partial === undefined) return rarest();
+    const other = isFromSeed ? rarest() : undefined;
+    return other !== undefined && rarity(other) < rarity(partial) ? other : partial;
+  },
+};
