@@ -16,19 +16,25 @@ description: >
 runners: [docker]
 
 vary:
-  - { name: skep, set: { cluster.peers: { skep: 21 } } }
-  - { name: transmission, set: { cluster.peers: { transmission: 21 } } }
-  - { name: qbittorrent, set: { cluster.peers: { qbittorrent: 21 } } }
-  - { name: aria2, set: { cluster.peers: { aria2: 21 } } }
-  - { name: libtorrent, set: { cluster.peers: { libtorrent: 21 } } }
+  - { name: skep, set: { cluster.groups.skep: { count: 21, client: skep } } }
+  - { name: transmission, set: { cluster.groups.transmission: { count: 21, client: transmission } } }
+  - { name: qbittorrent, set: { cluster.groups.qbittorrent: { count: 21, client: qbittorrent } } }
+  - { name: aria2, set: { cluster.groups.aria2: { count: 21, client: aria2 } } }
+  - { name: libtorrent, set: { cluster.groups.libtorrent: { count: 21, client: libtorrent } } }
   - name: mixed
     set:
-      cluster.peers: { skep: 4, transmission: 4, qbittorrent: 4, aria2: 4, libtorrent: 5 }
+      cluster.groups:
+        skep: { count: 4, client: skep }
+        transmission: { count: 4, client: transmission }
+        qbittorrent: { count: 4, client: qbittorrent }
+        aria2: { count: 4, client: aria2 }
+        libtorrent: { count: 5, client: libtorrent }
       content.0.seeders: [peer-21]
 repeats: 5
 
 cluster:
   bootstrap: 1
+  peers: 21
   # Starting 22 containers at once can stall a small computer.
   grace: 1m
 

@@ -9,8 +9,8 @@ description: >
 runners: [sim]
 
 vary:
-  - { name: 4-identities, set: { cluster.attackers.0.identities: 4 } }
-  - { name: 8-identities, set: { cluster.attackers.0.identities: 8 } }
+  - { name: 4-identities, set: { cluster.groups.sybils.identities: 4 } }
+  - { name: 8-identities, set: { cluster.groups.sybils.identities: 8 } }
   - name: 8-too-late
     set:
       timeline:
@@ -22,7 +22,7 @@ measure: [shareCutOff]
 cluster:
   bootstrap: 1
   peers: 64
-  attackers: [{ behaviour: eclipse, identities: 8 }]
+  groups: { sybils: { attack: eclipse, identities: 8 } }
   # Rare reports save processor time.
   reportInterval: 3s
 network: { latency: 10ms }

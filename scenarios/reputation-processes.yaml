@@ -16,7 +16,7 @@ measure: [attackerSlowdown, attackerDownload, honestDownload]
 cluster:
   bootstrap: 1
   peers: 40
-  attackers: [{ behaviour: free-ride, peers: 11 }]
+  groups: { riders: { attack: free-ride, count: 11 } }
   # This rate gives four regular upload slots.
   upload: 40 KiB/s
   seedFor: 0s

@@ -28,35 +28,35 @@ vary:
       sampleInterval: 2s
       measure: [lateDownload]
     free-ride:
-      cluster.attackers: [{ behaviour: free-ride, peers: 12 }]
+      cluster.groups: { riders: { attack: free-ride, count: 12 } }
       measure: [attackerSlowdown, honestDownload, attackerRate]
     collude:
-      cluster.attackers: [{ behaviour: collude, peers: 12 }]
+      cluster.groups: { colluders: { attack: collude, count: 12 } }
       measure: [attackerSlowdown]
     whitewash:
-      cluster.attackers: [{ behaviour: whitewash, peers: 12 }]
+      cluster.groups: { whitewashers: { attack: whitewash, count: 12 } }
       measure: [attackerRate]
     slander:
-      cluster.attackers: [{ behaviour: slander, peers: 12 }]
+      cluster.groups: { slanderers: { attack: slander, count: 12 } }
       measure: [honestDownload, honestBanned]
     10-sybils:
-      cluster.attackers: [{ behaviour: sybil, identities: 10, groups: 10 }]
+      cluster.groups: { sybils: { attack: sybil, identities: 10, subnets: 10 } }
       cluster.upload: 16 KiB/s
       content.0.pieceSize: 16 KiB
       limit: 8m
       measure: [attackerShare, attackerBusyShare]
     1000-sybils:
-      cluster.attackers: [{ behaviour: sybil, identities: 1000, groups: 10 }]
+      cluster.groups: { sybils: { attack: sybil, identities: 1000, subnets: 10 } }
       cluster.upload: 16 KiB/s
       content.0.pieceSize: 16 KiB
       limit: 8m
       measure: [attackerShare, attackerBusyShare]
     corrupt:
-      cluster.attackers: [{ behaviour: corrupt, peers: 10% }]
+      cluster.groups: { polluters: { attack: corrupt, count: 10% } }
       content.0.pieceSize: 16 KiB
       measure: [corruptShare, honestBanned]
     flood:
-      cluster.attackers: [{ behaviour: flood, peers: 10% }]
+      cluster.groups: { flooders: { attack: flood, count: 10% } }
       measure: [honestDownload]
   cluster.reputation: [none, own, max-flow-2, eigentrust, shares]
 repeats: 20

@@ -12,7 +12,7 @@ runners: [sim, process]
 vary:
   - { name: undefended, set: { cluster.reputation: none } }
   - { name: defended, set: { cluster.reputation: shares } }
-  - { name: many-networks, set: { cluster.reputation: shares, cluster.attackers.0.groups: 128 } }
+  - { name: many-networks, set: { cluster.reputation: shares, cluster.groups.hogs.subnets: 128 } }
 repeats: 5
 measure: [finalProgress]
 
@@ -20,7 +20,7 @@ cluster:
   bootstrap: 1
   peers: 2
   upload: 256 KiB/s
-  attackers: [{ behaviour: hog, identities: 200, groups: 4 }]
+  groups: { hogs: { attack: hog, identities: 200, subnets: 4 } }
 network: { latency: 20ms }
 content:
   - { name: film.bin, bytes: 2 MiB, pieceSize: 64 KiB }

@@ -10,9 +10,9 @@ description: >
 runners: [sim, process]
 
 vary:
-  - { name: none-2, set: { cluster.reputation: none, cluster.attackers.0.identities: 2 } }
+  - { name: none-2, set: { cluster.reputation: none, cluster.groups.sybils.identities: 2 } }
   - { name: none-30, set: { cluster.reputation: none } }
-  - { name: shares-2, set: { cluster.reputation: shares, cluster.attackers.0.identities: 2 } }
+  - { name: shares-2, set: { cluster.reputation: shares, cluster.groups.sybils.identities: 2 } }
   - { name: shares-30, set: { cluster.reputation: shares } }
 repeats: 5
 measure: [attackerShare, finalProgress]
@@ -21,7 +21,7 @@ cluster:
   bootstrap: 1
   peers: 12
   upload: 16 KiB/s
-  attackers: [{ behaviour: sybil, identities: 30, groups: 2 }]
+  groups: { sybils: { attack: sybil, identities: 30, subnets: 2 } }
   # Rare reports save processor time.
   reportInterval: 10s
   grace: 1m

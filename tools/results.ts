@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { runMetrics, type ScenarioPlan } from '@skep/contract';
+import { metricNamed, type ScenarioPlan } from '@skep/contract';
 import { analyse, formatEstimate, overviewText, planStudy, type StudySummary } from '@skep/experiments';
 import { readResults } from '@skep/experiments/node';
 
@@ -84,11 +84,11 @@ function copyReport(name: string, folder: string, scratch: string): string {
 
 function tableOf({ variants, keyMetrics, overview }: StudySummary): string {
   if (overview !== undefined) return markdownTable(overviewText(overview));
-  const headings = ['Variant', 'Runs', ...keyMetrics.map((metric) => runMetrics[metric].label)];
+  const headings = ['Variant', 'Runs', ...keyMetrics.map((metric) => metricNamed(metric).label)];
   const rows = variants.map(({ name, runs, metrics }) => [
     name,
     String(runs.planned),
-    ...keyMetrics.map((metric) => formatEstimate(metrics[metric]?.median, runMetrics[metric].unit)),
+    ...keyMetrics.map((metric) => formatEstimate(metrics[metric]?.median, metricNamed(metric).unit)),
   ]);
   return markdownTable([headings, ...rows]);
 }

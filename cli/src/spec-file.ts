@@ -1,4 +1,5 @@
-import { ClusterSpec } from '@skep/contract';
+import { dirname, resolve } from 'node:path';
+import { ClusterSpec, scriptLimits } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import type { Host } from '@skep/p2p-core/host';
 import * as yaml from 'yaml';
@@ -25,7 +26,7 @@ export async function readSpec(
     ...fromFile,
     ...Object.fromEntries(given),
   });
-  if (spec.success) return spec.data;
+  if (spec.success) return path === undefined ? spec.data : withSources(host, path, spec.data);
   const [issue] = spec.error.issues;
   const place = issue?.path.join('.');
   throw new CliError(
@@ -33,6 +34,16 @@ export async function readSpec(
     exitCodes.usage,
     `Invalid cluster spec${place ? ` at ${place}` : ''}: ${issue?.message ?? 'unknown'}.`,
   );
+}
+
+/** Adds the text of each strategy that the spec at `path` names. */
+async function withSources(host: Host, path: string, spec: ClusterSpec): Promise<ClusterSpec> {
+  for (const { strategy } of Object.values(spec.groups ?? {})) {
+    if (strategy === undefined || spec.sources?.[strategy] !== undefined) continue;
+    const bytes = await readInputFile(host, resolve(dirname(path), strategy), scriptLimits.sourceBytes);
+    spec.sources = { ...spec.sources, [strategy]: new TextDecoder().decode(bytes) };
+  }
+  return spec;
 }
 
 function parseSpec(path: string, bytes: Uint8Array): object {

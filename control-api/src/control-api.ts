@@ -2,7 +2,7 @@
  * Assembles the control API. All its I/O goes through the Host, the store, the journal and the launcher, so
  * it runs unchanged in the simulator.
  */
-import { attackOf, attacksWithoutEnd } from '@skep/contract';
+import { attacksWithoutEnd, hasGroupWith, memberOf } from '@skep/contract';
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { AgentReports } from './agents/agent-reports.ts';
 import { Liveness } from './agents/liveness.ts';
@@ -245,7 +245,7 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
   const { spec } = about;
   const slot = state.slots.get(machine.slot)!;
   const { listen, ringPort, healthPort } = slot.addresses;
-  const attack = attackOf(spec, slot.slot);
+  const { attack, strategy: file, params = {} } = memberOf(spec, slot.slot) ?? {};
   const { compute } = host;
   return {
     apiUrl: options.baseUrl(),
@@ -268,8 +268,9 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     downloadBytesPerSecond: spec.downloadBytesPerSecond,
     ...(spec.reputation && { reputation: spec.reputation }),
     ...(attack && { attack }),
+    ...(file && { strategy: { file, source: spec.sources![file]!, params } }),
     ...(spec.seedForMs !== undefined &&
       !attacksWithoutEnd(attack?.behaviour) && { seedForMs: spec.seedForMs }),
-    ...(spec.clients && { hasClients: true }),
+    ...(hasGroupWith(spec, 'client') && { hasClients: true }),
   };
 }

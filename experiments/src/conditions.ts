@@ -1,10 +1,10 @@
 /** Compares the values of metrics with the bounds in a scenario. */
-import { boundSchemas, choicesOf, type MetricExpectation, metrics } from '@skep/contract';
+import { boundSchemas, choicesOf, type MetricExpectation, metricNamed } from '@skep/contract';
 
 /** True if `value` is inside the bounds. A missing value never meets a condition. */
 export function isMet({ metric, atLeast, atMost }: MetricExpectation, value: number | undefined): boolean {
   if (value === undefined) return false;
-  const bound = boundSchemas[metrics[metric].unit];
+  const bound = boundSchemas[metricNamed(metric).unit];
   return (
     (atLeast === undefined || value >= bound.parse(atLeast)) &&
     (atMost === undefined || value <= bound.parse(atMost))

@@ -128,7 +128,7 @@ class Experiment {
 
   /** Creates the cluster, and waits until all nodes serve and the ring has a leader. */
   async #start(): Promise<ClusterView> {
-    const { cluster, network } = this.#plan;
+    const { cluster, network, sources } = this.#plan;
     const { clock } = this.#parts;
     const startedAtMs = clock.now();
     const timeoutMs = this.#options.slowMachines ? SLOW_CLUSTER_MS : MACHINE_TIMEOUT_MS;
@@ -136,6 +136,7 @@ class Experiment {
       ...cluster,
       ephemeral: this.#options.ephemeral,
       ...(network === undefined ? {} : { network }),
+      ...(sources && { sources }),
     });
     for (;;) {
       const view = await this.#subject.view();

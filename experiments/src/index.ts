@@ -16,9 +16,11 @@ export { estimate } from './statistics/bootstrap.ts';
 export { describeChanges } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
+export { comparedGroups } from './statistics/groups.ts';
 export { overviewText } from './statistics/overview.ts';
 export type { StudySummary } from './statistics/summary.ts';
 export { inlineScripts } from './study/inline-scripts.ts';
+export { inlineStrategies } from './study/inline-strategies.ts';
 export {
   type PlannedRun,
   type PlannedVariant,

@@ -5,7 +5,7 @@ import {
   formatTime,
   isRunMetric,
   type MetricExpectation,
-  metrics,
+  metricNamed,
   type RunMetricName,
 } from '@skep/contract';
 import { describeCondition, isMet } from './conditions.ts';
@@ -98,7 +98,7 @@ function overTime(plan: MetricExpectation & Condition): Expectation {
 }
 
 function show({ metric }: MetricExpectation, value: number | undefined): string {
-  return value === undefined ? 'no value' : formatMetric(value, metrics[metric].unit);
+  return value === undefined ? 'no value' : formatMetric(value, metricNamed(metric).unit);
 }
 
 const phrases = { always: 'at all times', never: 'at no time', atEnd: 'at the end', onAverage: 'on average' };

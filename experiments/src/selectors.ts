@@ -7,9 +7,13 @@ import {
   countOfShare,
   Fault,
   type FaultPlan,
+  groupNames,
+  memberOf,
+  NODE_HINT,
   type NodeChoice,
   type NodeSelector,
   type NodeView,
+  nodeKinds,
   parseMachineId,
   type Role,
   scenarioIssues,
@@ -48,7 +52,7 @@ export function needsLeader(plan: FaultPlan): boolean {
 }
 
 /** The parts of a cluster that selectors read. */
-export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease'> {
+export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease' | 'spec'> {
   /** `all` means every peer that is not a seeder of that file. */
   readonly files: readonly {
     readonly seeders: readonly string[];
@@ -61,11 +65,12 @@ export class SelectorError extends Error {
   override readonly name = 'SelectorError';
 }
 
-/** True if a word of a selector, such as `peer-3`, `index` or `leech`, includes the slot. */
+/** True if a word of a selector, such as `peer-3`, `leech` or a group, includes the slot. */
 export function isNamed(word: NodeChoice, slot: string, swarm: Swarm): boolean {
   if (word === 'leader') return slot === leaderSlot(swarm);
   if (word === 'seeder') return swarm.files.some(({ seeders }) => seeders.includes(slot));
-  if (word !== 'leech') return slot === word || slot.startsWith(`${word}-`);
+  if (word !== 'leech')
+    return slot === word || slot.startsWith(`${word}-`) || memberOf(swarm.spec, slot)?.group === word;
   return swarm.files.some(({ seeders, leeches }) =>
     leeches === 'all' ? slot.startsWith('peer-') && !seeders.includes(slot) : leeches.includes(slot),
   );
@@ -101,6 +106,8 @@ function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): s
   const word = typeof choice === 'object' ? choice.of : choice;
   // The control API checks the name of a single node.
   if (word.includes('-')) return [word];
+  if (!['leader', ...nodeKinds, ...groupNames(swarm.spec)].includes(word))
+    throw new SelectorError(`The cluster has no group ${word}. ${NODE_HINT}`);
   const nodes = swarm.nodes.filter(({ slot, moving }) => moving !== 'leaving' && isNamed(word, slot, swarm));
   if (nodes.length === 0) throw new SelectorError(`The cluster has no ${word} at this time.`);
   if (typeof choice !== 'object') return nodes.map(({ slot }) => slot);

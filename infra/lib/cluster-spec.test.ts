@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from './cluster-spec.ts';
 
 describe('ClusterSpec', () => {
-  it('has the same fields as the contract, except those for other clients', () => {
-    // AWS cannot run other clients, so these fields must fail before the deployment.
-    const { clients: _clients, shaping: _shaping, ...supported } = ContractSpec.shape;
+  it('has the same fields as the contract, except those for other clients and strategies', () => {
+    // AWS cannot run them, so these fields must fail before the deployment.
+    const { sources: _sources, shaping: _shaping, ...supported } = ContractSpec.shape;
     expect(Object.keys(ClusterSpec.shape).sort()).toEqual(Object.keys(supported).sort());
     expect(Object.keys(ClusterSpec.shape.placement.unwrap().shape).sort()).toEqual(
       Object.keys(ContractSpec.shape.placement.unwrap().shape).sort(),

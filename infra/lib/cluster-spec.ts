@@ -28,7 +28,8 @@ export const ClusterSpec = z.strictObject({
     })
     .optional(),
   reputation: unchecked,
-  attackers: unchecked,
+  // AWS cannot run other clients or strategies, so their fields are not listed.
+  groups: z.record(z.string(), z.strictObject({ count: unchecked, attack: unchecked })).optional(),
   seedForMs: unchecked,
   heal: unchecked,
   graceMs: unchecked,

@@ -2,7 +2,7 @@
  * One machine of a cluster: a BitTorrent node with its services and its link to the control API.
  * This is the production entry point; every runner, the simulator included, starts nodes here.
  */
-import type { AgentConfig, Command, NodeEvent, Report, ReportAnswer } from '@skep/contract';
+import type { AgentConfig, Command, NodeEvent, Report, ReportAnswer, StrategyConfig } from '@skep/contract';
 import { createNode, type Node, type NodeOptions } from '@skep/p2p-core';
 import type { Host, HttpServer } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
@@ -17,6 +17,7 @@ import type { Programs } from './programs/programs.ts';
 import { createServices, type Services } from './services/index.ts';
 import { policyOf, reputationTable } from './services/reputation.ts';
 import { combinedReport, type EventStamp, type Service, type ServiceContext } from './services/service.ts';
+import type { RunningStrategy, StartStrategy } from './strategy/index.ts';
 import { torrentDetails } from './torrent-details.ts';
 
 /**
@@ -43,6 +44,8 @@ export interface AgentComponents {
   readonly log: Log;
   /** Required if the configuration has an attack. */
   readonly startAttackingNode?: typeof startAttackingNode;
+  /** Required if the configuration has a strategy. */
+  readonly startStrategy?: StartStrategy | undefined;
   readonly programs?: Programs;
   /** Returns the one `eigentrust` object of the whole cluster. Only the simulator provides it. */
   readonly eigenTrust?: () => ReputationPolicy;
@@ -76,9 +79,11 @@ class Machine implements Agent {
   readonly #lamport = new LamportClock();
   readonly #outbox = new EventOutbox();
   readonly #link: ControlLink;
+  readonly #firstResponse = Promise.withResolvers<void>();
   #resolveEnded!: (end: AgentEnd) => void;
   #node!: Node;
   #services!: Services;
+  #strategy: RunningStrategy | undefined;
   #health!: HttpServer;
   #state: Report['state'] = 'joined';
   #isReputationWanted = false;
@@ -117,13 +122,19 @@ class Machine implements Agent {
     );
   }
 
-  async start({ loadSearch = () => import('@skep/p2p-core/search') }: AgentComponents): Promise<void> {
+  async start({
+    loadSearch = () => import('@skep/p2p-core/search'),
+    startStrategy,
+  }: AgentComponents): Promise<void> {
     const host = this.#host;
     const config = this.#config;
+    this.#strategy = config.strategy && this.#startStrategy(startStrategy, config.strategy);
+    const policies = this.#strategy?.policies;
     const { node, service } = await this.#startNode({
       listen: config.listen,
       dht: { bootstrap: [] },
       reputation: this.#policy,
+      ...policies,
       dataDirectory: config.dataDirectory,
       memoryBytes: config.memoryBytes,
       uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
@@ -136,6 +147,7 @@ class Machine implements Agent {
         host,
         shapedHost: this.#shapedHost,
         node: this.#node,
+        policies,
         programs: this.#programs,
         loadSearch,
         lamport: this.#lamport,
@@ -167,6 +179,14 @@ class Machine implements Agent {
     this.#link.start();
   }
 
+  #startStrategy(start: StartStrategy | undefined, strategy: StrategyConfig): RunningStrategy {
+    if (start === undefined) throw new Error('A strategy needs startStrategy. Pass it to startAgent.');
+    // An event must have a later Lamport time than the node's joining, which the first response brings.
+    const emit = (event: NodeEvent) =>
+      void this.#firstResponse.promise.then(() => this.#emit(event, undefined));
+    return start({ random: this.#host.random, reputation: this.#policy, emit }, strategy);
+  }
+
   async #startNode(options: NodeOptions): Promise<{ node: Node; service?: Service }> {
     const { attack } = this.#config;
     if (attack === undefined) return { node: await createNode({ host: this.#host }, options) };
@@ -186,6 +206,7 @@ class Machine implements Agent {
       state: this.#state,
       lamport: this.#lamport.time,
       ...combinedReport(this.#services.all),
+      ...(this.#strategy && { strategy: this.#strategy.status() }),
       ...(this.#isReputationWanted && { reputation: reputationTable(this.#node, this.#host.clock) }),
       ...(this.#detailed.length > 0 && { details: torrentDetails(this.#node, this.#detailed) }),
       events: this.#outbox.next(this.#host.clock.now()),
@@ -197,6 +218,7 @@ class Machine implements Agent {
     this.#isReputationWanted = wantsReputation === true;
     const madeProgress = this.#outbox.acknowledge(eventsTaken);
     this.#lamport.merge(lamport);
+    this.#firstResponse.resolve();
     // If no event was acknowledged, the control API is rate-limiting this node, so do not retry immediately.
     if (madeProgress && this.#outbox.size > 0) this.#link.reportNow();
   }

@@ -84,7 +84,8 @@ async function main(): Promise<void> {
   });
   await claim(host.files, configPath);
   const attacks = config.attack && (await import('./attacking-node.ts'));
-  const agent = await startAgent({ host, log, ...attacks, programs: nodePrograms }, config);
+  const startStrategy = config.strategy && (await import('./strategy/index.ts')).strategyStarter();
+  const agent = await startAgent({ host, log, ...attacks, startStrategy, programs: nodePrograms }, config);
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());
   // Write the compile cache now, so that later machines start faster. Node normally writes it on exit, but
   // not if the process is killed.

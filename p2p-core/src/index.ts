@@ -5,6 +5,7 @@ export * from './host/transport.ts';
 export * from './node.ts';
 export type { TransportPolicy } from './peer-port.ts';
 export type { PortMappingState, PortMappingStatus } from './port-mapping/index.ts';
+export type * from './strategy.ts';
 export * from './torrent/download/piece-policy.ts';
 export type * from './torrent/extensions/extension.ts';
 export {

@@ -22,7 +22,7 @@ const film = (bytes: number, pieceSize: number, seeders = 1) => ({ name: 'film',
 const sybilSetup = (reputation: 'none' | 'shares'): PlaygroundSetup => ({
   cluster: {
     ...{ ...base, peers: 16, reputation, uploadBytesPerSecond: 40 * KiB },
-    attackers: [{ behaviour: 'sybil', peers: 1, identities: 40, groups: 1 }],
+    groups: { sybils: { attack: 'sybil', count: 1, identities: 40, subnets: 1 } },
   },
   file: film(2 * MiB, 32 * KiB, 3),
 });
@@ -79,7 +79,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     setup: {
       cluster: {
         ...{ ...base, peers: 35, seedForMs: 0, uploadBytesPerSecond: 40 * KiB },
-        attackers: [{ behaviour: 'free-ride', peers: 10 }],
+        groups: { riders: { attack: 'free-ride', count: 10 } },
       },
       file: film(3 * MiB, 64 * KiB, 3),
     },

@@ -20,13 +20,18 @@ const withoutNode: esbuild.Plugin = {
 const unused = [
   /\/(utp\/socket|port-mapping\/index|web-seed-source|tracker\/server|local\/index)\.ts$/,
   /^\.\/(aria2|custom|libtorrent|qbittorrent|transmission)\.ts$/,
-  /^(@skep\/contract\/openapi\/document|@noble\/ed25519)$/,
+  /^(@skep\/contract\/openapi\/document|@skep\/node-agent\/strategy|@noble\/ed25519)$/,
 ];
 
 const withoutUnused: esbuild.Plugin = {
   name: 'without-unused',
   setup(build) {
     for (const filter of unused) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
+    // Building a schema looks like a side effect, so esbuild would keep the unused schemas of scenario files.
+    build.onResolve({ filter: /^\.\/scenario\/.*\.ts$/ }, ({ path, resolveDir }) => ({
+      path: join(resolveDir, path),
+      sideEffects: false,
+    }));
     // esbuild accepts any named import from a CommonJS module. The DHT sets `hashes.sha512` when it loads.
     build.onLoad({ filter: /./, namespace: 'unused' }, () => ({
       contents: 'module.exports = { hashes: {} }',

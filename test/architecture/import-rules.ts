@@ -23,7 +23,7 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
   '^p2p-core/src/host/(node|sqlite)/',
-  '^node-agent/src/(main|orphan|health-check|programs/node-programs)\\.ts$',
+  '^node-agent/src/(main|orphan|health-check|programs/node-programs|strategy/sandbox)\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',

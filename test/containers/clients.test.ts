@@ -19,10 +19,21 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 const read = (name: string) => readFileSync(globSync(join(directory, '**', name))[0]!, 'utf8');
 const processes = ['--runner', 'process'];
 
-function run(peers: object, flags: string[], rest: object = {}) {
+/** `mix` has the number of peers of each client, or the command of one custom peer. */
+function run(mix: Record<string, number | string>, flags: string[], rest: object = {}) {
+  const groups = Object.entries(mix).map(([client, value]) =>
+    typeof value === 'number' ? { client, count: value } : { client, count: 1, command: value },
+  );
+  const peers = groups.reduce((sum, { count }) => sum + count, 0);
   const scenario = {
     name: 'mix',
-    cluster: { bootstrap: 1, grace: '1m', heal: [], peers },
+    cluster: {
+      bootstrap: 1,
+      grace: '1m',
+      heal: [],
+      peers,
+      groups: Object.fromEntries(groups.map((group) => [group.client, group])),
+    },
     network: { links: { byRole: { peer: { up: '4 Mbit/s', down: '16 Mbit/s' } } } },
     content: [{ name: 'file', bytes: '3 MiB' }],
     expect: { downloads: { within: '3m' } },
@@ -43,8 +54,8 @@ it('runs all clients in containers whose links the kernel shapes', async () => {
   const peers = { skep: 2, transmission: 1, qbittorrent: 1, aria2: 1, libtorrent: 1 };
   const record = await passedRecord(run(peers, ['--runner', 'docker', '--image', productImage('clients')]));
   expect(record.shaping).toBe('kernel');
-  expect(record.clients?.map(({ name }) => name)).toEqual(Object.keys(peers));
-  expect(read('report.html')).toContain(`aria2 ${record.clients![3]!.version}`);
+  expect(record.groups?.map(({ client }) => client?.name)).toEqual(Object.keys(peers));
+  expect(read('report.html')).toContain(`aria2 ${record.groups![3]!.client!.version}`);
   // The seeder's link needs 6.3 s for one copy.
   for (const name of Object.keys(peers)) expect(record.metrics[`${name}Download`]).toBeGreaterThan(4_500);
 });

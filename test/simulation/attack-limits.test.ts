@@ -23,7 +23,7 @@ describe('the limits under attack', { timeout: 300_000 }, () => {
 
   test("ten times as many identities multiply the attacker's credit under max-flow-2, but not under shares", async () => {
     const creditOf = async (reputation: 'max-flow-2' | 'shares', identities: number) => {
-      const attack = { behaviour: 'sybil', identities, groups: 2 } as const;
+      const attack = { behaviour: 'sybil', identities, subnets: 2 } as const;
       const swarm = await attackedSwarm({ ...busy, seeds: 1, leeches: 0, options: { reputation }, attack });
       await swarm.runFor(70);
       return sum(swarm.seeds[0]!.node.reputation.standings().map(({ priority }) => priority));

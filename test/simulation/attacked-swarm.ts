@@ -20,7 +20,7 @@ export interface Workload {
   readonly attack?: Pick<AttackOptions, 'behaviour'> & {
     peers?: number;
     identities?: number;
-    groups?: number;
+    subnets?: number;
   };
   /** When the honest leeches start. @default 0 */
   readonly leechesAtMs?: number;
@@ -56,7 +56,7 @@ export async function attackedSwarm(workload: Workload) {
       return { host, node: await createNode({ host }, { ...options, ...workload.options }) };
     const { node, setRoster } = await createAttacker({ host }, options, {
       identities: 100,
-      groups: 10,
+      subnets: 10,
       ...attack!,
       index: at - honestCount,
     });

@@ -107,7 +107,7 @@ describe('the effect of each behaviour', () => {
       ...small,
       mebibytes: 4,
       options,
-      attack: { behaviour: 'sybil', identities: 30, groups: 3 },
+      attack: { behaviour: 'sybil', identities: 30, subnets: 3 },
     });
     await swarm.runFor(200);
     expect(swarm.attackerShare()).toBeGreaterThan(0.7);
@@ -137,7 +137,7 @@ describe('the effect of each behaviour', () => {
       mebibytes: 16,
       leechesAtMs: 10_000,
       options: { reputation, maxPeers: 20 },
-      attack: { behaviour: 'hog', groups: 2 },
+      attack: { behaviour: 'hog', subnets: 2 },
     });
     await swarm.runFor(150);
     expect(swarm.leeches.map(({ torrent }) => torrent!.status().bytes.have > 0)).toEqual(
@@ -207,7 +207,7 @@ describe.each(Object.keys(behaviours) as Behaviour[])('%s', (behaviour) => {
       createAttacker(
         hostAt(inside),
         { listen: inside, dht: { bootstrap: [outside] } },
-        { behaviour, index: 0, identities: 10, groups: 2 },
+        { behaviour, index: 0, identities: 10, subnets: 2 },
       ),
     );
     const stranger = await world.complete(

@@ -23,10 +23,10 @@ async function startDht() {
   await wait(5_000);
   return {
     wait,
-    async attack(identities: number, includesSeed = true, groups = identities) {
+    async attack(identities: number, includesSeed = true, subnets = identities) {
       const listen = addressOf(99);
       const host = world.createHost({ address: listen.host });
-      const options = { behaviour: 'eclipse', index: 0, identities, groups } as const;
+      const options = { behaviour: 'eclipse', index: 0, identities, subnets } as const;
       const { node, setRoster } = await world.complete(createAttacker({ host }, { listen }, options));
       const cluster = [...nodes.map(({ local }) => local), ...(includesSeed ? [seedAddress] : [])];
       setRoster({ accomplices: [], targets: cluster.map((address) => ({ ...address, role: 'peer' })) });
@@ -72,9 +72,9 @@ describe('an eclipse', () => {
   it.each([
     [4, 4],
     [8, 1],
-  ])('fails with %i identities in %i subnets', async (identities, groups) => {
+  ])('fails with %i identities in %i subnets', async (identities, subnets) => {
     const dht = await startDht();
-    await dht.attack(identities, true, groups);
+    await dht.attack(identities, true, subnets);
     await dht.announce(key);
     expect(await dht.shareFinding(key)).toBe(1);
   });

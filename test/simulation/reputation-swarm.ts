@@ -64,7 +64,7 @@ export async function runSwarm(
       uploadBytesPerSecond: UPLOAD_BYTES_PER_SECOND,
     } as const;
     if (at < firstOther || others === 'honest' || others === 'late') return createNode({ host }, options);
-    const attack = { behaviour: others, index: at - firstOther, identities: 1, groups: 1 };
+    const attack = { behaviour: others, index: at - firstOther, identities: 1, subnets: 1 };
     const attacker = await createAttacker({ host }, options, attack);
     attacker.setRoster({
       accomplices: addresses.slice(firstOther).filter((address) => address !== listen),

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NodeCompiler } from '@myriaddreamin/typst-ts-node-compiler';
-import { ClusterSpec, isRunMetric, runMetrics } from '@skep/contract';
+import { ClusterSpec, isRunMetric, metricNamed } from '@skep/contract';
 import { estimate, formatEstimate, formatValue } from '@skep/experiments';
 import { readOrigins, readTable, reportFolder, resultOf, root } from './data.ts';
 import { studies } from './studies.ts';
@@ -66,7 +66,7 @@ function summarise(rows: readonly Record<string, string>[]) {
       metrics.flatMap((metric) => {
         const values = runs.filter((run) => run[metric] !== '').map((run) => Number(run[metric]));
         if (values.length === 0) return [];
-        const [median, { unit }] = [estimate(values), runMetrics[metric]];
+        const [median, { unit }] = [estimate(values), metricNamed(metric)];
         const texts = { short: formatValue(median.value, unit), long: formatEstimate(median, unit) };
         return [[metric, { ...median, ...texts, values }]];
       }),

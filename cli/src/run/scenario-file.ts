@@ -1,10 +1,11 @@
 /** Reads scenario files for the commands. */
 
 import { dirname, resolve } from 'node:path';
-import { customClient, type ScenarioIssue, type ScenarioPlan, scriptLimits } from '@skep/contract';
+import { type ScenarioIssue, type ScenarioPlan, scriptLimits } from '@skep/contract';
 import {
   describeMistake,
   inlineScripts,
+  inlineStrategies,
   MAX_SCENARIO_BYTES,
   planStudy,
   runnerLimits,
@@ -12,6 +13,7 @@ import {
   type StudyOptions,
   type StudyPlan,
 } from '@skep/experiments';
+import { syntaxErrorIn } from '@skep/node-agent/strategy';
 import type { Host } from '@skep/p2p-core/host';
 import { version } from '@skep/p2p-core/version';
 import type { Context } from '../context.ts';
@@ -28,12 +30,16 @@ export type FileOptions = Omit<StudyOptions, 'version'>;
 /** Plans the study in a file. Rejects with `ScenarioError`, or with `HostError` if the file is unreadable. */
 export async function planFile(host: Host, path: string, options: FileOptions): Promise<StudyPlan> {
   const text = decode(await readInputFile(host, path, MAX_SCENARIO_BYTES));
-  const readScript = async (file: string) =>
+  const read = async (file: string) =>
     decode(await host.files.read(resolve(dirname(path), file), scriptLimits.sourceBytes));
-  return planStudy(await inlineScripts(text, readScript), {
+  return planStudy(await inlineStrategies(await inlineScripts(text, read), read, options.vary), {
     ...options,
     version,
-    check: (plan, variant) => [...unknownRunners(plan), ...(options.check?.(plan, variant) ?? [])],
+    check: (plan, variant) => [
+      ...unknownRunners(plan),
+      ...brokenStrategies(plan),
+      ...(options.check?.(plan, variant) ?? []),
+    ],
   });
 }
 
@@ -63,9 +69,11 @@ function scriptWarning({ variants }: StudyPlan): string | undefined {
   const files = new Set(
     variants.flatMap(({ plan }) => plan.timeline.flatMap(({ script }) => script?.file ?? [])),
   );
-  for (const { plan } of variants) {
-    const custom = customClient(plan.cluster.clients ?? {});
-    if (custom !== undefined) files.add(`the custom client \`${printable(custom.command.trim())}\``);
+  for (const { command, strategy } of variants.flatMap(({ plan }) =>
+    Object.values(plan.cluster.groups ?? {}),
+  )) {
+    if (command !== undefined) files.add(`the custom client \`${printable(command.trim())}\``);
+    if (strategy !== undefined) files.add(printable(strategy));
   }
   if (files.size === 0) return undefined;
   return `This scenario runs code on every node: ${[...files].join(', ')}. Run it only if you trust it.`;
@@ -88,6 +96,13 @@ function decode(bytes: Uint8Array): string {
   } catch {
     throw new ScenarioError([{ message: 'The file is not valid UTF-8.' }]);
   }
+}
+
+function brokenStrategies({ cluster, sources }: ScenarioPlan): ScenarioIssue[] {
+  return Object.entries(cluster.groups ?? {}).flatMap(([name, { strategy: file }]) => {
+    const message = file && syntaxErrorIn({ file, source: sources![file]! });
+    return message ? { path: ['cluster', 'groups', name, 'strategy'], message } : [];
+  });
 }
 
 function unknownRunners({ runners = [] }: ScenarioPlan): ScenarioIssue[] {

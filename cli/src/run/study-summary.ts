@@ -1,6 +1,12 @@
 /** Formats the statistics of a study for the terminal. */
-import { runMetrics } from '@skep/contract';
-import { formatEstimate, formatSigned, overviewText, type StudySummary } from '@skep/experiments';
+import { groupFigure, metricNamed, type RunMetricName } from '@skep/contract';
+import {
+  comparedGroups,
+  formatEstimate,
+  formatSigned,
+  overviewText,
+  type StudySummary,
+} from '@skep/experiments';
 import { formatTable, printable } from '../terminal/format.ts';
 import { marks } from './summary.ts';
 
@@ -12,12 +18,33 @@ export function studySummaryLines(summary: StudySummary, table = variantTable(su
     '',
     ...table,
     '',
+    ...groupTable(summary),
     ...(changes === '' ? [] : [changes]),
     ...expectations.map(({ expectation, outcome, detail }) => `${marks[outcome]} ${expectation}: ${detail}`),
     ...warnings.map((warning) => `! ${warning}`),
     '',
     `${headline} ${sentence}`.trim(),
   ].map(printable);
+}
+
+const MAX_GROUP_COLUMNS = 4;
+
+/** A row for each group of each variant, and an empty line. The report has the figures that do not fit. */
+function groupTable({ variants, overview }: StudySummary): string[] {
+  const { groups, figures: all } = comparedGroups(overview ? [] : variants);
+  const figures = all.slice(0, MAX_GROUP_COLUMNS);
+  const rows = variants.flatMap(({ name, metrics }) =>
+    groups.flatMap((group) => {
+      const medians = figures.map((figure) => metrics[`${group}${figure}` as RunMetricName]?.median);
+      const cells = medians.map((median, index) => formatEstimate(median, groupFigure(figures[index]!).unit));
+      return medians.some(Boolean) ? [[name, group, ...cells]] : [];
+    }),
+  );
+  if (rows.length === 0) return [];
+  return [
+    ...formatTable(['Variant', 'Group', ...figures.map((figure) => groupFigure(figure).label)], rows),
+    '',
+  ];
 }
 
 function variantTable({ variants, keyMetrics, overview }: StudySummary): string[] {
@@ -29,7 +56,7 @@ function variantTable({ variants, keyMetrics, overview }: StudySummary): string[
     return formatTable(headings!, rows);
   }
   const columns = keyMetrics.slice(0, 2).flatMap((metric, index) => {
-    const { label, unit } = runMetrics[metric];
+    const { label, unit } = metricNamed(metric);
     const all = variants.map(({ metrics }) => metrics[metric]);
     const medians = { label, cells: all.map((one) => formatEstimate(one?.median, unit)) };
     if (index > 0 || variants.length === 1) return [medians];

@@ -1,5 +1,11 @@
 /** Formats the summary of a finished run. */
-import type { DownloadSummary, RunRecord } from '@skep/contract';
+import {
+  type DownloadSummary,
+  formatMetric,
+  groupFigure,
+  parseGroupMetric,
+  type RunRecord,
+} from '@skep/contract';
 import { describeChanges } from '@skep/experiments';
 import { countOf, formatBytes, formatDuration } from '../terminal/format.ts';
 
@@ -11,6 +17,7 @@ export function summaryLines(record: RunRecord): string[] {
   return [
     `${scenario}  ${runner}, seed ${seed}`,
     ...record.downloads.flatMap(downloadLines),
+    ...groupLines(record),
     ...(changes === '' ? [] : [`  nodes         ${changes}`]),
     ...healingLines(record),
     ...record.violations
@@ -40,6 +47,18 @@ function downloadLines(download: DownloadSummary): string[] {
     );
   }
   return lines;
+}
+
+function groupLines({ groups = [], metrics }: RunRecord): string[] {
+  return groups.flatMap(({ name }) => {
+    const figures = Object.entries(metrics).flatMap(([metric, value]) => {
+      const { group, figure } = parseGroupMetric(metric) ?? {};
+      if (group !== name) return [];
+      const { label, unit } = groupFigure(figure!);
+      return `${label.charAt(0).toLowerCase()}${label.slice(1)} ${formatMetric(value, unit)}`;
+    });
+    return figures.length === 0 ? [] : `  group         ${name}: ${figures.join(', ')}`;
+  });
 }
 
 function healingLines({ healing }: RunRecord): string[] {

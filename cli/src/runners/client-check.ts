@@ -4,9 +4,10 @@ import {
   type ClientSupport,
   clientPrograms,
   clientRefusal,
-  clientTurns,
+  hasGroupWith,
   type ScenarioIssue,
   type ScenarioPlan,
+  sizedGroups,
 } from '@skep/contract';
 
 /** The place where a runner starts other clients. */
@@ -26,12 +27,14 @@ export function clientIssues(
   { cluster, network }: ScenarioPlan,
   findPlace: () => ClientPlace | undefined,
 ): ScenarioIssue[] {
-  const path = ['cluster', 'peers'];
-  const place = cluster.clients && findPlace();
+  const path = ['cluster', 'groups'];
+  const place = hasGroupWith(cluster, 'client') ? findPlace() : undefined;
   const refusal = clientRefusal({ ...cluster, network }, place?.support);
   if (refusal !== undefined) return [{ path, message: refusal }];
-  if (cluster.clients === undefined || place === undefined) return [];
-  const needed = clientTurns(cluster.clients).map((name) => clientPrograms[name]?.debian);
+  if (place === undefined) return [];
+  const needed = sizedGroups(cluster).map(
+    ({ client, count }) => client && count > 0 && clientPrograms[client]?.debian,
+  );
   const missing = missingPackages(place).filter((name) => needed.includes(name));
   return missing.length === 0 ? [] : [{ path, message: place.advice(missing.join(' ')) }];
 }

@@ -22,6 +22,7 @@ import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
+import { StrategyConfig, StrategyStatus } from './strategy.ts';
 import { MAX_DETAILED_TORRENTS, TorrentDetail } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
@@ -61,6 +62,7 @@ export const AgentConfig = z
     reputation: PolicyName.optional(),
     /** Set if this peer attacks its cluster. The `attack` command names its targets. */
     attack: AttackConfig.optional(),
+    strategy: StrategyConfig.optional(),
     /** See `ClusterSpec.seedForMs`. */
     seedForMs: z.int().min(0).optional(),
     /**
@@ -143,6 +145,7 @@ export const Report = z
       })
       .optional(),
     client: RunningClient.optional(),
+    strategy: StrategyStatus.optional(),
     /** Present only after a response with `wantsReputation`. */
     reputation: ReputationView.optional(),
     tally: ReputationTally.optional(),

@@ -1,8 +1,9 @@
-/** Decides whether a runner can run a cluster with `clients`, and how it shapes that cluster's links. */
+/** Decides whether a runner can run a mix of clients, and how it shapes that cluster's links. */
 
 import type { Fault } from '../faults/fault.ts';
-import { customClient, type Shaping } from './clients.ts';
+import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
+import { hasGroupWith, sizedGroups } from './groups.ts';
 
 /** The abilities of a runner that can start other clients. */
 export interface ClientSupport {
@@ -14,7 +15,7 @@ export interface ClientSupport {
 
 type Spec = Pick<
   ClusterSpec,
-  'clients' | 'shaping' | 'network' | 'uploadBytesPerSecond' | 'downloadBytesPerSecond'
+  'peers' | 'groups' | 'shaping' | 'network' | 'uploadBytesPerSecond' | 'downloadBytesPerSecond'
 >;
 
 /** The shaping that the spec asks for, or else the best one available. */
@@ -24,14 +25,17 @@ export function chooseShaping({ shaping }: Spec, support: ClientSupport | undefi
 
 /** Explains why a runner cannot run the cluster. `support` is undefined if it cannot start other clients. */
 export function clientRefusal(spec: Spec, support: ClientSupport | undefined): string | undefined {
-  const { clients, network } = spec;
-  if (clients === undefined) {
+  const { network } = spec;
+  if (!hasGroupWith(spec, 'client')) {
     return spec.shaping && 'The field `shaping` applies only to a mix of clients. Remove it.';
   }
   if (support === undefined) {
-    return 'This runner cannot run a mix of clients. Use the docker or process runner, or give a number of peers.';
+    return 'This runner cannot run a mix of clients. Use the docker or process runner, or remove the clients.';
   }
-  if (support.loopback && clients.transmission) {
+  if (
+    support.loopback &&
+    sizedGroups(spec).some(({ client, count }) => client === 'transmission' && count > 0)
+  ) {
     return 'Transmission ignores peers on loopback addresses, so it cannot run on processes. Use the docker runner.';
   }
   const inKernel = chooseShaping(spec, support) === 'kernel';
@@ -53,15 +57,16 @@ export function clientRefusal(spec: Spec, support: ClientSupport | undefined): s
 
 /** A custom command that ignores its limits would have a faster link than the other peers. */
 function customRefusal(spec: Spec, inKernel: boolean): string | undefined {
-  const custom = customClient(spec.clients ?? {});
-  if (!custom?.peers) return undefined;
+  const commands = sizedGroups(spec).flatMap(({ command, count }) => (command && count > 0 ? command : []));
   const { byRole, bySlot = {}, default: fallback } = (!inKernel && spec.network?.links) || {};
   const links = [byRole?.peer ?? fallback, ...Object.values(bySlot)];
   const limits = {
     UP_LIMIT: spec.uploadBytesPerSecond || links.some((link) => link?.upBytesPerSecond),
     DOWN_LIMIT: spec.downloadBytesPerSecond || links.some((link) => link?.downBytesPerSecond),
   };
-  const ignored = Object.entries(limits).find(([name, isSet]) => isSet && !custom.command.includes(name));
+  const ignored = Object.entries(limits).find(
+    ([name, isSet]) => isSet && commands.some((command) => !command.includes(name)),
+  );
   return (
     ignored &&
     `The custom command must limit its own rate here. Pass $${ignored[0]} to it, or remove the limit.`

@@ -3,11 +3,12 @@
 import * as z from 'zod';
 import { AppliedFaults } from '../faults/fault-id.ts';
 import { NetworkSpec } from '../faults/network.ts';
-import { Attackers } from './attackers.ts';
-import { ClientMix, RunningClient, Shaping } from './clients.ts';
+import { RunningClient, Shaping } from './clients.ts';
+import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
+import { Sources, StrategyStatus } from './strategy.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
@@ -54,8 +55,12 @@ export const ClusterSpec = z
       .max(10_000)
       .default(5)
       .describe('Number of peers. Peers seed and download content.'),
-    clients: ClientMix.optional().describe(
-      'BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.',
+    groups: Groups.optional().describe(
+      'Named sets of peers, each with a strategy, a client or an attack. They alternate in the last peer slots. ' +
+        'The remaining peers form the group `others`.',
+    ),
+    sources: Sources.optional().describe(
+      'The text of each strategy file, by its path. The `skep` command fills this in.',
     ),
     shaping: Shaping.optional().describe(
       "Limits the links of a mix of clients with `tc` (`kernel`) or with each client's own rate limits " +
@@ -65,11 +70,6 @@ export const ClusterSpec = z
       'The policy that decides which peers get upload first. By default, `shares`. Only the simulator can ' +
         'run `eigentrust`.',
     ),
-    attackers: z
-      .array(Attackers)
-      .max(20)
-      .optional()
-      .describe('Peers that attack the cluster in an experiment. They take the last peer slots.'),
     seedForMs: z
       .int()
       .min(0)
@@ -212,8 +212,11 @@ export const NodeView = z
     appliedFaults: AppliedFaults.optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),
+    /** The group of a peer, if the cluster has groups. */
+    group: z.string().optional(),
     client: RunningClient.optional(),
-    /** Honest peers report it if the spec sets `reputation` or `attackers`. */
+    strategy: StrategyStatus.optional(),
+    /** Honest peers report it if the spec sets `reputation` or has attackers. */
     tally: ReputationTally.optional(),
     torrents: z.array(TorrentHolding),
   })

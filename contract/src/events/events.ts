@@ -159,6 +159,10 @@ const nodeEvents = {
   }),
   'peer-banned': event('The node banned a peer.', { address: text, reason: text, forMs: number }),
   'client-failed': event('The BitTorrent client of the node failed.', { message: text }),
+  'strategy-log': event('The strategy of the node called `console.log`.', { message: text }),
+  'strategy-failed': event("The strategy of the node failed. The node goes on with Skep's defaults.", {
+    message: text,
+  }),
 };
 
 /** The actions of a run. They are in its bundle, but not in the cluster's journal. */

@@ -1,9 +1,9 @@
 /** The scenario fields that apply to a whole study. Single runs ignore them. */
 import * as z from 'zod';
-import { runMetricNames, runMetrics } from '../study/metrics.ts';
-import { Bound, boundSchemas } from './conditions.ts';
+import { metricNamed, runMetricNames } from '../study/metrics.ts';
+import { Bound, boundSchemas, metricNameAmong } from './conditions.ts';
 
-const RunMetric = z.enum(runMetricNames);
+const RunMetric = metricNameAmong(runMetricNames);
 const VariantName = z.string().min(1).max(200);
 const Factor = z.number({ error: 'With times, write a factor without a unit.' }).positive();
 
@@ -20,12 +20,14 @@ export const Measure = z
 
 /** Parses `atLeast` or `atMost` of an entry in `expect.variants`. */
 export function limitSchema({ metric, times }: { metric: z.infer<typeof RunMetric>; times?: string }) {
-  return (times === undefined ? boundSchemas[runMetrics[metric].unit] : Factor).optional();
+  return (times === undefined ? boundSchemas[metricNamed(metric).unit] : Factor).optional();
 }
 
 export const VariantExpectation = z
   .strictObject({
-    metric: RunMetric.describe('The metric to compare. Each variant counts with the median of its runs.'),
+    metric: RunMetric.describe(
+      'The metric of a whole run to compare. Each variant counts with the median of its runs.',
+    ),
     of: VariantName.describe('Name of the variant to judge, such as `seeders=4`.'),
     atLeast: Bound.optional().describe(
       'Min value: a factor with `times`, or else in the unit of the metric.',

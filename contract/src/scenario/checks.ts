@@ -1,16 +1,19 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
+import { groupRefusal } from '../cluster/abilities.ts';
 import { clientFaultRefusal } from '../cluster/client-support.ts';
+import { groupNames, hasGroupWith, memberOf } from '../cluster/groups.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
-import { isRunMetric, metrics } from '../study/metrics.ts';
+import { isRunMetric, metricNamed, parseGroupMetric } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
-import { type ContentPlan, countPeers, ScenarioForm, type ScenarioPlan } from './scenario.ts';
+import { type ContentPlan, ScenarioForm, type ScenarioPlan } from './scenario.ts';
 import {
   choicesOf,
   countOfShare,
   type FaultPlan,
+  NODE_HINT,
   type NodeChoice,
   type NodeSelector,
   selectorFields,
@@ -18,11 +21,9 @@ import {
 import { actionNames, countActions, firstTimeMs, peersAdded, type TimelineEntry } from './timeline.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
-export const Scenario = fileForm(ScenarioForm)
-  .transform(countPeers)
-  .superRefine((plan, context) => {
-    for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
-  });
+export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
+  for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
+});
 
 /** The JSON Schema (2020-12) of scenario files, for editors and the reference docs. */
 export function scenarioJsonSchema(): object {
@@ -45,6 +46,7 @@ export interface Contradiction {
 function contradictions(plan: ScenarioPlan): Contradiction[] {
   return [
     ...expectationProblems(plan),
+    ...groupProblems(plan),
     ...contentProblems(plan),
     ...scriptProblems(plan),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
@@ -99,6 +101,22 @@ function expectationProblems({
   }
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
   return found;
+}
+
+function groupProblems({ cluster, sources, measure = [], expect }: ScenarioPlan): Contradiction[] {
+  const refusal = groupRefusal({ ...cluster, sources });
+  const unknownGroup = (path: Contradiction['path'], metric: string) => {
+    const group = parseGroupMetric(metric)?.group;
+    if (group === undefined || groupNames(cluster).includes(group)) return [];
+    return { path, message: `there is no group ${group}: add it to cluster.groups, or use another metric` };
+  };
+  return [
+    ...(refusal ? [{ path: ['cluster', fileField(refusal.field).name], message: refusal.message }] : []),
+    ...measure.flatMap((metric, index) => unknownGroup(['measure', index], metric)),
+    ...(expect.metrics ?? []).flatMap(({ metric }, index) =>
+      unknownGroup(['expect', 'metrics', index, 'metric'], metric),
+    ),
+  ];
 }
 
 function scriptProblems({ timeline }: ScenarioPlan): Contradiction[] {
@@ -183,16 +201,20 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
 }
 
 function leaveProblems(plan: ScenarioPlan, choice: NodeChoice): Contradiction[] {
-  const message = /^(peer|seeder|leech)/.test(typeof choice === 'string' ? choice : choice.of)
-    ? choiceProblem(choice, countNodes(plan))
-    : 'only peers can leave: use a crash fault for other nodes';
+  const message = /^(bootstrap|index|leader|control-api)\b/.test(
+    typeof choice === 'string' ? choice : choice.of,
+  )
+    ? 'only peers can leave: use a crash fault for other nodes'
+    : choiceProblem(choice, countNodes(plan));
   return message === undefined ? [] : [{ path: ['leave'], message }];
 }
 
 function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Contradiction[] {
   const found: Contradiction[] = [];
   const [low = -Infinity, high = Infinity] = (['atLeast', 'atMost'] as const).map((key) => {
-    const { data, error } = boundSchemas[metrics[condition.metric].unit].optional().safeParse(condition[key]);
+    const { data, error } = boundSchemas[metricNamed(condition.metric).unit]
+      .optional()
+      .safeParse(condition[key]);
     if (error !== undefined) found.push({ path: [key], message: error.issues[0]!.message });
     return data;
   });
@@ -200,7 +222,7 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
     const isMeasurable = typeof choice === 'string' && choice !== CONTROL_API_NODE;
     const message = isMeasurable
       ? choiceProblem(choice, countNodes(plan))
-      : 'name a slot, a role, seeder, leech or leader';
+      : 'name a slot, a role, a group, seeder, leech or leader';
     if (message !== undefined) found.push({ path: ['of'], message });
   }
   return found.concat(
@@ -240,6 +262,9 @@ function windowProblems({ limitMs }: ScenarioPlan, expectation: MetricExpectatio
   );
 }
 
+/** A mistake in the timeline can add peers without end. */
+const MAX_COUNTED_PEERS = 100_000;
+
 /** The largest possible number of nodes of each kind. */
 function countNodes({ cluster, timeline, content }: ScenarioPlan): Record<string, number> {
   const peer = cluster.peers + peersAdded(timeline);
@@ -248,7 +273,13 @@ function countNodes({ cluster, timeline, content }: ScenarioPlan): Record<string
       peer,
       content.reduce((sum, file) => sum + count(file), 0),
     );
+  const groups = Object.fromEntries(groupNames(cluster).map((name) => [name, 0]));
+  for (let ordinal = 1; cluster.groups && ordinal <= Math.min(peer, MAX_COUNTED_PEERS); ordinal++) {
+    const group = memberOf(cluster, `peer-${ordinal}`)?.group;
+    if (group !== undefined) groups[group]! += 1;
+  }
   return {
+    ...groups,
     ...{ bootstrap: cluster.bootstrap, index: cluster.index, peer },
     seeder: inAllFiles(countSeeders),
     leech: inAllFiles((file) => countLeeches(file, peer)),
@@ -273,8 +304,8 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
       if (problem !== undefined) found.push({ path: [key], message: problem });
     }
   }
-  const refusal = plan.cluster.clients && clientFaultRefusal(fault.kind);
-  if (refusal !== undefined) found.push({ path: ['kind'], message: refusal });
+  const refusal = hasGroupWith(plan.cluster, 'client') && clientFaultRefusal(fault.kind);
+  if (refusal) found.push({ path: ['kind'], message: refusal });
   // Check the rules that span several fields of the fault, using placeholder nodes.
   const whole = Fault.safeParse({
     ...fault,
@@ -292,6 +323,8 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
 }
 
 function choiceProblem(choice: NodeChoice, counts: Readonly<Record<string, number>>): string | undefined {
+  const word = typeof choice === 'object' ? choice.of : choice;
+  if (word !== 'leader' && !word.includes('-') && !Object.hasOwn(counts, word)) return NODE_HINT;
   if (typeof choice === 'object') {
     const count = counts[choice.of]!;
     const isTooMany = countOfShare(choice.some, count) > count;

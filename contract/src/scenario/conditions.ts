@@ -1,6 +1,13 @@
 /** Conditions compare a metric with bounds. Timeline entries wait for them, and expectations require them. */
 import * as z from 'zod';
-import { type MetricUnit, runMetricNames, sampledMetricNames } from '../study/metrics.ts';
+import {
+  GROUP_METRIC_HINT,
+  type GroupMetricName,
+  groupMetricPattern,
+  type MetricUnit,
+  runMetricNames,
+  sampledMetricNames,
+} from '../study/metrics.ts';
 import { Duration, Rate, Share, Size } from './quantities.ts';
 import { NodeSelector } from './selectors.ts';
 
@@ -23,10 +30,18 @@ export const boundSchemas: Readonly<Record<MetricUnit, z.ZodType<number>>> = {
   count: Plain,
 };
 
+/** A schema for the name of one of these metrics, or of a group's metric. */
+export function metricNameAmong<const Name extends string>(names: readonly Name[]) {
+  const ofGroup = z.string().regex(groupMetricPattern) as z.ZodType<GroupMetricName>;
+  return z.union([z.enum(names), ofGroup], {
+    error: `Use one of ${names.join(', ')}, or ${GROUP_METRIC_HINT}.`,
+  });
+}
+
 export const Condition = z.strictObject({
   metric: z.enum(sampledMetricNames).describe('The metric to watch.'),
   of: NodeSelector.optional().describe(
-    'The nodes to measure: a slot, a role, `seeder`, `leech`, `leader` or a list of these. By default, all nodes.',
+    'The nodes to measure: a slot, a role, a group, `seeder`, `leech`, `leader` or a list of these. By default, all nodes.',
   ),
   atLeast: Bound.optional().describe('Lower bound in the unit of the metric, such as 3, 50%, 20s or 1 MB/s.'),
   atMost: Bound.optional().describe('Upper bound in the unit of the metric.'),
@@ -34,9 +49,9 @@ export const Condition = z.strictObject({
 export type Condition = z.infer<typeof Condition>;
 
 export const MetricExpectation = Condition.extend({
-  metric: z
-    .enum([...sampledMetricNames, ...runMetricNames])
-    .describe('The metric to judge. A metric of a whole run takes only `atLeast` and `atMost`.'),
+  metric: metricNameAmong([...sampledMetricNames, ...runMetricNames]).describe(
+    'The metric to judge, by its name in metrics.md. A metric of a whole run takes only `atLeast` and `atMost`.',
+  ),
   withinMs: TimeMs.optional().describe('The metric must reach the bounds within this time after `from`.'),
   holds: z
     .enum(['always', 'never', 'atEnd', 'onAverage'])

@@ -322,7 +322,8 @@ describe('a scenario', () => {
 
   it('has a JSON Schema with the field names used in files', () => {
     const text = JSON.stringify(scenarioJsonSchema());
-    for (const word of ['"grace"', '"within"', '|leader|', '"latency"', 'Mbit']) expect(text).toContain(word);
+    for (const word of ['"grace"', '"within"', '|control-api', '"latency"', 'Mbit'])
+      expect(text).toContain(word);
     expect(text).not.toMatch(/"\w+(Ms|BytesPerSecond)"/);
   });
 });

@@ -5,7 +5,6 @@
  */
 
 import * as z from 'zod';
-import { ClientMix, clientTurns } from '../cluster/clients.ts';
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { SlotName } from '../cluster/identity.ts';
 import { RunnerName } from '../study/runner-name.ts';
@@ -127,13 +126,7 @@ export const ScenarioForm = z.strictObject({
     .min(1)
     .optional()
     .describe('Runners that can run the scenario. By default, all runners.'),
-  cluster: ClusterSpec.omit({ name: true, network: true, ephemeral: true, clients: true })
-    .extend({
-      peers: z
-        .union([ClusterSpec.shape.peers.unwrap(), ClientMix])
-        .default(ClusterSpec.shape.peers.parse(undefined))
-        .describe('Number of peers, or a mix of clients such as `{ skep: 10, aria2: 5 }`.'),
-    })
+  cluster: ClusterSpec.omit({ name: true, network: true, ephemeral: true, sources: true })
     .prefault({})
     .describe('Size and settings of the cluster.'),
   network: ClusterSpec.shape.network,
@@ -161,17 +154,6 @@ export const ScenarioForm = z.strictObject({
     .default(1_000)
     .describe("Interval between samples of the nodes' state."),
   sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
+  sources: ClusterSpec.shape.sources,
 });
-type ScenarioForm = z.infer<typeof ScenarioForm>;
-
-export type ScenarioPlan = Omit<ScenarioForm, 'cluster'> & {
-  cluster: Omit<ClusterSpec, 'name' | 'network' | 'ephemeral'>;
-};
-
-/** Splits a mix of clients in `cluster.peers` into the number of peers and `cluster.clients`. */
-export function countPeers(form: ScenarioForm): ScenarioPlan {
-  const { peers } = form.cluster;
-  const counted =
-    typeof peers === 'number' ? { peers } : { peers: clientTurns(peers).length, clients: peers };
-  return { ...form, cluster: { ...form.cluster, ...counted } };
-}
+export type ScenarioPlan = z.infer<typeof ScenarioForm>;

@@ -3,22 +3,19 @@ import * as z from 'zod';
 import { Role } from '../cluster/identity.ts';
 import { Fault } from '../faults/fault.ts';
 
-const NODE_HINT =
-  'Name a slot such as peer-3, or use bootstrap, index, peer, seeder, leech, leader or control-api.';
+export const NODE_HINT =
+  'Name a slot such as peer-3, or use bootstrap, index, peer, seeder, leech, leader, control-api or a group.';
 const SOME_HINT = 'Write a number of nodes, or a share such as 30%.';
 
-/** A role, the peers that start with a file, or the peers that download one, also after they have finished. */
-const NodeKind = z.enum([...Role.options, 'seeder', 'leech']);
+/** Besides groups: a role, the peers that start with a file, or the peers that download one or have done so. */
+export const nodeKinds: readonly string[] = [...Role.options, 'seeder', 'leech'];
+/** Only the cluster knows its groups, so the schema accepts any word. */
+const KIND = '[a-z][a-zA-Z0-9]{0,29}';
 
-/** A slot, all nodes of a kind, the current leader, or the control API. */
+/** A slot, all nodes of a kind or a group, the current leader, or the control API. */
 const NodeWord = z
   .string()
-  .regex(
-    new RegExp(
-      `^((${Role.options.join('|')})-[1-9][0-9]{0,5}|${NodeKind.options.join('|')}|leader|control-api)$`,
-    ),
-    NODE_HINT,
-  );
+  .regex(new RegExp(`^((${Role.options.join('|')})-[1-9][0-9]{0,5}|${KIND}|control-api)$`), NODE_HINT);
 
 const SomeNodes = z.strictObject({
   some: z
@@ -26,7 +23,10 @@ const SomeNodes = z.strictObject({
       error: SOME_HINT,
     })
     .describe("Number or share of the nodes to choose at random. The run's seed determines the choice."),
-  of: NodeKind.describe('The nodes to choose from.'),
+  of: z
+    .string()
+    .regex(new RegExp(`^(?!leader$)${KIND}$`), 'Use a role, seeder, leech or a group.')
+    .describe('The nodes to choose from: a role, `seeder`, `leech` or a group.'),
 });
 
 /** Converts a number or a share such as `30%` into a number of nodes. A share above 0 gives at least one. */
@@ -50,7 +50,7 @@ export const NodeSelector = z
     { error: `${NODE_HINT} For random nodes, write {some: 3, of: peer} or {some: 30%, of: leech}.` },
   )
   .describe(
-    'Use a slot, a role, `seeder`, `leech`, `leader`, `control-api`, a random choice such as `{some: 30%, of: leech}`, or a list of these.',
+    'Use a slot, a role, a group, `seeder`, `leech`, `leader`, `control-api`, a random choice such as `{some: 30%, of: leech}`, or a list of these.',
   );
 export type NodeSelector = z.infer<typeof NodeSelector>;
 export type NodeChoice = z.infer<typeof NodeWord> | z.infer<typeof SomeNodes>;

@@ -4,7 +4,7 @@
  */
 
 import * as z from 'zod';
-import { ClientName, RunningClient, Shaping } from '../cluster/clients.ts';
+import { RunningClient, Shaping } from '../cluster/clients.ts';
 import { Generation, InfoHash, SlotName } from '../cluster/identity.ts';
 import {
   eventFields,
@@ -120,10 +120,21 @@ const PeerRecord = z.strictObject({
   slot: SlotName,
   /** True if the peer started with a file. */
   seeder: z.boolean(),
-  /** Set in a mix of clients. The traffic of a `custom` client is unknown and shown as 0. */
-  client: ClientName.optional(),
+  /** Set if the cluster has groups. The traffic of a `custom` client is unknown and shown as 0. */
+  group: z.string().optional(),
   uploadedBytes: z.number(),
   downloadedBytes: z.number(),
+});
+
+/** A group that had peers. */
+const GroupRecord = z.strictObject({
+  name: z.string(),
+  /** The number of downloads behind the group's metrics. */
+  downloads: z.int(),
+  /** Set in a mix of clients. */
+  client: RunningClient.optional(),
+  /** The path of the strategy. Its text is in the bundle's scenario. */
+  strategy: z.string().optional(),
 });
 
 export const ExpectationOutcome = z.strictObject({
@@ -159,12 +170,11 @@ export const RunRecord = z
     startupMs: z.number().optional(),
     /** Time from when the cluster was ready until the end of the run. */
     durationMs: z.number().optional(),
-    /** Values by the names in `runMetrics`. A metric without a value is absent. */
+    /** Values by metric name. A metric without a value is absent. */
     metrics: z.record(z.string(), z.number()),
     downloads: z.array(DownloadSummary),
     peers: z.array(PeerRecord),
-    /** The clients of a mix, with the number of downloads that each started. */
-    clients: z.array(RunningClient.extend({ downloads: z.int() })).optional(),
+    groups: z.array(GroupRecord).optional(),
     /** The number of downloads behind `honestDownload`, `lateDownload` and `attackerDownload`. */
     downloadCounts: z.strictObject({ honest: z.int(), late: z.int(), attacker: z.int() }).optional(),
     /** How the links of a mix of clients were limited. */

@@ -1,8 +1,5 @@
 /** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
 
-import { clientLabels } from '../cluster/client-labels.ts';
-import type { ClientName } from '../cluster/clients.ts';
-
 /** A `share` ranges from 0 to 1. A `ratio` is a multiple of another quantity. */
 export type MetricUnit = 'ms' | 'bytes' | 'bytesPerSecond' | 'share' | 'ratio' | 'count';
 
@@ -72,31 +69,7 @@ export const sampledMetrics = {
 } as const;
 export type SampledMetricName = keyof typeof sampledMetrics;
 
-/** A custom command has no API, so its upload is unknown. */
-export type ClientMetricName = `${ClientName}Download` | `${Exclude<ClientName, 'custom'>}Upload`;
-
-function clientMetrics() {
-  const all = {} as Record<ClientMetricName, Metric>;
-  for (const name of Object.keys(clientLabels) as ClientName[]) {
-    const [label, leeches] = [clientLabels[name], `the \`${name}\` leeches in a mix of clients`];
-    all[`${name}Download`] = metric(
-      `${label} download time`,
-      'ms',
-      'lower',
-      `Median download time of ${leeches}.`,
-    );
-    if (name === 'custom') continue;
-    all[`${name}Upload`] = metric(
-      `${label} upload per leech`,
-      'bytes',
-      'neither',
-      `Mean upload of ${leeches}.`,
-    );
-  }
-  return all;
-}
-
-/** These have values only if the cluster sets `reputation` or `attackers`. */
+/** These have values only if the cluster sets `reputation` or has attackers. */
 const attackMetrics = {
   honestDownload: metric(
     'Honest download time',
@@ -257,18 +230,60 @@ export const runMetrics = {
   ),
   elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
   ...attackMetrics,
-  ...clientMetrics(),
 } as const;
-export type RunMetricName = keyof typeof runMetrics;
 
+/** `GROUPDownload`, `GROUPUpload`, or `GROUP.NAME` for a metric that the group's strategy records. */
+export type GroupMetricName = `${string}Download` | `${string}Upload` | `${string}.${string}`;
+export const groupMetricPattern = /^([a-z][a-zA-Z0-9]{0,29})(Download|Upload|\.[a-z][a-zA-Z0-9]{0,39})$/;
+export const GROUP_METRIC_HINT = 'a metric of a group, such as othersDownload';
+
+export type RunMetricName = keyof typeof runMetrics | GroupMetricName;
 export type MetricName = SampledMetricName | RunMetricName;
-export const metrics: Readonly<Record<MetricName, Metric>> = { ...sampledMetrics, ...runMetrics };
+const catalogue: Readonly<Record<string, Metric>> = { ...sampledMetrics, ...runMetrics };
 
 export const sampledMetricNames = Object.keys(sampledMetrics) as SampledMetricName[];
-export const runMetricNames = Object.keys(runMetrics) as RunMetricName[];
+/** Without the metrics of groups, whose names depend on the scenario. */
+export const runMetricNames = Object.keys(runMetrics) as (keyof typeof runMetrics)[];
 
 export function isRunMetric(name: string): name is RunMetricName {
-  return Object.hasOwn(runMetrics, name);
+  return Object.hasOwn(runMetrics, name) || groupMetricPattern.test(name);
+}
+
+/** Splits the name of a group's metric. `figure` is `Download`, `Upload` or `.NAME`. Undefined for other names. */
+export function parseGroupMetric(name: string): { group: string; figure: string } | undefined {
+  const match = Object.hasOwn(catalogue, name) ? null : groupMetricPattern.exec(name);
+  return match ? { group: match[1]!, figure: match[2]! } : undefined;
+}
+
+/** The end of its name gives a strategy's metric a unit. */
+const unitsByEnding = { Ms: 'ms', Bytes: 'bytes', BytesPerSecond: 'bytesPerSecond', Share: 'share' } as const;
+
+/** Describes a figure that each group can have. See `parseGroupMetric`. */
+export function groupFigure(figure: string): Metric {
+  if (figure === 'Download')
+    return metric('Download time', 'ms', 'lower', 'Median download time of the group’s leeches.');
+  if (figure === 'Upload')
+    return metric(
+      'Upload per leech',
+      'bytes',
+      'neither',
+      'Mean upload of the group’s leeches until the run ended.',
+    );
+  const unit = Object.entries(unitsByEnding).find(([ending]) => figure.endsWith(ending))?.[1] ?? 'count';
+  return metric(
+    figure.slice(1),
+    unit,
+    'neither',
+    'Median of the last value that the strategy recorded on each peer.',
+  );
+}
+
+/** The label, unit and description of any metric. */
+export function metricNamed(name: MetricName): Metric {
+  const ofGroup = parseGroupMetric(name);
+  if (ofGroup === undefined) return catalogue[name]!;
+  const figure = groupFigure(ofGroup.figure);
+  return { ...figure, label: `${figure.label} of ${ofGroup.group}` };
 }
 
 /** Formats a value for people, with its unit: `12.3 s`, `4.5 MiB`, `90 %`. */

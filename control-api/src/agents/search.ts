@@ -1,6 +1,7 @@
 /** Passes a search to a cluster's index nodes, and adds the current seeds to each result. */
 import {
   formatMachineId,
+  hasGroupWith,
   type NodeView,
   type SearchAnswer,
   type SearchQuery,
@@ -59,7 +60,7 @@ export async function searchCluster(
 /** Each replica numbers its rows differently, so all pages of a search must come from one machine. */
 function nodesToAsk(state: ClusterState, slot?: string, pageMachine?: string): IndexNode[] {
   const { name, spec } = state.about;
-  if (spec.clients !== undefined) {
+  if (hasGroupWith(spec, 'client')) {
     const detail = `The peers of ${name} run a mix of clients, which do not announce to index nodes. Search a cluster without \`clients\`.`;
     throw new ProblemError({ code: 'no-index', detail });
   }

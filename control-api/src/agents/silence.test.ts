@@ -12,9 +12,9 @@ function silentOf(
   reportingPeers: number,
   reportedAtMs: number,
   now: number,
-  { change = {}, hung = '' }: { change?: object; hung?: string } = {},
+  { change = {}, hung = '', spec = {} }: { change?: object; hung?: string; spec?: object } = {},
 ) {
-  const record = serving();
+  const record = serving(spec);
   const liveness = new Liveness();
   for (const name of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'] as const) {
     liveness.record('u', reportOf(name, 1, 'serving'), name === hung ? T0 : reportedAtMs);
@@ -43,6 +43,12 @@ function silentOf(
 describe('silence detection', () => {
   const late = T0 + 8_001;
   const orphaned = T0 + 60_001;
+
+  it('gives a stuck strategy the time to reach its limit', () => {
+    const spec = { peers: 3, groups: { mine: { count: 1, strategy: 'mine.ts' } } };
+    expect(silentOf(3, 1, late, late, { spec })).toEqual(['peer-2']);
+    expect(silentOf(3, 1, late + 10_000, late + 10_000, { spec })).toEqual(['peer-2', 'peer-3']);
+  });
 
   it.each([
     ['waits for the grace period plus two report intervals', 3, 2, T0 + 8_000, []],

@@ -9,6 +9,7 @@
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
+import { memberOf, strategyLimits } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
 import type { MachineRow } from '../decisions/rows.ts';
@@ -59,6 +60,9 @@ export class Silence {
       const reportedAtMs = this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs;
       const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
       if (now - sinceMs <= timeoutMs) continue;
+      // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
+      const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
+      if (mayBeStuck && memberOf(record.about.spec, slot.slot)?.strategy) continue;
       silent.push({ slot: slot.slot, generation: slot.generation, sinceMs });
       if (!isProbed) silentUnprobed += 1;
     }

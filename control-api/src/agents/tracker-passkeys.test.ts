@@ -5,7 +5,9 @@ it('gives each peer only its own passkey, and revokes it when the peer is replac
   const world = await createWorld();
   Object.assign(world.launcher, { clientSupport: () => ({ clients: ['aria2'] }) });
   const admin = world.client(ADMIN_TOKEN);
-  await admin.createCluster({ body: { name: 'bees', bootstrap: 1, peers: 2, clients: { aria2: 1 } } });
+  await admin.createCluster({
+    body: { name: 'bees', bootstrap: 1, peers: 2, groups: { aria2: { count: 2, client: 'aria2' } } },
+  });
   const passkeysOf = async (slot: string) => {
     const agent = await world.agent(slot);
     await agent.join();

@@ -67,7 +67,9 @@ it('rate-limits sending the .torrent file while still accepting reports', async 
 it('also rate-limits the .torrent file of a leech in a mix of clients', async () => {
   Object.assign(world.launcher, { clientSupport: async () => ({ loopback: true, kernel: 'none' }) });
   const admin = world.client(ADMIN_TOKEN);
-  await admin.createCluster({ body: { name: 'mix', bootstrap: 1, peers: 3, clients: { aria2: 3 } } });
+  await admin.createCluster({
+    body: { name: 'mix', bootstrap: 1, peers: 3, groups: { aria2: { count: 3, client: 'aria2' } } },
+  });
   const leech = await (await world.agent('peer-3')).serve();
   await admin.addTorrent({ params: { cluster: 'mix' }, body });
   let answers = 0;

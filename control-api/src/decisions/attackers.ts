@@ -1,5 +1,5 @@
 /** Derives the commands of peers in a cluster with attackers. */
-import { attackOf, type Command } from '@skep/contract';
+import { attackOf, type Command, hasGroupWith } from '@skep/contract';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
 
@@ -8,7 +8,7 @@ export function attackCommands(
   { about: { spec }, slots }: ClusterState,
   self: SlotRow,
 ): Extract<Command, { kind: 'attack' | 'measure-attack' }>[] {
-  if (!spec.attackers?.length) return [];
+  if (!hasGroupWith(spec, 'attack')) return [];
   const attacks = ({ slot }: SlotRow) => attackOf(spec, slot) !== undefined;
   const others = [...slots.values()].filter(({ slot }) => slot !== self.slot);
   const targets = others

@@ -1,10 +1,10 @@
 /** Derives the settings of machines in a cluster whose peers run a mix of clients. */
 import {
   type ClusterSpec,
-  clientOfPeer,
-  customClient,
+  hasGroupWith,
   linkOf,
   type MachineId,
+  memberOf,
   type RunClient,
   type ServeTracker,
 } from '@skep/contract';
@@ -19,7 +19,7 @@ export type PublicClientCommand =
 
 /** The command that tells a bootstrap node's tracker about the cluster's peers and torrents. */
 export function trackerCommands({ about, slots, torrents }: ClusterState): PublicClientCommand[] {
-  if (about.spec.clients === undefined) return [];
+  if (!hasGroupWith(about.spec, 'client')) return [];
   const peers = [...slots.values()]
     .filter(({ role }) => role === 'peer')
     .map(({ slot, generation, addresses }) => ({ slot, generation, host: addresses.listen.host }));
@@ -33,15 +33,15 @@ export function clientCommands(
   machine: MachineRow,
 ): PublicClientCommand[] {
   const { spec } = state.about;
-  if (spec.clients === undefined || machine.name === undefined) return [];
-  const client = clientOfPeer(spec.clients, slot.ordinal);
+  if (!hasGroupWith(spec, 'client') || machine.name === undefined) return [];
+  const { client = 'skep', command } = memberOf(spec, slot.slot)!;
   const tracker = state.slots.get(state.ring.members[0]!.slot)!.addresses;
   const link = spec.shaping === 'client' && spec.network ? linkOf(spec.network, slot.role, slot.slot) : {};
   return [
     {
       kind: 'run-client',
       client,
-      ...(client === 'custom' && { command: customClient(spec.clients)!.command }),
+      ...(command && { command }),
       // Peers are not in the ring, so their ring port is free.
       listen: { host: slot.addresses.listen.host, port: slot.addresses.ringPort },
       tracker: { host: tracker.listen.host, port: tracker.healthPort },

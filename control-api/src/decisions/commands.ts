@@ -3,7 +3,7 @@
  * misses a response gets the same commands with its next report.
  */
 
-import type { Command, MachineId } from '@skep/contract';
+import { type Command, hasGroupWith, type MachineId } from '@skep/contract';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
@@ -117,8 +117,8 @@ function conditionsCommand(
   networkContext: NetworkContext,
   now: number,
 ): PublicCommand[] {
-  const { network, clients } = about.spec;
-  if (clients !== undefined) return [];
+  const { network } = about.spec;
+  if (hasGroupWith(about.spec, 'client')) return [];
   const base = network === undefined ? {} : baseConditions(network, slots, slot, networkContext);
   const active = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
     if (state !== 'active') return [];
@@ -170,7 +170,7 @@ function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): Pu
   }
   if (torrent.leeches === 'all' || torrent.leeches.includes(slot)) {
     // Without a seed in the cluster, there may be no peer that serves the metadata.
-    const needsFile = state.about.spec.clients !== undefined || torrent.seeds.length === 0;
+    const needsFile = hasGroupWith(state.about.spec, 'client') || torrent.seeds.length === 0;
     const leechMetainfo = needsFile && metainfoOf(state, torrent);
     return { ...hold, ...(leechMetainfo && { leechMetainfo }), ...(importId !== undefined && { importId }) };
   }

@@ -3,7 +3,14 @@
  * add a row, from which commands are derived. The row stores the expiry time, so faults still expire after
  * the control API restarts.
  */
-import { CONTROL_API_NODE, clientFaultRefusal, type Fault, type FaultNode, MAX_FAULTS } from '@skep/contract';
+import {
+  CONTROL_API_NODE,
+  clientFaultRefusal,
+  type Fault,
+  type FaultNode,
+  hasGroupWith,
+  MAX_FAULTS,
+} from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -164,7 +171,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       }
       return undefined;
     default:
-      if (about.spec.clients !== undefined) return impossible(clientFaultRefusal(fault.kind)!);
+      if (hasGroupWith(about.spec, 'client')) return impossible(clientFaultRefusal(fault.kind)!);
       if ((fault.kind === 'partition' || fault.kind === 'degrade') && sharesHost(state)) {
         return impossible(
           `The nodes of ${about.name} share one IP address, so a ${fault.kind} fault cannot tell them apart. Use \`skep up\` on Linux, or the docker runner.`,

@@ -1,5 +1,5 @@
 /** The handlers for uploads, imports, copies, file downloads and the seedbox. */
-import type { FileList, fileEndpoints, TorrentSource } from '@skep/contract';
+import { type FileList, type fileEndpoints, hasGroupWith, type TorrentSource } from '@skep/contract';
 import { fromBase64, toBase64, toHex } from '@skep/p2p-core/bytes';
 import { HostError } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
@@ -42,7 +42,7 @@ export function createFileHandlers(
   const uploads = () => components.uploads ?? refuse(NO_STORAGE);
   const findWithoutMix = (name: string): ClusterRecord => {
     const record = find(name);
-    if (record.about.spec.clients === undefined) return record;
+    if (!hasGroupWith(record.about.spec, 'client')) return record;
     return refuse(
       `${name} runs a mix of clients, which supports neither imports nor torrent settings. Use a cluster without \`clients\`.`,
     );

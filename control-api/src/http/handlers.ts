@@ -1,14 +1,16 @@
 /** The endpoint handlers. `routes.ts` validates and authorises each request before it calls them. */
 
 import {
+  abilityRefusal,
   type ClusterSpec,
   chooseShaping,
   clientRefusal,
   type EndpointName,
   type Endpoints,
   formatMachineId,
+  groupRefusal,
+  hasGroupWith,
   type MachineId,
-  reputationRefusal,
 } from '@skep/contract';
 import { fromBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -131,7 +133,8 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       .all()
       .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses));
     try {
-      const ownHosts = (spec.network ?? spec.clients ?? spec.attackers) !== undefined;
+      const ownHosts =
+        spec.network !== undefined || hasGroupWith(spec, 'client') || hasGroupWith(spec, 'attack');
       return await launcher.allocate(zones.length, taken, { clusterUid, ownHosts, zones });
     } catch (error) {
       if (!(error instanceof LaunchError)) throw error;
@@ -179,10 +182,13 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         const detail = 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.';
         throw new ProblemError({ code: 'clusters-not-possible', detail });
       }
-      const support = body.clients && launcher.clientSupport?.();
-      const refusal = clientRefusal(body, support) ?? reputationRefusal(body, launcher)?.message;
+      const isMix = hasGroupWith(body, 'client');
+      const support = isMix ? launcher.clientSupport?.() : undefined;
+      const refusal =
+        clientRefusal(body, support) ??
+        (groupRefusal(body) ?? abilityRefusal(body, launcher.abilities))?.message;
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
-      const spec = { ...body, ...(body.clients && { shaping: chooseShaping(body, support) }) };
+      const spec = { ...body, ...(isMix && { shaping: chooseShaping(body, support) }) };
       const known = clusters.byName(spec.name);
       if (known !== undefined) {
         const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';

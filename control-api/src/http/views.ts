@@ -4,6 +4,7 @@ import {
   type FaultView,
   formatMachineId,
   type LeaseView,
+  memberOf,
   type NodeView,
   type RedeploymentView,
   type SelfTestRun,
@@ -34,6 +35,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const latest = liveness.of(state.about.uid, machine);
   const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
+  const group = memberOf(state.about.spec, slot.slot)?.group;
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
@@ -58,6 +60,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.ring === undefined || slot.role !== 'bootstrap'
       ? {}
       : { ringRole: report.ring.role, term: report.ring.term }),
+    ...(group && { group }),
+    ...(report?.strategy && { strategy: report.strategy }),
     ...(report?.client && { client: report.client }),
     ...(report?.tally && { tally: report.tally }),
     torrents: report?.torrents ?? [],

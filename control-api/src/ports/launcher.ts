@@ -4,11 +4,11 @@
  * attempt. At most one machine ever exists per token, even if several callers launch it or a caller retries.
  */
 import type {
+  Abilities,
   Address,
   AgentConfig,
   ClientSupport,
   LinkConditions,
-  MachineAbilities,
   MachinePlacement,
   PathConditions,
 } from '@skep/contract';
@@ -80,7 +80,9 @@ export class LaunchError extends Error {
   }
 }
 
-export interface Launcher extends MachineAbilities {
+export interface Launcher {
+  /** The runner's entry in `runnerAbilities`. @default none */
+  readonly abilities?: Abilities | undefined;
   /**
    * Whether the runner applies the cluster's network conditions, so that nodes need not shape their traffic.
    */

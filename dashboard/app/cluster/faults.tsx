@@ -94,7 +94,8 @@ export const faultActions = Object.entries(forms).map(
 /** Why this cluster cannot take a fault, or undefined if it can. */
 export function refusalOf({ recording: { spec } }: Player, kind: Kind): string | undefined {
   if (kind === 'crash' || kind === 'restart' || kind === 'pause') return undefined;
-  return spec?.clients && 'A cluster with other BitTorrent clients cannot take this fault.';
+  const isMix = Object.values(spec?.groups ?? {}).some(({ client }) => client);
+  return isMix ? 'A cluster with other BitTorrent clients cannot take this fault.' : undefined;
 }
 
 /** Asks before it injects a fault. With several `candidates`, the user chooses one. */

@@ -33,6 +33,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
     Out: rateOf('uploadedBytes'),
     'DHT nodes': current?.dhtNodes?.toString(),
     Rows: current?.index?.rows.toString(),
+    Group: current?.group,
     Client: current?.client?.name,
   };
   const holding = current?.torrents.find(({ infoHash }) => infoHash === torrent?.infoHash);

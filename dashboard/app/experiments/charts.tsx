@@ -1,6 +1,6 @@
 /** The charts of a study: completion curves with bands, and one dot per run. */
 import type { RunMetricName, StudyAnswer } from '@skep/contract';
-import { formatMetric, runMetrics } from '@skep/contract/study/metrics';
+import { formatMetric, metricNamed } from '@skep/contract/study/metrics';
 import { formatDuration, roundStep } from '../model/format.ts';
 import { useSize } from '../shell/hooks.ts';
 import { linkTo } from '../shell/route.ts';
@@ -10,7 +10,7 @@ export type Variant = StudyAnswer['variants'][number];
 const COLOUR_COUNT = 6;
 export const colourOf = (place: number) => `var(--v${place % COLOUR_COUNT})`;
 export const formatValue = (metric: string, value: number) =>
-  formatMetric(value, runMetrics[metric as RunMetricName].unit);
+  formatMetric(value, metricNamed(metric as RunMetricName).unit);
 
 interface CurvesProps {
   readonly variants: readonly Variant[];

@@ -4,6 +4,7 @@ import {
   type Behaviour,
   type ClusterView,
   countAttackers,
+  hasGroupWith,
   type ReputationTally,
   type RunRecord,
 } from '@skep/contract';
@@ -118,8 +119,8 @@ export class AttackWatch {
   }
 
   get #isMeasured(): boolean {
-    const { reputation, attackers } = this.#sources.view.spec;
-    return reputation !== undefined || attackers !== undefined;
+    const { spec } = this.#sources.view;
+    return spec.reputation !== undefined || hasGroupWith(spec, 'attack');
   }
 
   #times() {

@@ -1,11 +1,10 @@
 /** Turns the observations of a run into the figures of its record. */
 
-import type { RunMetricName, RunRecord } from '@skep/contract';
+import { hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
 import { namedMetrics } from '../expectations.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { isHealingMetric } from '../statistics/values.ts';
-import { clientMetricsOf, clientOfSlot, clientRecords } from './clients.ts';
 import type { Observer } from './observer.ts';
 import { mean } from './sampled-metrics.ts';
 
@@ -19,7 +18,7 @@ export type Measurements = Pick<
   | 'redeployments'
   | 'left'
   | 'healing'
-  | 'clients'
+  | 'groups'
   | 'shaping'
   | 'downloadCounts'
 >;
@@ -41,12 +40,12 @@ export function measurementsOf(observer: Observer): Measurements {
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,
-      ...withoutUndefined({ client: clientOfSlot(observer, slot) }),
+      ...withoutUndefined({ group: memberOf(observer.view.spec, slot)?.group }),
       seeder: downloads.some(({ start }) => start.seeders.includes(slot)),
       uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
     })),
-    clients: clientRecords(observer),
+    groups: observer.groups.records(),
     downloadCounts: observer.attacks.downloadCounts(),
     shaping: observer.view.spec.shaping,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
@@ -86,7 +85,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     return Number.isFinite(median) ? median : undefined;
   };
   const hasCustomSeeder = downloads.some(({ start }) =>
-    start.seeders.some((slot) => clientOfSlot(observer, slot) === 'custom'),
+    start.seeders.some((slot) => memberOf(observer.view.spec, slot)?.client === 'custom'),
   );
   const healedAfterMs = observer.healing.healedAfterMs(observer.now());
   return withoutUndefined({
@@ -101,7 +100,10 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     seederUpload:
       downloads.length === 0 || hasCustomSeeder ? undefined : traffic.total('uploadedBytes', isSeeder),
     // Not every client reports its waste.
-    wasted: downloads.length === 0 || observer.view.spec.clients ? undefined : traffic.total('wastedBytes'),
+    wasted:
+      downloads.length === 0 || hasGroupWith(observer.view.spec, 'client')
+        ? undefined
+        : traffic.total('wastedBytes'),
     meanLeeches: mean(population.leeches),
     meanSeeders: mean(population.seeders),
     healingTime: healedAfterMs && Math.round(healedAfterMs),
@@ -114,6 +116,6 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     // The watchdog's leases have no slot.
     elections: observer.events.filter(({ kind, slot }) => kind === 'lease-granted' && slot).length,
     ...observer.attacks.metrics(),
-    ...clientMetricsOf(observer),
+    ...observer.groups.metrics(),
   } satisfies Record<RunMetricName, number | undefined>);
 }

@@ -1,6 +1,5 @@
 /** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
 import {
-  type ClientName,
   type ClusterView,
   type Condition,
   type Fault,
@@ -24,6 +23,7 @@ import { slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
+import { GroupWatch } from './groups.ts';
 import { measure } from './sampled-metrics.ts';
 import { Traffic } from './traffic.ts';
 
@@ -51,9 +51,9 @@ export class Observer {
   /** The downloads of honest leeches. */
   readonly downloads: DownloadTracker[] = [];
   readonly faults: FaultRecord[] = [];
-  readonly clientVersions = new Map<ClientName, string | undefined>();
   readonly traffic = new Traffic();
   readonly attacks: AttackWatch = new AttackWatch(this);
+  readonly groups: GroupWatch = new GroupWatch(this);
   /** The size of the swarm at each sample. Empty in a run without churn. */
   readonly population = { leeches: [] as number[], seeders: [] as number[] };
   readonly healing: HealingWatch;
@@ -78,7 +78,6 @@ export class Observer {
     this.#zeroWallMs = parts.clock.wallTime();
     this.healing = new HealingWatch(plan.cluster);
     this.audit = new Audit(plan);
-    for (const { client } of view.nodes) if (client) this.clientVersions.set(client.name, client.version);
   }
 
   get view(): ClusterView {
@@ -98,6 +97,7 @@ export class Observer {
       if (view === undefined) return false;
       const atMs = this.now();
       this.#view = view;
+      this.groups.observe();
       this.attacks.observe(atMs);
       const honest = this.#honestNodes();
       for (const tracker of this.downloads) tracker.observe(honest, atMs);
@@ -145,6 +145,9 @@ export class Observer {
       this.#store((collector) => collector.onEvent({ atMs: runTimeOf(atMs), ...event, source: 'cluster' }));
       if (event.kind === 'events-lost')
         this.audit.flag(`${event.slot} lost ${event.data.count} events before it could report them.`);
+      // A peer can leave or die before a poll shows the failure.
+      if (event.kind === 'strategy-failed')
+        this.audit.flag(`A strategy failed on ${event.slot}. ${event.data.message}`);
       if (reporterOf(event) !== 'node')
         this.#events.push({ ...event, atMs: runTimeOf(happenedAtMs ?? atMs) });
     });

@@ -1,4 +1,4 @@
-import { runMetrics } from '@skep/contract';
+import { metricNamed } from '@skep/contract';
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
 import { analyse } from '../statistics/analyse.ts';
@@ -78,7 +78,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
 
 function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
   const tiles = keyMetrics.map((metric) => {
-    const { label, unit } = runMetrics[metric];
+    const { label, unit } = metricNamed(metric);
     const value = formatValue(variants[0]!.metrics[metric]?.median.value, unit);
     return h('li', null, h('small', null, label), h('b', null, value));
   });

@@ -1,5 +1,5 @@
 /** The main results of a study as data, for a page that draws them itself. */
-import { type RunMetricName, type RunRecord, runMetrics, type StudyAnswer } from '@skep/contract';
+import { metricNamed, type RunMetricName, type RunRecord, type StudyAnswer } from '@skep/contract';
 import { analyse } from '../statistics/analyse.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { completionTimes } from '../statistics/completion.ts';
@@ -29,7 +29,7 @@ export function studyAnswer(
     command: results.command,
     metrics: keyMetrics.map((name) => ({
       name,
-      label: runMetrics[name].label,
+      label: metricNamed(name).label,
       limit: common(plans.map((plan) => common(limitsOf(plan, name)))),
     })),
     downloadLimitMs: common(plans.map(({ expect }) => expect.downloads?.withinMs)),
@@ -59,7 +59,7 @@ function estimatesOf(
   const estimates: AnswerVariant['estimates'] = {};
   for (const name of names.filter((each) => each in metrics)) {
     const { median, difference } = metrics[name]!;
-    const { unit } = runMetrics[name];
+    const { unit } = metricNamed(name);
     estimates[name] = {
       median: formatEstimate(median, unit),
       ...(isComparable && difference && { difference: formatEstimate(difference, unit, formatSigned) }),

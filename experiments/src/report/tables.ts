@@ -1,5 +1,5 @@
 /** The tables of all numbers in a study. */
-import { runMetrics } from '@skep/contract';
+import { metricNamed } from '@skep/contract';
 import { measuredMetrics } from '../statistics/analyse.ts';
 import { formatSigned } from '../statistics/format.ts';
 import type { StudySummary } from '../statistics/summary.ts';
@@ -15,7 +15,7 @@ export function metricsTable({ variants }: StudySummary): Table {
       ...variants.flatMap(({ name }, index) => (index === 0 ? name : [name, 'Difference'])),
     ],
     rows: measuredMetrics(variants).map((metric) => {
-      const { label, unit } = runMetrics[metric];
+      const { label, unit } = metricNamed(metric);
       const cells = variants.flatMap(({ metrics, runs }, index) => {
         const { median, difference, n = runs.planned } = metrics[metric] ?? {};
         const cell = estimateCell(median, unit);
@@ -30,13 +30,13 @@ export function metricsTable({ variants }: StudySummary): Table {
 /** The key metrics of every run, and the reason if it did not pass. */
 export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySummary): Table {
   return {
-    headings: ['Variant', 'Seed', ...keyMetrics.map((metric) => runMetrics[metric].label), 'Verdict'],
+    headings: ['Variant', 'Seed', ...keyMetrics.map((metric) => metricNamed(metric).label), 'Verdict'],
     rows: variants.flatMap(({ name, runs }) =>
       runs.map((run) => ({
         name,
         cells: [
           { text: run.seed },
-          ...keyMetrics.map((metric) => valueCell(metricOf(run, metric), runMetrics[metric].unit)),
+          ...keyMetrics.map((metric) => valueCell(metricOf(run, metric), metricNamed(metric).unit)),
           {
             text: run.verdict,
             isBad: run.verdict !== 'passed',

@@ -8,11 +8,11 @@ import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
 import { describeChanges } from './changes.ts';
-import { clientSentences } from './clients.ts';
+import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
-import { conclusiveRuns, countRuns, gapsOf, type RunCounts, valuesOf } from './values.ts';
+import { conclusiveRuns, countRuns, gapsOf, metricNamesOf, type RunCounts, valuesOf } from './values.ts';
 
 const ADVISED_RUNS = 10;
 
@@ -34,7 +34,7 @@ export function analyse(results: StudyResults): StudySummary {
   return {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
-    sentence: [answer, ...clientSentences(variants)].join(' '),
+    sentence: [answer, ...(overview ? [] : groupSentences(variants))].join(' '),
     changes: describeChanges(results.variants.flatMap(conclusiveRuns)),
     runs,
     keyMetrics,
@@ -45,20 +45,22 @@ export function analyse(results: StudyResults): StudySummary {
       ...causeWarnings(results),
       ...gapsOf(results),
       ...unfinishedWarning(results),
+      ...unrecordedWarnings(results, measure ?? [], keyMetrics),
       ...fewRunsWarning(variants, keyMetrics),
     ],
   };
 }
 
-/** The metrics that have a value in any variant, in the order of the catalogue. */
+/** The metrics that have a value in any variant, in the order of the catalogue. Groups come last. */
 export function measuredMetrics(variants: readonly VariantSummary[]): RunMetricName[] {
-  return runMetricNames.filter((name) => variants.some(({ metrics }) => name in metrics));
+  const measured = new Set(variants.flatMap(({ metrics }) => Object.keys(metrics) as RunMetricName[]));
+  return [...new Set([...runMetricNames.filter((name) => measured.has(name)), ...measured])];
 }
 
 /** Computes each summary on first use, because the intervals are slow and many callers need only a few. */
 function summariseMetrics(variant: VariantResults, baseline: VariantResults): VariantSummary['metrics'] {
   const summaries: Partial<Record<RunMetricName, MetricSummary>> = {};
-  for (const metric of runMetricNames) {
+  for (const metric of metricNamesOf(variant.runs)) {
     const values = valuesOf(variant, metric);
     if (values.length === 0) continue;
     const others = variant === baseline ? [] : valuesOf(baseline, metric);
@@ -136,6 +138,18 @@ function unfinishedWarning({ variants }: StudyResults): string[] {
   const started = files.reduce((sum, { leeches }) => sum + leeches, 0);
   const open = started - files.reduce((sum, { complete }) => sum + complete, 0);
   return open > 0 ? [`${open} of ${started} downloads did not finish. They count as the slowest.`] : [];
+}
+
+/** Only a run shows which metrics a strategy has, so the check of the scenario cannot find a misspelled one. */
+function unrecordedWarnings(
+  { variants }: StudyResults,
+  wanted: readonly string[],
+  found: readonly string[],
+): string[] {
+  if (variants.flatMap(conclusiveRuns).length === 0) return [];
+  return wanted
+    .filter((name) => name.includes('.') && !found.includes(name))
+    .map((name) => `No strategy recorded ${name}. Check its name in measure.`);
 }
 
 function fewRunsWarning(variants: readonly VariantSummary[], keyMetrics: readonly RunMetricName[]): string[] {

@@ -1,5 +1,5 @@
 /** Puts the numbers of a study into words. */
-import { type RunMetricName, runMetrics } from '@skep/contract';
+import { metricNamed, type RunMetricName } from '@skep/contract';
 import type { StudyResults } from '../study/results.ts';
 import { excludesZero } from './bootstrap.ts';
 import { describeChange, effectsOf } from './effects.ts';
@@ -20,7 +20,7 @@ export function answerOf(
   if (effects.length > 0) return listEffects(variants[0]!, keyMetrics[0], effects);
   if (variants.length > 1) return compareVariants(variants, keyMetrics[0]);
   const sentences = keyMetrics.slice(0, 3).map((name, index) => {
-    const { label, unit } = runMetrics[name];
+    const { label, unit } = metricNamed(name);
     const { median } = variants[0]!.metrics[name]!;
     const interval =
       index === 0 && median.interval ? ` (95 % interval: ${formatInterval(median, unit)})` : '';
@@ -30,13 +30,13 @@ export function answerOf(
 }
 
 function listEffects({ name, metrics }: VariantSummary, metric: RunMetricName, effects: string[]): string {
-  const { label, unit } = runMetrics[metric];
+  const { label, unit } = metricNamed(metric);
   const baseline = `${label}: ${formatValue(metrics[metric]?.median.value, unit)} for ${formatName(name)}.`;
   return [baseline, ...effects, 'Each range covers all values of the other parameters.'].join(' ');
 }
 
 function compareVariants(variants: readonly VariantSummary[], metric: RunMetricName): string {
-  const { label, unit } = runMetrics[metric];
+  const { label, unit } = metricNamed(metric);
   const measured = variants.flatMap(({ name, metrics }) =>
     metrics[metric] ? [{ name, ...metrics[metric] }] : [],
   );

@@ -1,5 +1,5 @@
 /** Finds the metrics that became better or worse between two studies. See docs/explanation/statistics.md. */
-import { formatMetric, type RunMetricName, runMetricNames, runMetrics, type Verdict } from '@skep/contract';
+import { formatMetric, metricNamed, type RunMetricName, runMetricNames, type Verdict } from '@skep/contract';
 import { namedMetrics } from '../expectations.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
@@ -18,8 +18,8 @@ export interface CompareOptions {
   readonly metrics?: readonly RunMetricName[];
 }
 
-/** The metrics that can become better or worse. */
-export const comparableMetrics = runMetricNames.filter((name) => runMetrics[name].better !== 'neither');
+/** The metrics of the catalogue that can become better or worse. */
+export const comparableMetrics = runMetricNames.filter((name) => metricNamed(name).better !== 'neither');
 
 export interface Change {
   readonly variant: string;
@@ -87,7 +87,7 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
 function metricsOf({ before, after }: Pair): RunMetricName[] {
   const named = [before.plan, after.plan]
     .flatMap(namedMetrics)
-    .filter((name) => comparableMetrics.includes(name));
+    .filter((name) => metricNamed(name).better !== 'neither');
   return named.length > 0 ? named : ['downloadMedian', 'downloadLast', 'healingTime'];
 }
 
@@ -122,7 +122,7 @@ function testMetric(
   const [low, high] = estimate.interval;
   if (low > margin || high < -margin) {
     const direction = low > margin ? 'higher' : 'lower';
-    return { ...change, outcome: runMetrics[metric].better === direction ? 'better' : 'worse' };
+    return { ...change, outcome: metricNamed(metric).better === direction ? 'better' : 'worse' };
   }
   if (Number.isFinite(before) && low >= -margin && high <= margin) return { ...change, outcome: 'same' };
   // An interval shrinks with the square root of the runs. It must no longer reach the edge of the tolerance.

@@ -1,5 +1,5 @@
 /** Describes the effect of each parameter in a study that varies several. */
-import { type MetricUnit, type RunMetricName, runMetrics } from '@skep/contract';
+import { type MetricUnit, metricNamed, type RunMetricName } from '@skep/contract';
 import type { VariantResults } from '../study/results.ts';
 import { difference, type Estimate, excludesZero } from './bootstrap.ts';
 import { formatInterval, formatName, formatSigned, formatValue, inPoints } from './format.ts';
@@ -26,7 +26,7 @@ export function effectsOf(variants: readonly VariantResults[], metric: RunMetric
       const changes = rows
         .filter((row) => row[column] === from)
         .map((row) => difference(values.get(row.with(column, to).join())!, values.get(row.join())!));
-      return `${describeChange(from!, to)} ${describeEffect(changes, runMetrics[metric].unit)}.`;
+      return `${describeChange(from!, to)} ${describeEffect(changes, metricNamed(metric).unit)}.`;
     }),
   );
 }

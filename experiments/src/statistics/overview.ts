@@ -1,5 +1,5 @@
 /** One table for a study that tries the same choices in several cases, and measures each case differently. */
-import { type RunMetricName, runMetrics } from '@skep/contract';
+import { metricNamed, type RunMetricName } from '@skep/contract';
 import type { StudyResults } from '../study/results.ts';
 import type { Estimate } from './bootstrap.ts';
 import { formatEstimate } from './format.ts';
@@ -53,8 +53,8 @@ export function overviewText({ parameter, columns, rows }: Overview, format = fo
     [parameter, 'metric', ...columns],
     ...rows.map(({ name, metric, cells }, index) => [
       name === rows[index - 1]?.name ? '' : name,
-      runMetrics[metric].label,
-      ...cells.map(({ median }) => format(median, runMetrics[metric].unit)),
+      metricNamed(metric).label,
+      ...cells.map(({ median }) => format(median, metricNamed(metric).unit)),
     ]),
   ];
 }

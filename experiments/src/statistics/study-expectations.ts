@@ -4,9 +4,8 @@ import {
   formatMetric,
   isRunMetric,
   limitSchema,
-  metrics,
+  metricNamed,
   type RunRecord,
-  runMetrics,
   type ScenarioPlan,
   type VariantExpectation,
 } from '@skep/contract';
@@ -25,7 +24,7 @@ export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
       limit === undefined ? [] : `${words} ${limit}`,
     );
     const other = times === undefined ? '' : ` times that of ${formatName(withoutSharedParts(times, of))}`;
-    const expectation = `${runMetrics[metric].label} of ${formatName(of)} is ${limits.join(' and ')}${other}`;
+    const expectation = `${metricNamed(metric).label} of ${formatName(of)} is ${limits.join(' and ')}${other}`;
     return { expectation, ...judgeVariant(results, expected) };
   });
 }
@@ -58,7 +57,7 @@ function judgeVariant(
     return open(`no run of ${values.length === 0 ? of : times} measured this metric`);
   }
   const measured = ratio(values, baseline);
-  const detail = `measured ${formatEstimate(measured, times === undefined ? runMetrics[metric].unit : 'ratio')}`;
+  const detail = `measured ${formatEstimate(measured, times === undefined ? metricNamed(metric).unit : 'ratio')}`;
   if (measured.interval === undefined) return open(`${detail}; a judgement needs ${MIN_RUNS} runs of each`);
   const [low, high] = measured.interval;
   // An unfinished time is longer than the others, but nobody knows by what factor.
@@ -118,7 +117,7 @@ function titleOf(name: string, earlier: number, { expect }: ScenarioPlan): strin
   const { downloads, healed, lastFinisher } = expect;
   const condition = expect.metrics?.filter(({ metric }) => metric === name)[earlier];
   if (condition) {
-    const title = describeCondition(condition, metrics[condition.metric].label);
+    const title = describeCondition(condition, metricNamed(condition.metric).label);
     return isRunMetric(name) ? title : `${title} ${describeTimes(condition)}`;
   }
   if (earlier > 0) return `${name} (${earlier + 1})`;

@@ -1,13 +1,9 @@
 /** Reads metrics from runs, and says which runs the numbers leave out. */
-import { ClientName, type RunMetricName, type RunRecord } from '@skep/contract';
+import { parseGroupMetric, type RunMetricName, type RunRecord, runMetricNames } from '@skep/contract';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 
 const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
 const hasOpenRedeployment = (run: RunRecord) => run.redeployments.some(({ joinMs }) => joinMs === undefined);
-const hasDownloadBy =
-  (client: ClientName) =>
-  ({ clients = [] }: RunRecord) =>
-    clients.some(({ name, downloads }) => name === client && downloads > 0);
 
 /** Tells a metric that is absent because the run ended first from one that does not apply. */
 const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> = {
@@ -23,21 +19,36 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
   attackerSlowdown: (run) => Boolean(run.downloadCounts?.attacker && run.metrics.honestDownload),
   healReplace: hasOpenRedeployment,
   healJoin: hasOpenRedeployment,
-  ...Object.fromEntries(ClientName.options.map((name) => [`${name}Download`, hasDownloadBy(name)])),
 };
 
-export const isHealingMetric = (metric: RunMetricName): boolean => /heal/i.test(metric);
+function endedWithout(run: RunRecord, metric: RunMetricName): boolean {
+  const { group, figure } = parseGroupMetric(metric) ?? {};
+  if (figure === 'Download') return Boolean(run.groups?.find(({ name }) => name === group)?.downloads);
+  return isUnfinished[metric]?.(run) === true;
+}
+
+/** The metrics that these runs can have: those of the catalogue, and then those of their groups. */
+export function metricNamesOf(runs: readonly RunRecord[]): RunMetricName[] {
+  const ofGroups = runs.flatMap(({ groups = [], metrics }) => [
+    ...groups.map(({ name }) => `${name}Download`),
+    ...Object.keys(metrics).filter(parseGroupMetric),
+  ]);
+  return [...runMetricNames, ...new Set(ofGroups as RunMetricName[])];
+}
+
+export const isHealingMetric = (metric: RunMetricName): boolean =>
+  !parseGroupMetric(metric) && /heal/i.test(metric);
 
 /** True if the run ended during a healing, because its scenario does not measure the healing. */
 function wasNotAwaited(run: RunRecord, metric: RunMetricName): boolean {
-  const isOpen = run.metrics[metric] === undefined && isUnfinished[metric]?.(run) === true;
+  const isOpen = run.metrics[metric] === undefined && endedWithout(run, metric);
   return isOpen && isHealingMetric(metric) && !run.healing?.awaited;
 }
 
 /** A run's metric: `Infinity` if the run reached its end without it, undefined if it was not measured. */
 export function metricOf(run: RunRecord, metric: RunMetricName): number | undefined {
   if (wasNotAwaited(run, metric)) return undefined;
-  return run.metrics[metric] ?? (isUnfinished[metric]?.(run) ? Infinity : undefined);
+  return run.metrics[metric] ?? (endedWithout(run, metric) ? Infinity : undefined);
 }
 
 /** The runs whose measurements can be trusted. They include the failed runs. */

@@ -214,7 +214,7 @@ function textOfOneRun(value: unknown): string {
     repeats: undefined,
     expect,
   };
-  return stringify(alone, { aliasDuplicateObjects: false });
+  return stringify(alone, { aliasDuplicateObjects: false, blockQuote: 'literal' });
 }
 
 function runsOf(variants: readonly PlannedVariant[], { repeats, seed: first }: StudyManifest): PlannedRun[] {

@@ -1,7 +1,8 @@
 import {
+  abilityRefusal,
   clientRefusal,
   fileField,
-  reputationRefusal,
+  runnerAbilities,
   type ScenarioIssue,
   type ScenarioPlan,
 } from '@skep/contract';
@@ -13,15 +14,12 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
     const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
     return [{ path: ['runners'], message }];
   }
-  const unmet = reputationRefusal(plan.cluster, {
-    hasExtraAddresses: runner === 'sim' || runner === 'process',
-    sharesMemory: runner === 'sim',
-  });
+  const unmet = abilityRefusal(plan.cluster, runnerAbilities[runner]);
   if (unmet !== undefined)
     return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
   if (runner !== 'sim' && runner !== 'aws') return [];
   const refusal = clientRefusal(plan.cluster, undefined);
-  if (refusal !== undefined) return [{ path: ['cluster', 'peers'], message: refusal }];
+  if (refusal !== undefined) return [{ path: ['cluster', 'groups'], message: refusal }];
   if (runner === 'sim') {
     const message = 'The simulator cannot run scripts. Use --runner process or --runner docker.';
     return plan.timeline.flatMap(({ script }, index) =>

@@ -1,6 +1,6 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
-import { runMetricNames, studyFiles } from '@skep/contract';
-import { metricOf } from '../statistics/values.ts';
+import { studyFiles } from '@skep/contract';
+import { metricNamesOf, metricOf } from '../statistics/values.ts';
 import type { PlannedRun } from './plan.ts';
 import type { FinishedRun } from './results.ts';
 
@@ -14,7 +14,7 @@ export type Row = Readonly<Record<string, Cell>>;
 export function rowsOf(finished: readonly FinishedRun[]): Row[] {
   const parametersOf = ({ variant }: PlannedRun) => ({ ...variant.steps, ...variant.values });
   const parameters = new Set(finished.flatMap(({ run }) => Object.keys(parametersOf(run))));
-  const metrics = runMetricNames.filter((name) =>
+  const metrics = metricNamesOf(finished.map(({ record }) => record)).filter((name) =>
     finished.some(({ record }) => metricOf(record, name) !== undefined),
   );
   return finished.map(({ run, record }) => {

@@ -1,5 +1,6 @@
 /** The interface between the agent and a BitTorrent client. `index.ts` lists the adapters. */
 import type { RunClient, TorrentHolding } from '@skep/contract';
+import type { NodeOptions } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
 import type { Metainfo } from '@skep/p2p-core/metainfo';
 import type { Programs } from '../programs/programs.ts';
@@ -13,6 +14,8 @@ export type ClientAdapter = (setup: ClientSetup) => Promise<Client>;
 export interface ClientSetup extends Omit<RunClient, 'kind' | 'client' | 'tracker' | 'passkey'> {
   readonly host: Host;
   readonly programs: Programs;
+  /** The policies of the peer's strategy. Only Skep can have one. */
+  readonly policies?: Partial<NodeOptions> | undefined;
   /** An empty directory for the client's settings. Other users cannot read it. */
   readonly directory: string;
   /** Aborts when the client must stop. */

@@ -4,6 +4,7 @@ import type { ClientAdapter } from './client.ts';
 
 export const skep: ClientAdapter = async (setup) => {
   const node = await createNode(setup, {
+    ...setup.policies,
     listen: setup.listen,
     dht: false,
     dataDirectory: setup.directory,

@@ -42,7 +42,7 @@ export class ClientService implements Service {
   }
 
   async #start(command: RunClient): Promise<void> {
-    const { host, programs, config } = this.#context;
+    const { host, programs, policies, config } = this.#context;
     if (programs === undefined) throw new Error('This machine cannot start programs.');
     const directory = `${config.dataDirectory}/client`;
     // Each generation starts without saved state, so every client resumes by checking its files.
@@ -54,6 +54,7 @@ export class ClientService implements Service {
       ...command,
       host,
       programs,
+      policies,
       directory,
       signal,
       onFailure,

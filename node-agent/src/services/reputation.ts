@@ -3,18 +3,18 @@ import type { AgentConfig, ReputationView } from '@skep/contract';
 import { reputationLimits } from '@skep/contract/cluster/reputation';
 import type { Node } from '@skep/p2p-core';
 import type { Clock } from '@skep/p2p-core/host';
-import type { ReputationPolicy } from '@skep/p2p-core/reputation';
+import { type ReputationPolicy, reputationPolicies } from '@skep/p2p-core/reputation';
 import type { Service, ServiceContext } from './service.ts';
 
 /** An attacker with many addresses could otherwise fill the journal, and push out other events. */
 const banEvents = { max: 20, perMs: 60_000 };
 
-/** The `reputation` option of the agent's node. Throws if the runner cannot provide the policy. */
+/** The reputation policy of the cluster. Throws if the runner cannot provide the policy. */
 export function policyOf(
   { reputation = 'shares' }: AgentConfig,
   eigenTrust: (() => ReputationPolicy) | undefined,
 ) {
-  if (reputation !== 'eigentrust') return reputation;
+  if (reputation !== 'eigentrust') return reputationPolicies[reputation];
   if (eigenTrust === undefined)
     throw new Error('Only the simulator can run eigentrust. Choose another policy.');
   return eigenTrust();

@@ -1,7 +1,7 @@
 /** The interface between the agent and its services. `index.ts` lists the services. */
 import type { AgentConfig, Command, NodeEvent, Report } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/api/agent-endpoints';
-import type { Node } from '@skep/p2p-core';
+import type { Node, NodeOptions } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
 import type { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -31,6 +31,8 @@ export interface ServiceContext {
   /** Applies network conditions and faults to `host`. */
   readonly shapedHost: ShapedHost;
   readonly node: Node;
+  /** The policies that the peer's strategy replaces. */
+  readonly policies?: Partial<NodeOptions> | undefined;
   /** Absent in the simulator, which cannot start programs. */
   readonly programs?: Programs | undefined;
   /** Loads the search code. Agents in clusters without index nodes start faster without it. */

@@ -23,7 +23,7 @@ export interface AttackContext {
   readonly listen: Address;
   /** The number of spare addresses that the attacker has. */
   readonly identities: number;
-  /** The IP address of an identity. Numbers start at 0 and wrap around. Neighbours differ in their group. */
+  /** The IP address of an identity. Numbers start at 0 and wrap around. Neighbours differ in their subnet. */
   addressOf(identity: number): string;
   roster(): Roster;
 }

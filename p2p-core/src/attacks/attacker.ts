@@ -8,17 +8,17 @@ import { type Behaviour, behaviours } from './behaviours.ts';
 import { Fence } from './fence.ts';
 import { override } from './override.ts';
 
-/** Each attacker has its own range of this many address groups. */
-const MAX_GROUPS = 128;
+/** Each attacker has its own range of this many subnets. */
+const MAX_SUBNETS = 128;
 
 export interface AttackOptions {
   readonly behaviour: Behaviour | Attack;
   /** Position among the cluster's attackers, from 0. Only the first 128 have spare addresses. */
   readonly index: number;
-  /** Number of spare addresses, at most 250 per group. */
+  /** Number of spare addresses, at most 250 per subnet. */
   readonly identities: number;
   /** Number of /24 networks that hold the spare addresses, at most 128. */
-  readonly groups: number;
+  readonly subnets: number;
 }
 
 export interface Attacker {
@@ -28,20 +28,21 @@ export interface Attacker {
   setRoster(roster: Roster): void;
 }
 
-/** Starts an attacker. Rejects like `createNode`, and with RangeError for too many groups. */
+/** Starts an attacker. Rejects like `createNode`, and with RangeError for too many subnets. */
 export async function createAttacker(
   components: { host: Host },
   options: NodeOptions,
-  { behaviour, index, identities, groups }: AttackOptions,
+  { behaviour, index, identities, subnets }: AttackOptions,
 ): Promise<Attacker> {
-  if (groups > MAX_GROUPS) throw new RangeError(`An attacker has at most ${MAX_GROUPS} groups. Use fewer.`);
+  if (subnets > MAX_SUBNETS)
+    throw new RangeError(`An attacker has at most ${MAX_SUBNETS} subnets. Use fewer.`);
   const { listen } = options;
   const fence = new Fence(components.host);
   const host = withNetwork(components.host, fence);
   let roster: Roster = { accomplices: [], targets: [] };
   const addressOf = (identity: number) => {
     const number = identity % identities;
-    return spareAddress(listen.host, index * MAX_GROUPS + (number % groups), Math.floor(number / groups));
+    return spareAddress(listen.host, index * MAX_SUBNETS + (number % subnets), Math.floor(number / subnets));
   };
   const attack = typeof behaviour === 'string' ? behaviours[behaviour] : behaviour;
   const plan = attack({ host, listen, identities, addressOf, roster: () => roster });

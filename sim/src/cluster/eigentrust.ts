@@ -1,4 +1,4 @@
-import { type ClusterSpec, countAttackers } from '@skep/contract';
+import { attackOf, type ClusterSpec } from '@skep/contract';
 import { createEigenTrust } from '@skep/node-agent';
 import type { Ledger } from './ledger.ts';
 
@@ -9,11 +9,11 @@ import type { Ledger } from './ledger.ts';
 export function sharedEigenTrust(world: { readonly spec: ClusterSpec; readonly ledger: Ledger }) {
   let policy: ReturnType<typeof createEigenTrust> | undefined;
   return () => {
-    const last = world.spec.peers - countAttackers(world.spec);
     policy ??= createEigenTrust(
-      [last - 2, last - 1, last].flatMap(
-        (ordinal) => world.ledger.slots.get(`peer-${ordinal}`)?.addresses.listen ?? [],
-      ),
+      Array.from({ length: world.spec.peers }, (_, index) => `peer-${index + 1}`)
+        .filter((slot) => attackOf(world.spec, slot) === undefined)
+        .slice(-3)
+        .flatMap((slot) => world.ledger.slots.get(slot)?.addresses.listen ?? []),
     );
     return policy;
   };

@@ -12,6 +12,7 @@ import {
   startAgent,
   startAttackingNode,
 } from '@skep/node-agent';
+import { type StartStrategy, strategyStarter } from '@skep/node-agent/strategy';
 import type { Host } from '@skep/p2p-core/host';
 import type { SimHost, SimWorld } from '../host/index.ts';
 import { RandomStream } from '../host/index.ts';
@@ -73,6 +74,8 @@ export interface FleetMachine {
   readonly exitedAtMs: number | undefined;
   /** When the last reboot began, if there was one. */
   readonly rebootedAtMs: number | undefined;
+  /** Whether a strategy chooses the peers that this machine uploads to. */
+  readonly choosesPeers?: boolean;
 }
 
 /** Listeners receive each change synchronously. */
@@ -108,6 +111,7 @@ export class Fleet {
   readonly #listeners = new Set<FleetListener>();
   readonly #outages: { way: LauncherOutage; untilMs: number }[] = [];
   #count = 0;
+  #startStrategy: StartStrategy | undefined;
 
   constructor(components: { world: SimWorld; seed: number | string }, options: FleetOptions = {}) {
     this.#world = components.world;
@@ -300,8 +304,14 @@ export class Fleet {
     };
     const { hostFor, eigenTrust } = this.#options;
     const watch = (shaped: Host) => this.#options.watch?.(shaped, entry) ?? shaped;
+    const startStrategy: StartStrategy = (components, strategy) => {
+      this.#startStrategy ??= strategyStarter();
+      const running = this.#startStrategy(components, strategy);
+      entry.choosesPeers = running.policies.chokePolicy !== undefined;
+      return running;
+    };
     startAgent(
-      { host: hostFor?.(host, entry) ?? host, log, eigenTrust, startAttackingNode, watch },
+      { host: hostFor?.(host, entry) ?? host, log, eigenTrust, startAttackingNode, startStrategy, watch },
       agentConfig,
     ).then(
       (agent) => {

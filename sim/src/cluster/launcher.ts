@@ -3,6 +3,7 @@
  * launchers: failed launches, lost responses, late exit notifications and outages. A restarted control API
  * creates a new launcher for the same fleet.
  */
+import { runnerAbilities } from '@skep/contract';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -23,8 +24,7 @@ const ports = { listen: 6881, ring: 6882, health: 6883 };
 
 export class SimLauncher implements Launcher {
   readonly modelsNetwork = true;
-  readonly hasExtraAddresses = true;
-  readonly sharesMemory = true;
+  readonly abilities = runnerAbilities.sim;
   readonly #fleet: Fleet;
   readonly #host: Host;
   readonly #listeners = new Set<(exit: MachineExit) => void>();

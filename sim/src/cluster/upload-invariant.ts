@@ -39,6 +39,8 @@ export function freeUploadSlotsAreGiven(): Invariant {
   return {
     id: 'no interested peer waits while an upload slot is free',
     onPeerMessage(world, machine, { connection, infoHash, isOwn, kind }) {
+      // A strategy may leave slots empty on purpose.
+      if (machine.choosesPeers) return undefined;
       const ofMachine = peers.get(machine) ?? new Map<typeof connection, PeerState>();
       peers.set(machine, ofMachine);
       const peer = ofMachine.get(connection) ?? {

@@ -40,7 +40,7 @@ describe('a scenario with reputation', { timeout: 120_000 }, () => {
   it('times a free rider apart from the honest leeches, and counts its share at the honest peers', async () => {
     const { metrics, downloads, table } = await run({
       reputation: 'own',
-      attackers: [{ behaviour: 'free-ride' }],
+      groups: { riders: { attack: 'free-ride' } },
     });
     expect(downloads[0]!.finished.map(({ slot }) => slot).sort()).toEqual(['peer-2', 'peer-3']);
     expect(metrics.attackerSlowdown).toBe(metrics.attackerDownload! / metrics.honestDownload!);
@@ -51,7 +51,7 @@ describe('a scenario with reputation', { timeout: 120_000 }, () => {
   });
 
   it('shows the ban of a polluter in the events and in the table', async () => {
-    const { metrics, events, table } = await run({ attackers: [{ behaviour: 'corrupt' }] });
+    const { metrics, events, table } = await run({ groups: { polluters: { attack: 'corrupt' } } });
     expect(metrics.corruptShare).toBeGreaterThan(0);
     expect(metrics.honestBanned).toBe(0);
     expect(table.bans).toMatchObject([{ slot: 'peer-4', reason: expect.stringContaining('piece') }]);

@@ -22,153 +22,101 @@ Name of a cluster. Names can be reused, but uids cannot.
 """
 
 
-class ClusterSpecClientsCustom(TypedDict):
+class ClusterSpecGroups(TypedDict):
+    count: int | str
     """
-    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
+    Number of peers, or their share of `peers`, such as `30%`.
     """
-
-    command: str
+    strategy: NotRequired[str]
     """
-    The shell command.
+    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
     """
-    peers: int
+    params: NotRequired[dict[str, float | bool | str]]
     """
-    Number of peers that run the command.
+    Parameters of the strategy: numbers, booleans or texts.
     """
-
-
-class ClusterSpecClients(TypedDict):
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
     """
-    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    The BitTorrent client that these peers run.
     """
-
-    skep: NotRequired[int]
+    command: NotRequired[str]
     """
-    Number of peers that run Skep.
+    For the client `custom`, a shell command that downloads `$TORRENT` into `$FOLDER`.
     """
-    transmission: NotRequired[int]
-    """
-    Number of peers that run Transmission.
-    """
-    qbittorrent: NotRequired[int]
-    """
-    Number of peers that run qBittorrent.
-    """
-    aria2: NotRequired[int]
-    """
-    Number of peers that run aria2.
-    """
-    libtorrent: NotRequired[int]
-    """
-    Number of peers that run libtorrent.
-    """
-    custom: NotRequired[str | ClusterSpecClientsCustom]
-    """
-    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
-    """
-
-
-class ClusterSpecAttacker(TypedDict):
-    behaviour: Literal[
-        'free-ride',
-        'collude',
-        'slander',
-        'whitewash',
-        'sybil',
-        'hog',
-        'corrupt',
-        'flood',
-        'eclipse',
+    attack: NotRequired[
+        Literal[
+            'free-ride',
+            'collude',
+            'slander',
+            'whitewash',
+            'sybil',
+            'hog',
+            'corrupt',
+            'flood',
+            'eclipse',
+        ]
     ]
     """
     The attack that these peers perform.
     """
-    peers: int | str
-    """
-    Number of attacking peers, or their share of the initial peers, such as `30%`.
-    """
     identities: NotRequired[int]
     """
-    Addresses of each attacker, for `whitewash`, `sybil`, `hog` and `eclipse`. By default, 100.
+    Addresses of each attacker, for attacks with many identities. By default, 100.
     """
-    groups: NotRequired[int]
+    subnets: NotRequired[int]
     """
-    Address groups (/24 networks) that hold the identities of each attacker. By default, 10.
-    """
-
-
-class ClusterSpecInputClientsCustom(TypedDict):
-    """
-    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
-    """
-
-    command: str
-    """
-    The shell command.
-    """
-    peers: int
-    """
-    Number of peers that run the command.
+    /24 networks that hold the identities of each attacker. By default, 10.
     """
 
 
-class ClusterSpecInputClients(TypedDict):
+class ClusterSpecInputGroups(TypedDict):
+    count: NotRequired[int | str]
     """
-    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    Number of peers, or their share of `peers`, such as `30%`.
     """
-
-    skep: NotRequired[int]
+    strategy: NotRequired[str]
     """
-    Number of peers that run Skep.
+    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
     """
-    transmission: NotRequired[int]
+    params: NotRequired[dict[str, float | bool | str]]
     """
-    Number of peers that run Transmission.
+    Parameters of the strategy: numbers, booleans or texts.
     """
-    qbittorrent: NotRequired[int]
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
     """
-    Number of peers that run qBittorrent.
+    The BitTorrent client that these peers run.
     """
-    aria2: NotRequired[int]
+    command: NotRequired[str]
     """
-    Number of peers that run aria2.
+    For the client `custom`, a shell command that downloads `$TORRENT` into `$FOLDER`.
     """
-    libtorrent: NotRequired[int]
-    """
-    Number of peers that run libtorrent.
-    """
-    custom: NotRequired[str | ClusterSpecInputClientsCustom]
-    """
-    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
-    """
-
-
-class ClusterSpecInputAttacker(TypedDict):
-    behaviour: Literal[
-        'free-ride',
-        'collude',
-        'slander',
-        'whitewash',
-        'sybil',
-        'hog',
-        'corrupt',
-        'flood',
-        'eclipse',
+    attack: NotRequired[
+        Literal[
+            'free-ride',
+            'collude',
+            'slander',
+            'whitewash',
+            'sybil',
+            'hog',
+            'corrupt',
+            'flood',
+            'eclipse',
+        ]
     ]
     """
     The attack that these peers perform.
     """
-    peers: NotRequired[int | str]
-    """
-    Number of attacking peers, or their share of the initial peers, such as `30%`.
-    """
     identities: NotRequired[int]
     """
-    Addresses of each attacker, for `whitewash`, `sybil`, `hog` and `eclipse`. By default, 100.
+    Addresses of each attacker, for attacks with many identities. By default, 100.
     """
-    groups: NotRequired[int]
+    subnets: NotRequired[int]
     """
-    Address groups (/24 networks) that hold the identities of each attacker. By default, 10.
+    /24 networks that hold the identities of each attacker. By default, 10.
     """
 
 
@@ -469,12 +417,18 @@ class RunRecordExpectation(TypedDict):
     detail: str
 
 
-class RunRecordClient(TypedDict):
+class RunRecordGroupClient(TypedDict):
     name: Literal[
         'skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom'
     ]
     version: NotRequired[str]
+
+
+class RunRecordGroup(TypedDict):
+    name: str
     downloads: int
+    client: NotRequired[RunRecordGroupClient]
+    strategy: NotRequired[str]
 
 
 class RunRecordDownloadCounts(TypedDict):
@@ -535,6 +489,17 @@ SlotName: TypeAlias = str
 """
 A place in the cluster: role and ordinal, for instance bootstrap-2.
 """
+
+
+class StrategyStatus(TypedDict):
+    metrics: dict[str, float]
+    """
+    The latest value of each metric that the strategy has recorded.
+    """
+    failure: NotRequired[str]
+    """
+    Why the strategy stopped. The node then uses Skep's defaults.
+    """
 
 
 class TorrentHolding(TypedDict):
@@ -808,7 +773,9 @@ class Node(TypedDict):
     appliedFaults: NotRequired[list[NodeAppliedFault]]
     ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
     term: NotRequired[int]
+    group: NotRequired[str]
     client: NotRequired[NodeClient]
+    strategy: NotRequired[StrategyStatus]
     tally: NotRequired[NodeTally]
     torrents: list[TorrentHolding]
 
@@ -860,9 +827,7 @@ class RunRecordDownload(TypedDict):
 class RunRecordPeer(TypedDict):
     slot: SlotName
     seeder: bool
-    client: NotRequired[
-        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
-    ]
+    group: NotRequired[str]
     uploadedBytes: float
     downloadedBytes: float
 
@@ -893,7 +858,7 @@ class RunRecord(TypedDict):
     metrics: dict[str, float]
     downloads: list[RunRecordDownload]
     peers: list[RunRecordPeer]
-    clients: NotRequired[list[RunRecordClient]]
+    groups: NotRequired[list[RunRecordGroup]]
     downloadCounts: NotRequired[RunRecordDownloadCounts]
     shaping: NotRequired[Literal['kernel', 'client']]
     faults: list[RunRecordFault]
@@ -971,9 +936,13 @@ class ClusterSpec(TypedDict):
     """
     Number of peers. Peers seed and download content.
     """
-    clients: NotRequired[ClusterSpecClients]
+    groups: NotRequired[dict[str, ClusterSpecGroups]]
     """
-    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    Named sets of peers, each with a strategy, a client or an attack. They alternate in the last peer slots. The remaining peers form the group `others`.
+    """
+    sources: NotRequired[dict[str, str]]
+    """
+    The text of each strategy file, by its path. The `skep` command fills this in.
     """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
@@ -984,10 +953,6 @@ class ClusterSpec(TypedDict):
     ]
     """
     The policy that decides which peers get upload first. By default, `shares`. Only the simulator can run `eigentrust`.
-    """
-    attackers: NotRequired[list[ClusterSpecAttacker]]
-    """
-    Peers that attack the cluster in an experiment. They take the last peer slots.
     """
     seedForMs: NotRequired[int]
     """
@@ -1068,9 +1033,13 @@ class ClusterSpecInput(TypedDict):
     """
     Number of peers. Peers seed and download content.
     """
-    clients: NotRequired[ClusterSpecInputClients]
+    groups: NotRequired[dict[str, ClusterSpecInputGroups]]
     """
-    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    Named sets of peers, each with a strategy, a client or an attack. They alternate in the last peer slots. The remaining peers form the group `others`.
+    """
+    sources: NotRequired[dict[str, str]]
+    """
+    The text of each strategy file, by its path. The `skep` command fills this in.
     """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
@@ -1081,10 +1050,6 @@ class ClusterSpecInput(TypedDict):
     ]
     """
     The policy that decides which peers get upload first. By default, `shares`. Only the simulator can run `eigentrust`.
-    """
-    attackers: NotRequired[list[ClusterSpecInputAttacker]]
-    """
-    Peers that attack the cluster in an experiment. They take the last peer slots.
     """
     seedForMs: NotRequired[int]
     """

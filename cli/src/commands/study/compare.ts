@@ -1,4 +1,4 @@
-import { type RunMetricName, runMetrics } from '@skep/contract';
+import { isRunMetric, metricNamed, type RunMetricName } from '@skep/contract';
 import {
   type Change,
   comparableMetrics,
@@ -63,7 +63,7 @@ export function compareCommand(perform: Perform): Command {
 }
 
 function rowOf({ metric, before, after, difference, runs, p, outcome, repeats }: Change): string[] {
-  const { unit } = runMetrics[metric];
+  const { unit } = metricNamed(metric);
   return [
     `  ${metric}`,
     formatValue(before, unit),
@@ -84,7 +84,6 @@ function parseTolerance(text: string): number {
 }
 
 function parseMetric(text: string): RunMetricName {
-  const metric = comparableMetrics.find((name) => name === text);
-  if (metric === undefined) throw new InvalidArgumentError(`Choose from ${comparableMetrics.join(', ')}.`);
-  return metric;
+  if (isRunMetric(text) && metricNamed(text).better !== 'neither') return text;
+  throw new InvalidArgumentError(`Choose from ${comparableMetrics.join(', ')}, or a group’s download time.`);
 }

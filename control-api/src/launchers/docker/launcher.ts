@@ -6,7 +6,7 @@
  * - Each slot has a volume, which it keeps across generations.
  * - Each cluster has a network, in which each slot has a fixed address.
  */
-import type { ClientSupport } from '@skep/contract';
+import { type ClientSupport, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue } from '@skep/p2p-core/timing';
 import {
@@ -62,6 +62,7 @@ export interface ServedAt {
 const SHOWN_ID_LENGTH = 12;
 
 export class DockerLauncher implements Launcher {
+  readonly abilities = runnerAbilities.docker;
   readonly #host: Host;
   readonly #engine: DockerEngine;
   readonly #options: DockerLauncherOptions;

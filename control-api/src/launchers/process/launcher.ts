@@ -11,7 +11,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
-import type { AgentConfig, ClientSupport } from '@skep/contract';
+import { type AgentConfig, type ClientSupport, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -77,7 +77,7 @@ const OWNER_ONLY = 0o600;
 const agentFlags = ['--max-semi-space-size=2'];
 
 export class ProcessLauncher implements Launcher {
-  readonly hasExtraAddresses = true;
+  readonly abilities = runnerAbilities.process;
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;

@@ -1,9 +1,9 @@
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
-import { clientFigures } from './clients.ts';
 import { completionFigures } from './completion.ts';
 import { faultFigures } from './faults.ts';
+import { groupFigures } from './groups.ts';
 import { healingFigures } from './healing.ts';
 import { metricFigures } from './metrics.ts';
 import { overviewFigures } from './overview.ts';
@@ -12,7 +12,7 @@ import { overviewFigures } from './overview.ts';
 const makers = [
   overviewFigures,
   completionFigures,
-  clientFigures,
+  groupFigures,
   metricFigures,
   healingFigures,
   faultFigures,

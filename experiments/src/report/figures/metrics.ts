@@ -1,4 +1,4 @@
-import { boundSchemas, type RunMetricName, runMetrics, type ScenarioPlan } from '@skep/contract';
+import { boundSchemas, metricNamed, type RunMetricName, type ScenarioPlan } from '@skep/contract';
 import { h } from 'preact';
 import { formatSigned, formatValue } from '../../statistics/format.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
@@ -31,7 +31,7 @@ function metricFigure(
   summary: StudySummary,
   metric: RunMetricName,
 ): Figure {
-  const { label, unit, description } = runMetrics[metric];
+  const { label, unit, description } = metricNamed(metric);
   const values = variants.flatMap((variant) => valuesOf(variant, metric));
   const limits = variants.map(({ plan }) => limitsOf(plan, metric));
   const shownLimits = nearLimits(limits.flat(), values);
@@ -90,7 +90,7 @@ function metricFigure(
 export function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
   return conclusiveRuns(variant).flatMap((run) => {
     const value = metricOf(run, metric);
-    const title = `Seed ${run.seed}: ${formatValue(value, runMetrics[metric].unit)}`;
+    const title = `Seed ${run.seed}: ${formatValue(value, metricNamed(metric).unit)}`;
     return value === undefined ? [] : [{ value, title, isHollow: run.verdict === 'failed' }];
   });
 }
@@ -104,6 +104,6 @@ export function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): numbe
   };
   const bounds = (expect.metrics ?? [])
     .flatMap((entry) => (entry.metric === metric ? [entry.atLeast, entry.atMost] : []))
-    .map((bound) => boundSchemas[runMetrics[metric].unit].optional().parse(bound));
+    .map((bound) => boundSchemas[metricNamed(metric).unit].optional().parse(bound));
   return [builtIn[metric], ...bounds].filter((limit) => limit !== undefined);
 }

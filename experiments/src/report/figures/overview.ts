@@ -1,4 +1,4 @@
-import { runMetrics } from '@skep/contract';
+import { metricNamed } from '@skep/contract';
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults } from '../../study/results.ts';
 import { estimateCell, type Figure } from '../figure.ts';
@@ -23,12 +23,12 @@ export function overviewFigures(
   }));
   const rows = overview.rows.map(({ name, metric, cells }) => ({
     name,
-    detail: runMetrics[metric].label,
+    detail: metricNamed(metric).label,
     cells: cells.map(({ variant, median }) => {
       const own = judged.filter((entry) => entry.of === variant && entry.metric === metric);
       const [worst, mark = ''] =
         marks.find(([wanted]) => own.some(({ outcome }) => outcome === wanted)) ?? [];
-      const cell = estimateCell(median, runMetrics[metric].unit);
+      const cell = estimateCell(median, metricNamed(metric).unit);
       return { ...cell, text: mark + cell.text, isBad: cell.isBad || worst === 'failed' };
     }),
   }));

@@ -1,0 +1,92 @@
+import { Command, InvalidArgumentError } from 'commander';
+import { absolutePath } from '../../arguments.ts';
+import type { Perform } from '../../context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
+import { usageError } from '../../failure.ts';
+
+const STRATEGY = `// A strategy for Skep. Its docs/reference/strategies.md lists everything that you can use here.
+// Only editors read this import. Skep runs the file without node_modules.
+import type { Strategy, StrategySetup } from '@skep/p2p-core';
+
+// Skep calls this function once for each peer of the group.
+export default function strategy({ param, record, defaults }: StrategySetup): Strategy {
+  // The scenario can set this in \`params\`.
+  const randomShare = param('randomShare', 1);
+  let picks = 0;
+
+  return {
+    // Returns the piece to request from one peer. This example picks at random.
+    // \`choice\` has candidates(), started(), suggested(), rarest(), has(index), availability(index),
+    // pieceCount, isFromSeed, nowMs and random().
+    pickPiece(choice) {
+      // The report shows this metric for the group.
+      record('picks', ++picks);
+      if (choice.random() >= randomShare) return defaults.pickPiece(choice);
+      // Finish a started piece first, because a peer can pass on only whole pieces.
+      const pieces = choice.started().length > 0 ? choice.started() : choice.candidates();
+      return pieces[Math.floor(choice.random() * pieces.length)];
+    },
+
+    // You can also add choosePeers(round) to decide who gets the upload, or rate(peer, evidence) to give credit.
+  };
+}
+`;
+
+const scenarioText = (name: string) => `name: ${name}
+question: Does ${name} download faster than Skep's default?
+
+# The first variant is the baseline, in which the group has no strategy.
+vary:
+  - name: default
+  - name: ${name}
+    set:
+      cluster.groups.mine.strategy: ./${name}.ts
+      # cluster.groups.mine.params: { randomShare: 0.5 }
+repeats: 5
+measure: [mineDownload, othersDownload]
+
+cluster:
+  bootstrap: 1
+  peers: 13
+  upload: 256 KiB/s
+  groups:
+    # The other peers, including the seeder, form the group "others".
+    mine: { count: 6 }
+network: { latency: 20ms }
+content:
+  - { name: film.bin, bytes: 4 MiB, pieceSize: 64 KiB }
+
+expect:
+  downloads: { within: 5m }
+`;
+
+export function newCommand(perform: Perform): Command {
+  const strategy = new Command('strategy')
+    .description(
+      'Write a working strategy, NAME.ts, and a scenario that compares it with the default, NAME.yaml',
+    )
+    .argument('<name>', 'lower-case letters, digits and dashes', parseName)
+    .option('--json', 'print the result as JSON')
+    .addHelpText('after', `\nIt never overwrites a file.\n${EXIT_CODE_HELP}`)
+    .action((name: string, flags: { json?: boolean }) =>
+      perform(flags, async ({ host: { files }, output }) => {
+        const texts = { [`${name}.ts`]: STRATEGY, [`${name}.yaml`]: scenarioText(name) };
+        for (const file of Object.keys(texts)) {
+          if (await files.stat(absolutePath(file)))
+            throw usageError(`${file} already exists. Choose another name.`);
+        }
+        for (const [file, text] of Object.entries(texts))
+          await files.createExclusive(absolutePath(file), new TextEncoder().encode(text));
+        output.line(`Wrote ${name}.ts and ${name}.yaml. Put your idea into ${name}.ts, then run:`);
+        output.line(`  skep run ${name}.yaml`);
+        output.result({ strategy: absolutePath(`${name}.ts`), scenario: absolutePath(`${name}.yaml`) });
+        return exitCodes.ok;
+      }),
+    );
+  return new Command('new').description('Write files to start from').addCommand(strategy);
+}
+
+function parseName(text: string): string {
+  if (/^[a-z][a-z0-9-]{0,58}[a-z0-9]$/.test(text) && text !== 'default') return text;
+  throw new InvalidArgumentError('Use 2 to 60 lower-case letters, digits and dashes, other than "default".');
+}

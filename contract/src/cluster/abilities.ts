@@ -1,0 +1,103 @@
+/** Decides whether a runner can provide a cluster's groups and its policy. */
+import { manyAddresses } from './attackers.ts';
+import type { ClusterSpec } from './cluster.ts';
+import { countAttackers, hasGroupWith, sizedGroups } from './groups.ts';
+
+export interface Abilities {
+  /** Whether a machine can take more IP addresses. */
+  readonly hasExtraAddresses?: boolean;
+  /** Whether all machines run in one process, so that they can share an object. */
+  readonly sharesMemory?: boolean;
+  readonly runsStrategies?: boolean;
+}
+
+/** A runner that is not listed has none of the abilities. */
+export const runnerAbilities: Readonly<Record<string, Abilities>> = {
+  sim: { runsStrategies: true, hasExtraAddresses: true, sharesMemory: true },
+  process: { runsStrategies: true, hasExtraAddresses: true },
+  docker: { runsStrategies: true },
+};
+
+/** The spare addresses of a runner are enough for this many attackers. */
+const MAX_WITH_ADDRESSES = 128;
+/** Each peer receives the addresses of all honest nodes, so the commands grow with the square of this. */
+const MAX_ATTACKED_PEERS = 1_000;
+
+type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'sources' | 'reputation' | 'seedForMs'>;
+
+export interface Refusal {
+  /** The field of the spec to change. */
+  readonly field: string;
+  readonly message: string;
+}
+
+const firstOf = (...rules: (readonly [isBroken: unknown, field: string, message: string])[]) =>
+  rules.flatMap(([isBroken, field, message]): Refusal[] => (isBroken ? [{ field, message }] : []))[0];
+
+const attackWithAddresses = ({ groups = {} }: Spec) =>
+  Object.values(groups).find(({ attack }) => attack && manyAddresses.has(attack))?.attack;
+
+/** Explains why no runner can provide the cluster's groups. */
+export function groupRefusal(spec: Spec): Refusal | undefined {
+  const groups = sizedGroups(spec);
+  const grouped = groups.reduce((sum, { count }) => sum + count, 0);
+  const [isMix, isAttacked] = [hasGroupWith(spec, 'client'), hasGroupWith(spec, 'attack')];
+  const unread = groups.find(({ strategy }) => strategy && spec.sources?.[strategy] === undefined)?.strategy;
+  const attack = attackWithAddresses(spec);
+  return firstOf(
+    [
+      grouped > spec.peers,
+      'groups',
+      `The groups have ${grouped} peers, but the cluster has only ${spec.peers}. Increase peers.`,
+    ],
+    [
+      unread,
+      'groups',
+      `The text of ${unread} is missing. Add it to sources, or let the skep command read the file.`,
+    ],
+    [
+      isMix && isAttacked,
+      'groups',
+      'A mix of clients cannot have attackers. Remove the clients or the attacks.',
+    ],
+    [isMix && spec.reputation, 'reputation', 'A mix of clients cannot have a policy. Remove this field.'],
+    [
+      isMix && spec.seedForMs !== undefined,
+      'seedForMs',
+      'A mix of clients cannot have a seeding time. Remove this field.',
+    ],
+    [
+      isAttacked && spec.peers > MAX_ATTACKED_PEERS,
+      'peers',
+      `A cluster with attackers can have at most ${MAX_ATTACKED_PEERS} peers. Use fewer.`,
+    ],
+    [
+      attack && countAttackers(spec) > MAX_WITH_ADDRESSES,
+      'groups',
+      `A cluster with a ${attack} attacker can have at most ${MAX_WITH_ADDRESSES} attackers. Use fewer.`,
+    ],
+  );
+}
+
+/** Explains which ability a runner lacks for the cluster, and names the runners that have it. */
+export function abilityRefusal(spec: Spec, abilities: Abilities = {}): Refusal | undefined {
+  const needs = (isNeeded: unknown, ability: keyof Abilities, field: string, reason: string) => {
+    const able = Object.keys(runnerAbilities).filter((name) => runnerAbilities[name]![ability]);
+    return [
+      isNeeded && !abilities[ability],
+      field,
+      `${reason} Use the ${able.join(', ').replace(/, (?=\w+$)/, ' or ')} runner.`,
+    ] as const;
+  };
+  const attack = attackWithAddresses(spec);
+  return firstOf(
+    needs(
+      spec.reputation === 'eigentrust',
+      'sharesMemory',
+      'reputation',
+      'The policy eigentrust needs a view of all nodes.',
+    ),
+    needs(attack, 'hasExtraAddresses', 'groups', `A ${attack} attacker needs extra addresses.`),
+    needs(hasGroupWith(spec, 'strategy'), 'runsStrategies', 'groups', 'This runner cannot run strategies.'),
+  );
+}

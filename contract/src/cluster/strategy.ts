@@ -1,0 +1,48 @@
+/** Strategies: TypeScript files of the user's that replace decisions of the engine. */
+import * as z from 'zod';
+import { Script } from './script.ts';
+
+export const strategyLimits = {
+  /** Max real time of one call. */
+  callMs: 10_000,
+  /** Max number of metrics that one peer records. */
+  metrics: 20,
+  failureLength: 400,
+} as const;
+
+export const StrategyFile = z
+  .string()
+  .max(200)
+  .regex(/^.+\.ts$/, 'Write the path of a file whose name ends in .ts.');
+
+export const StrategyParams = z.record(
+  z.string().max(60),
+  z.union([z.number(), z.boolean(), z.string().max(1_000)]),
+);
+
+export const Sources = z.record(StrategyFile, Script.shape.source.describe('The text of the file.'));
+
+/** The strategy of one peer. */
+export const StrategyConfig = z.strictObject({
+  file: StrategyFile,
+  source: z.string(),
+  params: StrategyParams,
+});
+export type StrategyConfig = z.infer<typeof StrategyConfig>;
+
+export const OwnMetricName = z.string().regex(/^[a-z][a-zA-Z0-9]{0,39}$/);
+
+export const StrategyStatus = z
+  .object({
+    metrics: z
+      .record(OwnMetricName, z.number())
+      .refine((metrics) => Object.keys(metrics).length <= strategyLimits.metrics, 'too many metrics')
+      .describe('The latest value of each metric that the strategy has recorded.'),
+    failure: z
+      .string()
+      .max(strategyLimits.failureLength)
+      .optional()
+      .describe("Why the strategy stopped. The node then uses Skep's defaults."),
+  })
+  .meta({ id: 'StrategyStatus' });
+export type StrategyStatus = z.infer<typeof StrategyStatus>;

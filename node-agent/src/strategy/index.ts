@@ -1,0 +1,173 @@
+/**
+ * Turns a strategy file into the policies of a node. The agent receives this as a component, so that ordinary
+ * agents never load it. After its first failure a strategy is never called again, and the defaults decide.
+ */
+import type { NodeEvent, StrategyConfig, StrategyStatus } from '@skep/contract';
+import { OwnMetricName, strategyLimits } from '@skep/contract/cluster/strategy';
+import {
+  type Decisions,
+  defaultChokePolicy,
+  defaultPiecePolicy,
+  type NodeOptions,
+  type Strategy,
+  type StrategySetup,
+} from '@skep/p2p-core';
+import type { Random } from '@skep/p2p-core/host';
+import type { ReputationPolicy } from '@skep/p2p-core/reputation';
+import { checkPiece, checkPlan, checkRating, demand, show } from './results.ts';
+import { compile, describeError, evaluate, isTimeout, withTimeLimit } from './sandbox.ts';
+
+export { syntaxErrorIn } from './sandbox.ts';
+
+export interface StrategyComponents {
+  readonly random: Random;
+  /** The policy of the cluster. */
+  readonly reputation: ReputationPolicy;
+  readonly emit: (event: NodeEvent) => void;
+}
+
+export interface RunningStrategy {
+  /** Has only the policies that the strategy replaces. */
+  readonly policies: Pick<NodeOptions, 'piecePolicy' | 'chokePolicy' | 'reputation'>;
+  status(): StrategyStatus;
+}
+
+/** Never throws. A failure shows in the status. */
+export type StartStrategy = (components: StrategyComponents, config: StrategyConfig) => RunningStrategy;
+
+const decisionNames = ['pickPiece', 'choosePeers', 'rate', 'onReport'];
+/** More lines would push other events out of the journal. */
+const MAX_LOG_LINES = 50;
+
+/** Returns a function that starts strategies. A simulated run shares one among its peers. */
+export function strategyStarter(callMs: number = strategyLimits.callMs): StartStrategy {
+  const scripts = new Map<string, ReturnType<typeof compile>>();
+  /** Failures by file. Without this, each simulated peer would wait for the same endless loop in turn. */
+  const timeouts = new Map<string, string>();
+
+  return ({ random, reputation, emit }, config) => {
+    const { file } = config;
+    const metrics = new Map<string, number>();
+    let failure: string | undefined;
+    let lines = 0;
+
+    /** Returns undefined if the call fails, or if the strategy has failed before. */
+    function attempt<T>(name: string, call: () => T): { value: T } | undefined {
+      failure ??= timeouts.get(file);
+      if (failure !== undefined) return undefined;
+      try {
+        return { value: withTimeLimit(call, callMs) };
+      } catch (error) {
+        const text = isTimeout(error)
+          ? `${file}: ${name} did not return within ${callMs / 1_000} s. Look for an endless loop.`
+          : describeError(file, error);
+        failure = text.slice(0, strategyLimits.failureLength);
+        if (isTimeout(error)) timeouts.set(file, failure);
+        emit({ kind: 'strategy-failed', data: { message: failure } });
+        return undefined;
+      }
+    }
+
+    function log(...values: unknown[]): void {
+      if (lines++ >= MAX_LOG_LINES) return;
+      emit({
+        kind: 'strategy-log',
+        data: { message: values.map(show).join(' ').slice(0, strategyLimits.failureLength) },
+      });
+    }
+
+    function record(name: string, value: number): void {
+      demand(
+        OwnMetricName.safeParse(name).success,
+        `Cannot record ${name}. Use up to 40 letters and digits, as in startupMs.`,
+      );
+      demand(Number.isFinite(value), `Cannot record ${show(value)} as ${name}. Use a finite number.`);
+      demand(
+        metrics.has(name) || metrics.size < strategyLimits.metrics,
+        `Record at most ${strategyLimits.metrics} metrics.`,
+      );
+      metrics.set(name, value);
+    }
+
+    const defaults: Decisions = {
+      ...defaultPiecePolicy,
+      ...defaultChokePolicy,
+      rate: (peer, evidence) => reputation.rate(peer, evidence),
+      onReport: (witness, shares) => reputation.onReport?.(witness, shares),
+    };
+    const own =
+      attempt('The setup', () => {
+        if (!scripts.has(file)) scripts.set(file, compile(config));
+        const create = evaluate(scripts.get(file)!, { random: () => random.float(), log });
+        return setUp(create, config.params, { record, defaults });
+      })?.value ?? {};
+
+    const ask = <Result>(name: keyof Decisions, ...args: unknown[]): Result =>
+      immediate(name, Reflect.apply(own[name] ?? defaults[name]!, own, args));
+
+    const pickPiece: Decisions['pickPiece'] = (choice) => {
+      const candidates = choice.candidates();
+      // The engine often asks when there is no choice, and each call of the strategy is slow.
+      if (candidates.length === 0) return undefined;
+      const answer = attempt('pickPiece', () => checkPiece(ask('pickPiece', choice), candidates));
+      return answer ? answer.value : defaults.pickPiece(choice);
+    };
+    // The strategy gets a copy of the list, so that it can sort or empty it.
+    const choosePeers: Decisions['choosePeers'] = (round) =>
+      attempt('choosePeers', () =>
+        checkPlan(ask('choosePeers', { ...round, peers: [...round.peers] }), round),
+      )?.value ?? defaults.choosePeers(round);
+    const rate: Decisions['rate'] = (...args) =>
+      attempt('rate', () => checkRating(ask('rate', ...args)))?.value ?? defaults.rate(...args);
+    const onReport: Decisions['onReport'] = (...args) =>
+      void attempt('onReport', () => ask('onReport', ...args));
+
+    const policies = {
+      ...(own.pickPiece && { piecePolicy: { pickPiece } }),
+      ...(own.choosePeers && { chokePolicy: { choosePeers } }),
+      ...((own.rate ?? own.onReport) && {
+        reputation: { ...reputation, name: 'strategy', rate, ...(own.onReport && { onReport }) },
+      }),
+    };
+    return { policies, status: () => ({ metrics: Object.fromEntries(metrics), failure }) };
+  };
+}
+
+/** Calls a file's default export. Throws if a parameter or a decision would be ignored. */
+function setUp(
+  create: unknown,
+  params: StrategyConfig['params'],
+  tools: Omit<StrategySetup, 'param'>,
+): Strategy {
+  demand(typeof create === 'function', 'The file has no strategy. Add `export default function`.');
+  const unread = new Map(Object.entries(params));
+  const param = (name: string, fallback: unknown) => {
+    const value = Object.hasOwn(params, name) ? params[name] : fallback;
+    demand(
+      typeof value === typeof fallback,
+      `The parameter ${name} is ${show(value)}. Give it a ${typeof fallback}.`,
+    );
+    unread.delete(name);
+    return value;
+  };
+  const strategy: Strategy = immediate('The default export', create({ ...tools, param }));
+  demand(
+    unread.size === 0,
+    `The strategy does not read the parameter ${[...unread.keys()][0]}. Check its name.`,
+  );
+  const advice = `Return an object with some of these functions: ${decisionNames.join(', ')}.`;
+  demand(
+    typeof strategy === 'object' && strategy !== null,
+    `The default export returned no strategy. ${advice}`,
+  );
+  const unknown = Object.keys(strategy).find((name) => !decisionNames.includes(name));
+  demand(unknown === undefined, `Skep never calls ${unknown}. ${advice}`);
+  return strategy;
+}
+
+function immediate<T>(name: string, result: T): T {
+  if (typeof Object(result).then !== 'function') return result;
+  // An unhandled rejection would end the process.
+  Promise.resolve(result).catch(() => {});
+  throw new Error(`${name} returned a promise. Remove async.`);
+}
