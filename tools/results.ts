@@ -24,7 +24,7 @@ import { readResults } from '@skep/experiments/node';
 const root = join(import.meta.dirname, '..');
 const pages = join(root, 'docs/results');
 const NOTICE = '<!-- Written by npm run results. Do not edit. -->';
-/** These studies take hours, so they run only by name. */
+/** These studies take long, so they run only by name. */
 const longStudies = ['reputation'];
 
 const shipped = new Map(

@@ -161,7 +161,7 @@ converges, but three torrents say nothing about copying a large index.
 #let attack(name, policy, metric) = ("reputation", "attack=" + name + ",reputation=" + policy, metric)
 #let riders(policy) = ("reputation-real", "reputation=" + policy, "attackerSlowdown")
 Three seeders serve forty leeches, which leave when they are done. Each peer uploads
-#given("scenarios/reputation.yaml", "32 KiB/s"), or #given("scenarios/reputation.yaml", "16 KiB/s") in the Sybil cases. Some leeches attack (@attacks). _Free riders_ never
+#given("docs/report/scenarios/reputation.yaml", "32 KiB/s"), or #given("docs/report/scenarios/reputation.yaml", "16 KiB/s") in the Sybil cases. Some leeches attack (@attacks). _Free riders_ never
 upload, and _colluding_ ones also praise each other. A _whitewasher_ keeps changing its address. The Sybil attacker
 uploads as much as one honest peer. Its identities, in ten networks, praise each other and download without end.
 
@@ -212,7 +212,7 @@ no better than ten]. But
 #claim(median(..attack("1000-sybils", "own", "attackerShare")) < median(..attack("1000-sybils", "none", "attackerShare")) / 2)[most
 of this defence needs no reports]. The policy _own_ achieves it with groups and its own experience.
 
-*Our design promised at most #given("scenarios/reputation.yaml", "10 %", found: "atMost: 10%"), and
+*Our design promised at most #given("docs/report/scenarios/reputation.yaml", "10 %", found: "atMost: 10%"), and
 #claim(policies.all(policy => median(..attack("10-sybils", policy, "attackerShare")) > 0.1))[every policy misses that].*
 Ten Sybils get #interval(..attack("10-sybils", "shares", "attackerShare")) under ours. In a new swarm, no peer has earned
 credit yet, and the Sybils are the first to connect. Once the swarm is busy, their share falls to
@@ -222,10 +222,10 @@ long enough for credit to build up. A small swarm fares worse. Among nine honest
 #interval("sybil-upload", "shares-30", "attackerShare").
 
 Peers can also send corrupt pieces. Each victim loses a piece before it bans the sender. With pieces of
-#given("scenarios/reputation.yaml", "16 KiB", found: "pieceSize: 16 KiB"), #value(..attack("corrupt", "shares", "corruptShare"))
+#given("docs/report/scenarios/reputation.yaml", "16 KiB", found: "pieceSize: 16 KiB"), #value(..attack("corrupt", "shares", "corruptShare"))
 of the download is corrupt and fetched again. That
 #claim(median(..attack("corrupt", "shares", "corruptShare")) < 0.02)[meets our limit] of
-#given("scenarios/reputation.yaml", "2 %", found: "atMost: 2%"), but we chose small pieces for this case. With the study's
+#given("docs/report/scenarios/reputation.yaml", "2 %", found: "atMost: 2%"), but we chose small pieces for this case. With the study's
 usual pieces, which are four times as large, trial runs missed the limit.
 
 Two other Sybil attacks succeed. An attacker can occupy all connections of a seeder. Displacing the largest group

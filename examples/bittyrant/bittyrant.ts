@@ -3,7 +3,7 @@
 // BitTorrent?" (NSDI 2007), figure 9.
 import type { ChokePeer, Strategy, StrategySetup } from '@skep/p2p-core';
 
-/** The paper's rounds take 10 s. Skep asks every 3 s, so prices change only at every third call. */
+/** The paper's rounds take 10 s. Skep may ask every 3 s, so prices do not change at every call. */
 const ROUND_MS = 9_000;
 
 interface Deal {

@@ -68,7 +68,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     tries: [
       ['Watch the columns.', 'They fill in no order. Each new piece quickly reaches all rows.'],
       [
-        'In the Cluster view, drag the timeline back to 0:30. Select peer-1 and kill it.',
+        'In the Cluster view, drag the timeline back to 0:20. Select peer-1 and kill it.',
         'The downloads stop at less than half. Only the seed had the other pieces, and this cluster does not replace peers.',
       ],
     ],

@@ -120,7 +120,8 @@ describe('the effect of each behaviour', () => {
       leeches: 0,
       mebibytes: 32,
       kibPerSecond: 900,
-      attack: { behaviour: 'sybil', identities: 2 },
+      // A seed gives little to the plain Sybil, which asks for one piece again and again.
+      attack: { behaviour: 'following-sybil', identities: 2 },
     });
     await swarm.runFor(11);
     const identities = swarm.seeds[0]!.node.reputation.standings().filter(({ peer }) => isSpareAddress(peer));

@@ -45,7 +45,7 @@ test('18 copies take about a minute', async () => {
 
 test('without the seed, the downloads stop at less than half', async () => {
   const run = await open('rarest');
-  await run.at(30);
+  await run.at(20);
   run.inject({ kind: 'crash', nodes: ['peer-1'] });
   const shares = (await run.sharesAt(50)).slice(1);
   expect(new Set(shares).size).toBe(1);

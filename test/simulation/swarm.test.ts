@@ -135,9 +135,10 @@ async function timesBound(options: Pick<AddOptions, 'suggest'>): Promise<number>
   return (swarm.world.nowMs - begunMs) / boundMs;
 }
 
-test('twenty leeches finish near the theoretical minimum only if the seed suggests pieces', async () => {
-  expect(await timesBound({})).toBeLessThan(1.3);
-  expect(await timesBound({ suggest: false })).toBeGreaterThan(1.3);
+test('twenty leeches finish near the theoretical minimum, and sooner if the seed suggests pieces', async () => {
+  const withSuggestions = await timesBound({});
+  expect(withSuggestions).toBeLessThan(1.25);
+  expect(await timesBound({ suggest: false })).toBeGreaterThan(1.03 * withSuggestions);
 });
 
 test('a torrent reports a full disk, keeps its pieces, and resumes when there is space', async () => {

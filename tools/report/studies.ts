@@ -34,7 +34,7 @@ export const studies: Readonly<Record<string, Study>> = {
   partition: run('scenarios/partition', 10),
   'control-api-away': run('scenarios/control-api-away', 10),
   'index-convergence': run(own('index-convergence'), 10),
-  reputation: { ...run('scenarios/reputation', 20), isLong: true },
+  reputation: { ...run(own('reputation'), 20), isLong: true },
   'reputation-real': { ...run('scenarios/reputation-processes', 10, ...onProcesses), isLong: true },
   'sybil-upload': run('scenarios/sybil-upload', 5),
   'sybil-connections': run('scenarios/sybil-connections', 5),

@@ -8,6 +8,7 @@ export const Behaviour = z.enum([
   'slander',
   'whitewash',
   'sybil',
+  'following-sybil',
   'hog',
   'corrupt',
   'flood',
@@ -16,11 +17,17 @@ export const Behaviour = z.enum([
 export type Behaviour = z.infer<typeof Behaviour>;
 
 /** Behaviours that use more addresses than their machine's own. */
-export const manyAddresses: ReadonlySet<Behaviour> = new Set(['whitewash', 'sybil', 'hog', 'eclipse']);
+export const manyAddresses: ReadonlySet<Behaviour> = new Set([
+  'whitewash',
+  'sybil',
+  'following-sybil',
+  'hog',
+  'eclipse',
+]);
 
 /** Whether an attacker stays after its own download, despite `seedForMs`. Leaving would end its attack early. */
 export function attacksWithoutEnd(behaviour: Behaviour | undefined): boolean {
-  return behaviour === 'sybil' || behaviour === 'hog' || behaviour === 'eclipse';
+  return behaviour !== undefined && behaviour !== 'whitewash' && manyAddresses.has(behaviour);
 }
 
 export const Identities = z.int().min(1).max(2_000);

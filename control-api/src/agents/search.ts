@@ -61,7 +61,7 @@ export async function searchCluster(
 function nodesToAsk(state: ClusterState, slot?: string, pageMachine?: string): IndexNode[] {
   const { name, spec } = state.about;
   if (hasGroupWith(spec, 'client')) {
-    const detail = `The peers of ${name} run a mix of clients, which do not announce to index nodes. Search a cluster without \`clients\`.`;
+    const detail = `The peers of ${name} run a mix of clients, which do not announce to index nodes. Search a cluster in which no group has a \`client\`.`;
     throw new ProblemError({ code: 'no-index', detail });
   }
   const all = indexNodes(state);

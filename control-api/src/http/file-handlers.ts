@@ -44,7 +44,7 @@ export function createFileHandlers(
     const record = find(name);
     if (!hasGroupWith(record.about.spec, 'client')) return record;
     return refuse(
-      `${name} runs a mix of clients, which supports neither imports nor torrent settings. Use a cluster without \`clients\`.`,
+      `${name} runs a mix of clients, which supports neither imports nor torrent settings. Use a cluster in which no group has a \`client\`.`,
     );
   };
   const expand = (path: string) => path.replace(/^~(?=\/|$)/, (tilde) => components.homeFolder ?? tilde);

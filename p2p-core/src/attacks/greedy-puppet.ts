@@ -10,10 +10,19 @@ const MAX_REQUESTS = 256;
 
 /**
  * An identity that takes all the upload it can get. It asks for the same data again and again, and discards
- * it. A victim does not remember which blocks it sent, so this costs it as much as a real download.
+ * it. This costs the victim as much as a real download.
+ *
+ * With `follows`, it requests whole pieces in order, as an honest peer does. Its next piece is the one that the victim
+ * last suggested or announced. It then looks like the peer that a seed most wants to serve.
  */
-export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Required<Puppet> {
+export function greedyPuppet(
+  connection: PeerConnection,
+  torrent: Torrent,
+  follows: boolean,
+): Required<Puppet> {
   let piece: number | undefined;
+  /** The pieces that a following identity will request, the next one last. */
+  const upcoming: number[] = [];
   let isChoked = true;
   let requests = 0;
   let pending = 0;
@@ -25,11 +34,13 @@ export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Requ
     const { info } = torrent;
     if (isChoked || pending >= depth || info === undefined || piece === undefined || piece >= info.pieceCount)
       return;
-    const pieceBytes = pieceLengthAt(info, piece);
     const blocks: Block[] = [];
-    for (; pending < Math.min(depth, pieceBytes); pending++) {
+    for (; pending < Math.min(depth, pieceLengthAt(info, piece)); pending++) {
+      if (follows && requests * BLOCK_BYTES >= pieceLengthAt(info, piece))
+        [piece, requests] = [upcoming.pop() ?? piece, 0];
+      const pieceBytes = pieceLengthAt(info, piece);
       // A victim merges queued requests that start at the same byte.
-      const begin = requests++ % Math.min(MAX_REQUESTS, pieceBytes);
+      const begin = follows ? BLOCK_BYTES * requests++ : requests++ % Math.min(MAX_REQUESTS, pieceBytes);
       blocks.push({ index: piece, begin, length: Math.min(BLOCK_BYTES, pieceBytes - begin) });
     }
     connection.sendBytes(encodeBlocks('request', blocks));
@@ -39,7 +50,9 @@ export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Requ
     onMessage(message) {
       if (message.type === 'choke' || message.type === 'unchoke') isChoked = message.type === 'choke';
       else if (message.type === 'reject') pending = Math.max(0, pending - 1);
-      else if (piece === undefined) {
+      else if (follows && piece !== undefined && (message.type === 'suggest' || message.type === 'have')) {
+        if (message.index < (torrent.info?.pieceCount ?? 0)) upcoming.push(message.index);
+      } else if (piece === undefined) {
         piece = pieceOffered(message);
         if (piece !== undefined) connection.send({ type: 'interested' });
       }

@@ -17,34 +17,37 @@ import { liar, praise } from './liar.ts';
 /** The identities at a victim rarely change, so they need not report more often than honest peers. */
 const REPORT_MS = 60_000;
 
-export const sybil: Attack = (context) => {
-  const crowds = new Map<string, Crowd>();
+/** `follows` is explained at `greedyPuppet`. */
+export const sybil =
+  (follows: boolean): Attack =>
+  (context) => {
+    const crowds = new Map<string, Crowd>();
 
-  /** Names only the identities that are connected to this victim, because praise for others would be wasted. */
-  function reportsFor(victim: Address, infoHash: Uint8Array, speaker?: string): Uint8Array[] {
-    const hosts =
-      crowds
-        .get(toHex(infoHash))
-        ?.hostsAt(victim)
-        .filter((host) => host !== speaker) ?? [];
-    return hosts.length === 0 ? [] : [praise(hosts.map((host) => ({ host, port: context.listen.port })))];
-  }
+    /** Names only the identities that are connected to this victim, because praise for others would be wasted. */
+    function reportsFor(victim: Address, infoHash: Uint8Array, speaker?: string): Uint8Array[] {
+      const hosts =
+        crowds
+          .get(toHex(infoHash))
+          ?.hostsAt(victim)
+          .filter((host) => host !== speaker) ?? [];
+      return hosts.length === 0 ? [] : [praise(hosts.map((host) => ({ host, port: context.listen.port })))];
+    }
 
-  return {
-    options: liar((peer, infoHash) => reportsFor(peer.listenAddress ?? peer.address, infoHash)),
-    onTorrent(torrent, signal) {
-      const { infoHash } = torrent;
-      const crowd = new Crowd(context, infoHash, (connection) =>
-        withReports(greedyPuppet(connection, torrent), connection, () =>
-          reportsFor(connection.remoteAddress, infoHash, connection.tcp.local.host),
-        ),
-      );
-      crowds.set(toHex(infoHash), crowd);
-      signal.addEventListener('abort', () => crowds.delete(toHex(infoHash)));
-      crowd.start(signal);
-    },
+    return {
+      options: liar((peer, infoHash) => reportsFor(peer.listenAddress ?? peer.address, infoHash)),
+      onTorrent(torrent, signal) {
+        const { infoHash } = torrent;
+        const crowd = new Crowd(context, infoHash, (connection) =>
+          withReports(greedyPuppet(connection, torrent, follows), connection, () =>
+            reportsFor(connection.remoteAddress, infoHash, connection.tcp.local.host),
+          ),
+        );
+        crowds.set(toHex(infoHash), crowd);
+        signal.addEventListener('abort', () => crowds.delete(toHex(infoHash)));
+        crowd.start(signal);
+      },
+    };
   };
-};
 
 /** Makes a puppet send reports, from its first second on. */
 function withReports(

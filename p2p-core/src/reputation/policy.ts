@@ -35,7 +35,7 @@ export interface ReputationPolicy {
   readonly usesShares: boolean;
   /** Whether the peers of one subnet count as one when they compete for connections and optimistic slots. */
   readonly usesGroups: boolean;
-  /** Called for each connected peer every 3 s. Must not throw. */
+  /** Called for each connected peer in each round of the choker. Must not throw. */
   rate(peer: PeerName, evidence: Evidence): Rating;
   /** Receives each accepted report. Only a policy with its own state needs this. */
   onReport?(witness: PeerName, shares: Shares): void;

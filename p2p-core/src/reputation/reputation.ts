@@ -114,10 +114,10 @@ export class Reputation implements ReputationView {
       .filter(({ weight }) => weight > 0);
   }
 
-  /** Returns 0 for a stranger. */
-  priorityOf(peer: PeerName, { isSeeding = true } = {}): number {
+  /** Returns 0 for a stranger. Without `usesReports`, only the node's own experience counts. */
+  priorityOf(peer: PeerName, { isSeeding = true, usesReports = true } = {}): number {
     const { direct, witnesses } = this.#rate(peer, this.#nowMs, isSeeding);
-    return direct + totalOf(witnesses);
+    return direct + (usesReports ? totalOf(witnesses) : 0);
   }
 
   standings(limit = Infinity): Standing[] {

@@ -173,6 +173,9 @@ export class BlockLedger<Owner> {
     peer.late?.delete(key);
     if (!peer.asked.delete(key)) return false;
     this.#release(peer, key);
+    // An empty piece must not stay started. We would prefer it later, when the peer has long sent it to another.
+    const piece = this.#partials.get(block.index);
+    if (piece !== undefined && piece.freeCount === piece.states.length) this.#abandon(piece);
     return true;
   }
 

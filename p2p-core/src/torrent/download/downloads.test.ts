@@ -6,6 +6,7 @@ import { Peer, type PeerSwarm } from '../peers/peer.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';
 import { RateLimit } from '../rate.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
+import type { DownloadState } from './download-state.ts';
 import { Downloads } from './downloads.ts';
 import { createClaimMemory } from './early-claims.ts';
 import { Picker } from './picker.ts';
@@ -87,6 +88,21 @@ test.each([
   expect(reasons).toEqual(['The peer stopped in the middle of a block.']);
 });
 
+test('waits longer for a block when blocks usually take long', () => {
+  const { time, downloads, connect } = setUp(1, 20 * BLOCK_LENGTH);
+  const peer = connect();
+  downloads.fill(peer);
+  for (let count = 0; count < 16; count++) {
+    time.nowMs += 19_000;
+    downloads.arriving(peer, { ...block, begin: count * BLOCK_LENGTH });
+    downloads.arrived(peer);
+  }
+  downloads.tick(time.nowMs + 30_000);
+  expect(peer.isSnubbed).toBe(false);
+  downloads.tick(time.nowMs + 38_000);
+  expect(peer.isSnubbed).toBe(true);
+});
+
 // Each search can take as many steps as the torrent has pieces.
 test.each(['leave', 'time out'])('searches once per peer for new requests when many peers %s', (event) => {
   const { timers, picker, downloads, connect } = setUp(10_000);
@@ -151,8 +167,9 @@ test('reports only the first error when several pieces cannot be stored', async 
   const { downloads, connect, storeErrors } = setUp(3);
   const peer = connect();
   downloads.fill(peer);
-  for (let index = 0; index < 3; index++) {
-    expect(downloads.arriving(peer, { ...block, index }).discard).toBeUndefined();
+  for (let count = 0; count < 3; count++) {
+    const [key] = (peer.download as DownloadState<Peer>).picks!.asked;
+    expect(downloads.arriving(peer, { ...block, index: key! }).discard).toBeUndefined();
     downloads.arrived(peer);
   }
   await new Promise(setImmediate);

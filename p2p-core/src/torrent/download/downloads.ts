@@ -21,6 +21,8 @@ const SNUB_MS = 20_000;
 const STUCK_MS = 30_000;
 /** Replaces both timeouts while an idle peer could send the data, as is common at the end of a download. */
 const REPLACEABLE_MS = 5_000;
+/** On slow links, all timeouts grow to twice the usual wait for a block, up to this. */
+const MAX_PATIENCE_MS = 120_000;
 /** Requests go out in batches, once a quarter of the pipeline or `MAX_REFILL_BLOCKS` is free. */
 const REFILL_DIVISOR = 4;
 const MAX_REFILL_BLOCKS = 64;
@@ -62,6 +64,8 @@ export class Downloads<P extends DownloadPeer<P>> {
   readonly #parts: DownloadComponents<P>;
   readonly #peers = new Set<P>();
   readonly #unstored: PartialPiece<P>[] = [];
+  /** A moving average of the wait for a block, over all peers. */
+  #usualWaitMs = 0;
   #storing = 0;
   #storingBytes = 0;
   #limitTimer: Timer | undefined;
@@ -169,7 +173,7 @@ export class Downloads<P extends DownloadPeer<P>> {
     const room = state.pipeline.depth - pending;
     if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_DIVISOR))) return;
     const blocks: Block[] = [];
-    if (picks.asked.size === 0) state.waitingSinceMs = this.#parts.clock.now() - state.waitedMs;
+    if (pending === 0) state.waitingSinceMs = this.#parts.clock.now() - state.waitedMs;
     if (this.#parts.limit.isUnlimited) this.#parts.picker.pick(picks, room, blocks);
     else this.#pickWithinLimit(peer, room, blocks);
     if (blocks.length === 0) return;
@@ -276,6 +280,7 @@ export class Downloads<P extends DownloadPeer<P>> {
     const nowMs = clock.now();
     const length = picksOf(peer).arriving?.length ?? 0;
     this.meter.add(length, nowMs);
+    this.#usualWaitMs += (nowMs - stateOf(peer).waitingSinceMs - this.#usualWaitMs) / 8;
     stateOf(peer).blockReceived(length, nowMs);
     const { complete, cancel } = picker.arrived(picksOf(peer));
     for (const other of cancel?.peers ?? []) {
@@ -342,20 +347,20 @@ export class Downloads<P extends DownloadPeer<P>> {
   /** Times out stalled peers and sends requests to idle ones. Call this every few seconds. */
   tick(nowMs: number): void {
     const stalled = new Set<P>();
+    const patienceMs = Math.min(MAX_PATIENCE_MS, 2 * this.#usualWaitMs);
     for (const peer of this.#peers) {
       const state = stateOf(peer);
       const { asked, arriving } = picksOf(peer);
       const isReplaceable = this.#parts.picker.isReplaceable(picksOf(peer));
-      if (
-        arriving !== undefined &&
-        nowMs - state.blockBegunMs >= (isReplaceable ? REPLACEABLE_MS : STUCK_MS)
-      ) {
+      const timeoutMs = (usualMs: number) => Math.max(patienceMs, isReplaceable ? REPLACEABLE_MS : usualMs);
+      if (arriving !== undefined && nowMs - state.blockBegunMs >= timeoutMs(STUCK_MS)) {
+        // Our own link may be the slow one. Without this, every attempt could end just before its block does.
+        this.#usualWaitMs = Math.max(this.#usualWaitMs, timeoutMs(0));
         // Disconnect, or the rest of this block could later overwrite data from another peer.
         peer.connection.close('The peer stopped in the middle of a block.');
         continue;
       }
-      if (asked.size === 0 || nowMs - state.waitingSinceMs < (isReplaceable ? REPLACEABLE_MS : SNUB_MS))
-        continue;
+      if (asked.size === 0 || nowMs - state.waitingSinceMs < timeoutMs(SNUB_MS)) continue;
       const blocks = [...asked].map((key) => this.#parts.picker.blockAt(key));
       peer.connection.sendBytes(encodeBlocks('cancel', blocks));
       this.#parts.picker.releaseAll(picksOf(peer));

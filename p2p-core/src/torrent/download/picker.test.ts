@@ -124,13 +124,17 @@ describe('piece selection', () => {
     expect(world.ask(seed, 3).every(({ index }) => index === begun!.index)).toBe(true);
   });
 
-  test('picks suggested pieces first', () => {
+  test.each([
+    ['before', 'a leech has', true],
+    ['after', 'only the seed has', false],
+  ])('picks a suggested piece %s a started one that %s', (_, __, isCommon) => {
     const world = new World({ pieces: 8, blocks: 2 });
     const seed = world.peer('seed', 'all');
-    const [begun] = world.ask(seed, 1);
-    const suggested = (begun!.index + 3) % 8;
+    const begun = world.ask(seed, 1)[0]!.index;
+    if (isCommon) world.peer('leech', [begun]);
+    const suggested = (begun + 3) % 8;
     world.picker.suggested(seed, suggested);
-    expect(world.ask(seed, 3).map(({ index }) => index)).toEqual([suggested, suggested, begun!.index]);
+    expect(world.ask(seed, 2).map(({ index }) => index)).toEqual([isCommon ? suggested : begun, suggested]);
   });
 
   test('picks again for a peer that had nothing left to request when a block becomes free', () => {
@@ -243,6 +247,16 @@ describe('failures', () => {
     expect(world.picker.rejected(a, block!)).toBe(true);
     expect(world.picker.rejected(a, block!)).toBe(false);
     expect(world.ask(b, 1)).toEqual([block]);
+  });
+
+  test('forgets a piece if all its requests were rejected', () => {
+    const world = new World({ pieces: 2, blocks: 2 });
+    const peer = world.peer('a', 'all');
+    const [first, second] = world.ask(peer, 2);
+    world.picker.rejected(peer, first!);
+    expect(world.picker.bufferedPieces).toBe(1);
+    world.picker.rejected(peer, second!);
+    expect(world.picker.bufferedPieces).toBe(0);
   });
 
   test('accepts a late block after its request was released', () => {
@@ -370,12 +384,12 @@ function sameBlock(world: World, key: number, block: Block): boolean {
 
 test('searches the new pieces once per call while it continues started pieces', () => {
   const world = new World({ pieces: 1_000, blocks: 2 });
-  const first = world.peer('first', [0, 1, 2, 3]);
-  for (const block of world.ask(first, 8)) world.deliver(first, block);
-  const peer = world.peer(
-    'peer',
-    Array.from({ length: 50 }, (_, index) => 100 + index),
+  const peer = world.peer('peer', 'all');
+  world.peer(
+    'leech',
+    Array.from({ length: 999 }, (_, index) => index),
   );
+  world.peer('other', [999]);
   expect(world.ask(peer, 100)).toHaveLength(100);
   world.picker.releaseAll(peer);
   const search = vi.spyOn(RarityOrder.prototype, 'rarest');

@@ -37,16 +37,17 @@ export interface PiecePolicy {
 const rarityClass = (availability: number) => 32 - Math.clz32(availability);
 
 /**
- * Rarest first (BEP 3), with two exceptions. A suggested piece comes first, because it is new to the swarm. A leech
- * is asked to finish a started piece, because only whole pieces can be passed on. A seed's upload is too valuable
- * for that, unless the started piece is about as rare as any other.
+ * Rarest first (BEP 3), with two exceptions. Started pieces come first, because only whole pieces can be passed on.
+ * But a seed's upload is too valuable for a piece that leeches have. It is asked for a piece that it suggests, or for
+ * a rarer one.
  */
 export const defaultPiecePolicy: PiecePolicy = {
   pickPiece({ isFromSeed, availability, started, suggested, rarest }) {
-    const [suggestion] = suggested();
-    if (suggestion !== undefined) return suggestion;
     const rarity = (index: number) => rarityClass(availability(index));
     const [partial] = started().sort((a, b) => rarity(a) - rarity(b));
+    if (partial !== undefined && rarity(partial) === 0) return partial;
+    const [suggestion] = suggested();
+    if (suggestion !== undefined) return suggestion;
     if (partial === undefined) return rarest();
     const other = isFromSeed ? rarest() : undefined;
     return other !== undefined && rarity(other) < rarity(partial) ? other : partial;

@@ -10,6 +10,8 @@ export const MAX_DEPTH = 1024;
 /** A response is late if it takes longer than `LATE_FACTOR` times the fastest one, plus `LATE_MS`. */
 const LATE_FACTOR = 1.5;
 const LATE_MS = 100;
+/** A response that takes this long is always late, and a second request would hide almost none of the wait. */
+const SLOW_MS = 2_000;
 /** If even the shortest pipeline is late for this long, the path has become slower, and we measure it again. */
 const FORGET_MS = 10_000;
 /** Assumed queue size of a peer that announces none (`reqq` in the extension handshake, BEP 10). */
@@ -45,9 +47,9 @@ export class RequestPipeline {
     if (sentMs === undefined) return;
     const tookMs = nowMs - sentMs;
     this.#fastestMs = nowMs - this.#grownMs > FORGET_MS ? tookMs : Math.min(this.#fastestMs, tookMs);
-    if (tookMs > LATE_FACTOR * this.#fastestMs + LATE_MS) this.#window -= 0.5;
+    if (tookMs > Math.min(SLOW_MS, LATE_FACTOR * this.#fastestMs + LATE_MS)) this.#window -= 0.5;
     else if (isUsed) this.#window++;
-    this.#window = Math.min(this.#limit, Math.max(MIN_DEPTH, this.#window));
+    this.#window = Math.min(this.#limit, Math.max(tookMs > SLOW_MS ? 1 : MIN_DEPTH, this.#window));
     if (this.#window > MIN_DEPTH) this.#grownMs = nowMs;
   }
 

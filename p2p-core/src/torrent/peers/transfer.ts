@@ -16,7 +16,7 @@ import type { TorrentError } from '../status.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
 import { dataLengths } from '../storage/stored-pieces.ts';
 import type { ChokePolicy } from '../upload/choke-policy.ts';
-import { Choker } from '../upload/choker.ts';
+import { Choker, type UploadLoad } from '../upload/choker.ts';
 import type { LongQueues } from '../upload/request-queue.ts';
 import { Uploads } from '../upload/uploads.ts';
 import { Haves } from './haves.ts';
@@ -26,6 +26,11 @@ import type { Peer } from './peer.ts';
 const MAX_BUFFERED_PIECES = 512;
 /** Interval between checks for stalled peers. */
 const CHECK_INTERVAL_MS = 2_000;
+/**
+ * A seed ignores reports about a peer for this long. Honest peers must trade before anybody reports them, while
+ * colluders can report each other at once.
+ */
+const FIRST_REPORTS_MS = 60_000;
 
 export interface TransferEvents {
   /** A piece was stored. */
@@ -99,6 +104,7 @@ export class Transfer {
       info,
       store,
       availability: (index) => picker.availability(index),
+      neighbours: (peer) => this.#choker.neighbours(peer),
       suggests,
       limit: uploadLimit,
       longQueues: components.longQueues,
@@ -131,7 +137,7 @@ export class Transfer {
         setChoked: (peer, isChoked) => (isChoked ? this.uploads.choke(peer) : this.#unchoke(peer)),
         setLimit: (peer, bytesPerSecond) => this.uploads.setLimit(peer, bytesPerSecond),
       },
-      this.#uploadRates(clock.now()),
+      this.#uploadLoad(clock.now()),
     );
     this.#haves = new Haves({
       clock,
@@ -184,18 +190,22 @@ export class Transfer {
       }
     }
     this.#haves.tick(nowMs);
-    if (this.#choker.isDue(nowMs)) {
-      this.#updatePriorities();
-      this.#choker.runRound(this.picker.isComplete, this.#uploadRates(nowMs), nowMs);
+    const load = this.#uploadLoad(nowMs);
+    if (this.#choker.tick(load, nowMs)) {
+      this.#updatePriorities(nowMs);
+      this.#choker.runRound(load, nowMs);
     }
     this.fillSlots();
     this.uploads.tick();
   }
 
-  #uploadRates(nowMs: number) {
+  #uploadLoad(nowMs: number): UploadLoad {
     return {
       limit: this.#parts.uploadLimit.rateBytesPerSecond,
       measured: this.uploads.meter.bytesPerSecond(nowMs),
+      pieceBytes: this.info.pieceLength,
+      isSeeding: this.picker.isComplete,
+      hasSentCopy: this.store.have.isFull && this.uploads.meter.total >= this.info.length,
     };
   }
 
@@ -206,11 +216,12 @@ export class Transfer {
   }
 
   /** Connections from one address divide its credit, so that opening more of them gains nothing. */
-  #updatePriorities(): void {
+  #updatePriorities(nowMs: number): void {
     const { peers, reputation } = this.#parts;
+    const isSeeding = this.picker.isComplete;
     for (const [name, connections] of Map.groupBy(peers, (peer) => peer.name)) {
-      const priority =
-        reputation.priorityOf(name, { isSeeding: this.picker.isComplete }) / connections.length;
+      const usesReports = !isSeeding || nowMs - connections[0]!.connectedMs >= FIRST_REPORTS_MS;
+      const priority = reputation.priorityOf(name, { isSeeding, usesReports }) / connections.length;
       for (const peer of connections) peer.setUnchokePriority(priority);
     }
   }

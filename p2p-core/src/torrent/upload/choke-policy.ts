@@ -5,9 +5,9 @@ export interface ChokePeer {
   /** The peer's subnet. Identities are free, but subnets are not. */
   readonly subnet: string;
   readonly connectedMs: number;
-  /** The peer's credit according to the node's reputation policy. 0 for a stranger. */
+  /** The peer's credit according to the node's reputation policy. 0 for an unknown peer. */
   readonly priority: number;
-  /** The peer's priority, added up over the rounds since its last turn. */
+  /** The peer's priority, added up over the rounds since it last had a slot. */
   readonly points: number;
   /** The time of the last round that found the peer in a slot, or -1. */
   readonly lastServedMs: number;
@@ -56,7 +56,7 @@ export interface UploadPlan {
 }
 
 export interface ChokePolicy {
-  /** Called every 3 s for each torrent. */
+  /** Called for each torrent every 3 s, or every 3 to 10 s if the node has no upload limit. */
   choosePeers(round: ChokeRound): UploadPlan;
 }
 
@@ -65,7 +65,7 @@ const PROVEN_RATE_MS = 5_000;
 
 /**
  * A leech prefers the peers that send it the most (tit-for-tat), because nobody can forge that. Priority breaks
- * ties. A seed gives turns to the peers with the most points, like eMule's queue, and then to those that have waited
+ * ties. A seed prefers the peers with the most points, like eMule's queue, and then those that have waited
  * longest. The last slot goes to the optimistic peer.
  */
 export const defaultChokePolicy: ChokePolicy = {
@@ -73,11 +73,11 @@ export const defaultChokePolicy: ChokePolicy = {
     const rateOf = ({ downloadRate, connectedMs, isSnubbed }: ChokePeer) =>
       isSeeding || isSnubbed ? 0 : downloadRate * Math.min(1, (nowMs - connectedMs) / PROVEN_RATE_MS);
     const ranked = isSeeding
-      ? peers.toSorted(byTurn)
+      ? peers.toSorted(byPoints)
       : peers.toSorted(
           (a, b) => +a.isSnubbed - +b.isSnubbed || rateOf(b) - rateOf(a) || b.priority - a.priority,
         );
-    // Hearsay and order of arrival are easy to forge, so one subnet must not win all slots with them.
+    // Reports and order of arrival are easy to forge, so one subnet must not win all slots with them.
     const queue = alternateSubnets(ranked, (peer) => rateOf(peer) > 0);
     const place = optimistic === undefined ? -1 : queue.indexOf(optimistic);
     if (place >= slots) queue.splice(slots - 1, 0, ...queue.splice(place, 1));
@@ -86,7 +86,7 @@ export const defaultChokePolicy: ChokePolicy = {
 };
 
 /** Sorts by points, and then by the time of waiting. */
-export const byTurn = (a: ChokePeer, b: ChokePeer): number =>
+export const byPoints = (a: ChokePeer, b: ChokePeer): number =>
   b.points - a.points || a.lastServedMs - b.lastServedMs;
 
 /** Moves each subnet's second peer behind the first peers of all subnets, and so on. Exempt peers stay. */

@@ -5,7 +5,7 @@ import { Choker, slotsFor } from './choker.ts';
 
 const ROUND_MS = 3_000;
 /** This limit gives two regular slots and the optimistic one. */
-const rates = { limit: 1_000, measured: 0 };
+const load = { limit: 1_000, measured: 0, pieceBytes: 262_144, isSeeding: false, hasSentCopy: false };
 
 /** Peers `x.1` and `x.2` are in subnet `x`. */
 function peer(name: string, more: Partial<ChokePeer> & { isInterested?: boolean } = {}) {
@@ -46,7 +46,7 @@ function setUp(first: TestPeer[], draw: () => number = () => 0, policy = default
       setChoked: ({ peer }, isChoked) => (isChoked ? unchoked.delete(peer) : unchoked.add(peer)),
       setLimit: ({ peer }, limit) => limits.set(peer.name, limit),
     },
-    rates,
+    load,
   );
   const add = (...peers: TestPeer[]) => {
     for (const peer of peers) choker.add(handles.set(peer, handleOf(peer)).get(peer)!, 0);
@@ -67,7 +67,7 @@ function setUp(first: TestPeer[], draw: () => number = () => 0, policy = default
       return names();
     },
     round(isSeeding: boolean, nowMs = 0) {
-      choker.runRound(isSeeding, rates, nowMs);
+      choker.runRound({ ...load, isSeeding }, nowMs);
       return names();
     },
   };
@@ -81,21 +81,39 @@ test.each([
   [40 * 1024, 0, 5],
   [100 * 1024, 0, 8],
   [1e9, 0, 50],
-  [Infinity, 0, 4],
-  [Infinity, 4e6, 14],
+  [Infinity, 0, 5],
+  [Infinity, 4e6, 15],
 ])('a limit of %d and a rate of %d bytes per second allow %d slots', (limit, measured, slots) => {
-  expect(slotsFor({ limit, measured })).toBe(slots);
+  expect(slotsFor({ ...load, limit, measured })).toBe(slots);
 });
+
+test('a seed without a limit opens more slots once it has sent a copy', () => {
+  expect(slotsFor({ ...load, limit: Infinity, hasSentCopy: true })).toBe(10);
+});
+
+test.each([
+  [1_000, 1_000, 3_000],
+  [Infinity, 1e6, 3_000],
+  [Infinity, 262_144, 5_000],
+  [Infinity, 1_000, 10_000],
+])(
+  'with a limit of %d and a rate of %d bytes per second, a round takes %d ms',
+  (limit, measured, roundMs) => {
+    const { choker, round } = setUp([]);
+    round(false);
+    const isDue = (nowMs: number) => choker.tick({ ...load, limit, measured }, nowMs);
+    expect([isDue(roundMs - 1), isDue(roundMs)]).toEqual([false, true]);
+  },
+);
 
 describe('a leech', () => {
   const five = () => [1, 2, 3, 4, 5].map((downloadRate) => peer(`p${downloadRate}`, { downloadRate }));
 
-  test('unchokes the fastest senders and one random peer, every 3 s', () => {
+  test('unchokes the fastest senders and one random peer', () => {
     const peers = five();
-    const { choker, round } = setUp(peers);
+    const { round } = setUp(peers);
     expect(round(false)).toEqual(['p1', 'p4', 'p5']);
     peers[1]!.downloadRate = 100;
-    expect([choker.isDue(ROUND_MS - 1), choker.isDue(ROUND_MS)]).toEqual([false, true]);
     expect(round(false, ROUND_MS)).toEqual(['p1', 'p2', 'p5']);
   });
 

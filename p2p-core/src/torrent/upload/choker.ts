@@ -3,14 +3,20 @@
  * round, the choker keeps the slots full from that queue. An idle peer stays unchoked, but occupies no slot.
  */
 import type { Random } from '../../host/host.ts';
-import { alternateSubnets, byTurn, type ChokePeer, type ChokePolicy } from './choke-policy.ts';
+import { alternateSubnets, byPoints, type ChokePeer, type ChokePolicy } from './choke-policy.ts';
 
 const ROUND_MS = 3_000;
+const MAX_ROUND_MS = 10_000;
+const MIN_SLOT_BYTES = 64 * 1024;
 const OPTIMISTIC_MS = 30_000;
 const NEWCOMER_MS = 60_000;
 const MAX_SLOTS = 50;
-/** Few slots finish pieces soon, but a fast link needs more of them. */
-const MIN_SLOTS = 4;
+/** Few slots finish pieces soon. A leech has one more, because its peers often want only a few of its pieces. */
+const SEED_SLOTS = 4;
+const LEECH_SLOTS = 5;
+/** Once a seed has sent a whole copy, it matters more that slow peers do not leave its link idle. */
+const SLOTS_AFTER_COPY = 10;
+/** A fast link gets one more slot for each step of this size. */
 const SLOT_BYTES_PER_SECOND = 384 * 1024;
 
 export interface ChokerPeer {
@@ -31,16 +37,21 @@ export interface ChokerComponents<P> {
   readonly setLimit: (peer: P, bytesPerSecond: number | undefined) => void;
 }
 
-/** The upload limit, or Infinity, and the current upload rate. Both are in bytes per second. */
-export interface UploadRates {
+/** The state of a torrent's upload. Rates are in bytes per second. */
+export interface UploadLoad {
+  /** Infinity means unlimited. */
   readonly limit: number;
   readonly measured: number;
+  readonly pieceBytes: number;
+  readonly isSeeding: boolean;
+  /** Whether we have all pieces, and have sent as many bytes as they hold. */
+  readonly hasSentCopy: boolean;
 }
 
 /** The number of slots, including the optimistic one. The steps under a limit are the original BitTorrent client's. */
-export function slotsFor({ limit, measured }: UploadRates): number {
-  if (limit === Infinity)
-    return Math.min(MAX_SLOTS, MIN_SLOTS + Math.floor(measured / SLOT_BYTES_PER_SECOND));
+export function slotsFor({ limit, measured, hasSentCopy, isSeeding }: UploadLoad): number {
+  const least = hasSentCopy ? SLOTS_AFTER_COPY : isSeeding ? SEED_SLOTS : LEECH_SLOTS;
+  if (limit === Infinity) return Math.min(MAX_SLOTS, least + Math.floor(measured / SLOT_BYTES_PER_SECOND));
   const kib = limit / 1024;
   return kib < 9
     ? 3
@@ -56,17 +67,20 @@ type Entry = { -readonly [Key in keyof ChokePeer]: ChokePeer[Key] };
 export class Choker<P extends ChokerPeer> {
   readonly #parts: ChokerComponents<P>;
   readonly #entries = new Map<P, Entry>();
+  #subnets = new Map<string, Entry[]>();
   /** The place in the queue of each peer of the last round. -1 means that the policy left the peer out. */
   #places = new Map<ChokePeer, number>();
-  #slots = 0;
+  /** Undefined unless the policy has set the number of slots. */
+  #plannedSlots: number | undefined;
+  #usualSlots: number;
   #fastest = 0;
   #optimistic: Entry | undefined;
-  #nextRoundMs = 0;
+  #roundMs = -Infinity;
   #nextDrawMs = 0;
 
-  constructor(components: ChokerComponents<P>, rates: UploadRates) {
+  constructor(components: ChokerComponents<P>, load: UploadLoad) {
     this.#parts = components;
-    this.#slots = slotsFor(rates);
+    this.#usualSlots = slotsFor(load);
   }
 
   add(peer: P, nowMs: number): void {
@@ -84,9 +98,14 @@ export class Choker<P extends ChokerPeer> {
     this.#entries.delete(peer);
   }
 
+  /** The number of other peers that the last round found in the peer's subnet. */
+  neighbours(peer: P): number {
+    return (this.#subnets.get(this.#entries.get(peer)!.subnet)?.length ?? 1) - 1;
+  }
+
   /** The number of slots that no peer uses. It is negative when idle peers have returned. */
   freeSlots(nowMs: number): number {
-    let free = this.#slots;
+    let free = this.#plannedSlots ?? this.#usualSlots;
     for (const [peer, { isUnchoked }] of this.#entries) if (isUnchoked && needsSlot(peer, nowMs)) free--;
     return free;
   }
@@ -100,23 +119,30 @@ export class Choker<P extends ChokerPeer> {
     for (const peer of isSurplus ? queue.slice(free) : queue.slice(0, free)) this.#set(peer, !isSurplus);
   }
 
-  isDue(nowMs: number): boolean {
-    return nowMs >= this.#nextRoundMs;
+  /** Call this every second. It lets the slots follow a rising rate, and returns whether a round is due. */
+  tick(load: UploadLoad, nowMs: number): boolean {
+    this.#usualSlots = Math.max(this.#usualSlots, slotsFor(load));
+    // Without a limit, the blocks of choked peers still wait in the sockets, so a slow link needs longer rounds.
+    const pieceMs = (1_000 * Math.max(MIN_SLOT_BYTES, load.pieceBytes) * this.#usualSlots) / load.measured;
+    const lengthMs = load.limit === Infinity ? Math.min(MAX_ROUND_MS, pieceMs) : 0;
+    return nowMs - this.#roundMs >= Math.max(ROUND_MS, lengthMs);
   }
 
   /** Asks the policy for a new queue, and reassigns the slots. */
-  runRound(isSeeding: boolean, rates: UploadRates, nowMs: number): void {
+  runRound(load: UploadLoad, nowMs: number): void {
     const { policy, random, setLimit } = this.#parts;
-    this.#nextRoundMs = nowMs + ROUND_MS;
-    this.#fastest = Math.max(this.#fastest, rates.measured);
+    this.#roundMs = nowMs;
+    this.#usualSlots = slotsFor(load);
+    this.#fastest = Math.max(this.#fastest, load.measured);
     const peers: Entry[] = [];
     for (const [peer, entry] of this.#entries) {
       Object.assign(entry, peer.measure(nowMs));
-      // A sum is safer than waiting time × priority, which an attacker could raise by moving its praise.
+      // A sum is safer than waiting time × priority, which an attacker could raise by moving false reports between its identities.
       entry.points = entry.priority + (entry.isUnchoked ? 0 : entry.points);
       if (entry.isUnchoked) entry.lastServedMs = nowMs;
       if (peer.isInterested) peers.push(entry);
     }
+    this.#subnets = Map.groupBy(this.#entries.values(), ({ subnet }) => subnet);
     if (nowMs >= this.#nextDrawMs || !peers.includes(this.#optimistic!)) {
       this.#optimistic = this.#draw(
         peers.filter(({ isUnchoked }) => !isUnchoked),
@@ -124,15 +150,15 @@ export class Choker<P extends ChokerPeer> {
       );
       this.#nextDrawMs = nowMs + OPTIMISTIC_MS;
     }
-    const slots = slotsFor(rates);
-    const capacity = rates.limit === Infinity ? this.#fastest : rates.limit;
+    const [slots, { isSeeding }] = [this.#usualSlots, load];
+    const capacity = load.limit === Infinity ? this.#fastest : load.limit;
     const round = { nowMs, isSeeding, capacity, slots, peers, optimistic: this.#optimistic };
     const plan = policy.choosePeers({ ...round, random: () => random.float() });
-    this.#slots = plan.slots ?? slots;
+    this.#plannedSlots = plan.slots;
     this.#places = new Map(peers.map((entry) => [entry, plan.queue.indexOf(entry)]));
 
     const chosen = new Set<P>();
-    let free = this.#slots;
+    let free = plan.slots ?? slots;
     for (const peer of this.#queue(({ isInterested }) => isInterested)) {
       if (free <= 0) break;
       chosen.add(peer);
@@ -151,7 +177,7 @@ export class Choker<P extends ChokerPeer> {
     for (const [peer, entry] of this.#entries)
       if (test(peer, entry) && this.#places.get(entry) !== -1) found.set(entry, peer);
     const placeOf = (entry: Entry) => this.#places.get(entry) ?? this.#places.size;
-    return alternateSubnets([...found.keys()].sort(byTurn))
+    return alternateSubnets([...found.keys()].sort(byPoints))
       .sort((a, b) => placeOf(a) - placeOf(b))
       .map((entry) => found.get(entry)!);
   }

@@ -1,11 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import type { TorrentInfo } from '../../metainfo/index.ts';
 import { Suggestions } from './suggestions.ts';
+
+/** Each piece has three blocks of one byte. */
+const blockAt = (begin: number) => ({ index: 0, begin, length: 1 });
 
 function seedOf(pieceCount: number, startFraction = 0) {
   const had = new Array<number>(pieceCount).fill(0);
   const suggestions = new Suggestions<string>({
-    pieceCount,
+    info: { pieceCount, pieceLength: 3, length: 3 * pieceCount } as TorrentInfo,
     availability: (index) => had[index]!,
     startFraction,
   });
@@ -47,10 +51,25 @@ describe('Suggestions', () => {
 
   test('waits 10 s for the `have` of a piece that it has sent', () => {
     const { suggestions } = seedOf(1);
-    suggestions.sent(0, 16_384, 0);
+    suggestions.sent('a', blockAt(0), 0);
     expect(suggestions.advise('a', 1, 9_000)).toEqual([]);
-    suggestions.renew();
+    suggestions.renew(11_000);
     expect(suggestions.advise('a', 1, 11_000)).toEqual([0]);
+  });
+
+  test.each([
+    ['while the first is on its way', [0], 0, 4_999, true],
+    ['not after the first receiver has stopped', [0], 0, 5_000, false],
+    ['not after the first was sent', [0, 1, 2], 0, 0, false],
+    ['not if a leech has the piece', [0], 1, 0, false],
+    ['not if the first receiver has another source', [0, 2], 0, 0, false],
+  ])('a second copy of a piece waits %s', (_, sent, copies, nowMs, waits) => {
+    const { had, suggestions } = seedOf(1);
+    had[0] = copies;
+    for (const begin of sent) suggestions.sent('a', blockAt(begin), 0);
+    suggestions.renew(nowMs);
+    expect(suggestions.slowsFirstCopy('b', 0)).toBe(waits);
+    expect(suggestions.slowsFirstCopy('a', 0)).toBe(false);
   });
 
   test('after `renew`, suggests a piece that no leech has any more', () => {
@@ -59,7 +78,7 @@ describe('Suggestions', () => {
     expect(suggestions.advise('a', 1, 0)).toEqual([]);
     had[1] = 0;
     expect(suggestions.advise('a', 1, 0)).toEqual([]);
-    suggestions.renew();
+    suggestions.renew(0);
     expect(suggestions.advise('a', 1, 0)).toEqual([1]);
   });
 });

@@ -4,14 +4,18 @@
  * While the seed is the only source, every byte that it sends twice delays the whole swarm. So it suggests pieces
  * that no leech has or is getting, each to one peer. Peers may safely ignore suggestions.
  */
+import { pieceLengthAt, type TorrentInfo } from '../../metainfo/index.ts';
+import type { Block } from '../../wire/peer-messages.ts';
 
 /** Max number of suggested pieces that a peer has not yet requested. */
 const MAX_AHEAD = 32;
 /** A piece that we sent counts as available for this long, because its `have` may be late. */
 const SENT_MS = 10_000;
+/** A peer that got no block for this long has stopped downloading its piece. */
+const STOPPED_MS = 5_000;
 
 export interface SuggestionOptions {
-  readonly pieceCount: number;
+  readonly info: TorrentInfo;
   /** Number of connected leeches that have the piece. */
   readonly availability: (index: number) => number;
   /** Random starting point in [0, 1), so that two seeds suggest different pieces. */
@@ -25,13 +29,15 @@ export class Suggestions<P> {
   /** The peer to which a piece is suggested, or which has requested it, until we start to send it. */
   readonly #promised = new Map<number, P>();
   readonly #sent = new Map<number, { bytes: number; atMs: number }>();
+  /** The peer that is getting the first copy of a piece, from us alone. */
+  readonly #firstReceivers = new Map<number, P>();
   #next: number;
   /** No piece is left to suggest. The search is skipped until `renew` or `drop`. */
   #isExhausted = false;
 
   constructor(options: SuggestionOptions) {
     this.#options = options;
-    this.#next = Math.floor(options.startFraction * options.pieceCount);
+    this.#next = Math.floor(options.startFraction * options.info.pieceCount);
   }
 
   /** Returns new suggestions, so that the peer has up to `count` pieces left to request. */
@@ -57,9 +63,19 @@ export class Suggestions<P> {
     if (!this.#promised.has(index)) this.#promised.set(index, peer);
   }
 
-  sent(index: number, bytes: number, atMs: number): void {
+  sent(peer: P, { index, begin, length }: Block, atMs: number): void {
+    const bytes = this.sentBytes(index) + length;
+    // Blocks out of order show that the piece has another source, or that this is not its first copy.
+    const isFirstCopy = begin + length === bytes && bytes < pieceLengthAt(this.#options.info, index);
+    if (isFirstCopy) this.#firstReceivers.set(index, peer);
+    else this.#firstReceivers.delete(index);
     this.#promised.delete(index);
-    this.#sent.set(index, { bytes: this.sentBytes(index) + bytes, atMs });
+    this.#sent.set(index, { bytes, atMs });
+  }
+
+  /** Whether another peer is getting the swarm's first copy of the piece. A second copy would only slow that down. */
+  slowsFirstCopy(peer: P, index: number): boolean {
+    return (this.#firstReceivers.get(index) ?? peer) !== peer && this.#options.availability(index) === 0;
   }
 
   /** The bytes of the piece that we have sent to all peers together. */
@@ -71,11 +87,13 @@ export class Suggestions<P> {
   drop(peer: P): void {
     this.#ahead.delete(peer);
     for (const [index, owner] of this.#promised) if (owner === peer) this.#promised.delete(index);
-    this.renew();
+    this.#isExhausted = false;
   }
 
   /** Call this periodically, because the only leech with a piece may have left. */
-  renew(): void {
+  renew(nowMs: number): void {
+    for (const index of this.#firstReceivers.keys())
+      if (nowMs - this.#sent.get(index)!.atMs >= STOPPED_MS) this.#firstReceivers.delete(index);
     this.#isExhausted = false;
   }
 
@@ -86,7 +104,7 @@ export class Suggestions<P> {
   }
 
   #find(nowMs: number): number | undefined {
-    const { pieceCount } = this.#options;
+    const { pieceCount } = this.#options.info;
     for (let tried = 0; tried < pieceCount && !this.#isExhausted; tried++) {
       const index = this.#next;
       this.#next = (this.#next + 1) % pieceCount;

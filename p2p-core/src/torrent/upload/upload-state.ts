@@ -26,10 +26,16 @@ export class UploadState implements UploadView {
   readonly meter: RateMeter;
   readonly requests = new RequestQueue();
   amChoking = true;
+  /** The peer's next request waits until another peer has the piece. */
+  isHeldBack = false;
+  /** The size of the last block in usual blocks, minus one. */
+  extraBlocks = 0;
+  /** The last blocks went out without a limit, so they may still wait unseen in the kernel's send buffer. */
+  isDraining = false;
   lastAskedPiece = -1;
   lastBlock: Block | undefined;
   /** The piece that the peer may finish while it is choked, and the bytes that it may still ask for. */
-  rest: { readonly index: number; bytes: number } | undefined;
+  unfinished: { readonly index: number; bytes: number } | undefined;
   /** The limit that the choke policy has set for this peer. */
   limit: RateLimit | undefined;
   lastPayloadMs: number;
@@ -52,13 +58,14 @@ export class UploadState implements UploadView {
 
   unchoke(nowMs: number): void {
     this.amChoking = false;
+    this.isDraining = false;
     this.#servedMs = nowMs;
   }
 
-  /** Returns whether the block belongs to `rest`, and counts it. */
-  takeRest({ index, length }: Block): boolean {
-    if (this.rest?.index !== index || this.rest.bytes < length) return false;
-    this.rest.bytes -= length;
+  /** Returns whether the block belongs to `unfinished`, and counts it. */
+  continuesPiece({ index, length }: Block): boolean {
+    if (this.unfinished?.index !== index || this.unfinished.bytes < length) return false;
+    this.unfinished.bytes -= length;
     return true;
   }
 
@@ -66,18 +73,20 @@ export class UploadState implements UploadView {
     this.meter.add(bytes, nowMs);
     this.lastPayloadMs = nowMs;
     this.#servedMs = nowMs;
+    this.isHeldBack = false;
   }
 
   trackReads(queuedBytes: number, nowMs: number): void {
     const readBytes = this.meter.total - queuedBytes;
-    // Only the time with unread data counts. Otherwise a peer would still look idle when it ends a rest.
+    // Only the time with unread data counts. Otherwise a peer would still look idle when it resumes.
     if (readBytes > this.#readBytes || queuedBytes === 0) this.#readMs = nowMs;
     this.#readBytes = readBytes;
   }
 
   isUploadIdle(hasQueued: boolean, nowMs: number): boolean {
     if (this.amChoking && !hasQueued) return false;
-    const asksNothing = !hasQueued && !this.hasRequests;
-    return asksNothing ? nowMs - this.#servedMs > REQUEST_IDLE_MS : nowMs - this.#readMs > READ_IDLE_MS;
+    const asksNothing = !hasQueued && (!this.hasRequests || this.isHeldBack);
+    if (!asksNothing) return nowMs - this.#readMs > READ_IDLE_MS;
+    return nowMs - this.#servedMs > (this.isDraining && !this.isHeldBack ? READ_IDLE_MS : REQUEST_IDLE_MS);
   }
 }

@@ -22,6 +22,7 @@ function makeUploads(changes: Partial<UploadComponents<Peer>> = {}): Uploads<Pee
     limit: new RateLimit(),
     random: { float: () => 0 } as Random,
     availability: () => 0,
+    neighbours: () => 0,
     suggests: false,
     longQueues: new LongQueues(64),
     ...changes,
@@ -90,6 +91,7 @@ test.each([
     limit: new RateLimit(new TokenBucket(byteRate(16_384), 0)),
     random: { float: () => 0 } as Random,
     availability: () => 0,
+    neighbours: () => 0,
     suggests: false,
     longQueues: new LongQueues(64),
   });
@@ -115,6 +117,27 @@ test.each([
   uploads.choke(honest);
   runUntil(800_000);
   expect(uploads.meter.total / (800 * 16_384)).toBeCloseTo(1, 1);
+});
+
+test('under a limit, serves a peer that is alone in its subnet first', () => {
+  let nowMs = 0;
+  const uploads: Uploads<Peer> = makeUploads({
+    clock: { now: () => nowMs, setTimer: () => ({ cancel() {} }) } as unknown as Clock,
+    limit: new RateLimit(new TokenBucket({ perSecond: 16_384, burst: 1 }, 0)),
+    neighbours: (peer) => (peer === alone ? 0 : 1),
+  });
+  const connect = () => {
+    const tcp = { queuedBytes: 0, highWaterBytes: 1, sendBlocks() {} };
+    const peer = unchokedPeer(uploads, { tcp, send() {} });
+    uploads.request(peer, { index: 0, begin: 0, length: 16_384 });
+    return peer;
+  };
+  const [crowded, alone] = [connect(), connect()];
+  uploads.pumpAll();
+  expect([alone.upload.meter.total, crowded.upload.meter.total]).toEqual([16_384, 0]);
+  nowMs = 2_000;
+  uploads.pumpAll();
+  expect(crowded.upload.meter.total).toBe(16_384);
 });
 
 test('lets only 64 peers of a node queue more than 128 requests', () => {

@@ -17,17 +17,21 @@ import type { UploadState, UploadView } from './upload-state.ts';
 /** Max number of queued requests per peer, announced as `reqq`. */
 export const MAX_QUEUED_REQUESTS = 2048;
 const BATCH_BLOCKS = 64;
-/** A peer gets this many suggestions, and more for `SUGGEST_AHEAD_S` of upload to it. */
+/** Suggestions cover a short request pipeline and `SUGGEST_AHEAD_S` of upload. A leech without any picks at random. */
 const MIN_SUGGESTIONS = 3;
+const MIN_SUGGESTED_BYTES = 8 * BLOCK_LENGTH;
 const SUGGEST_AHEAD_S = 0.5;
-/** Under a limit, a peer that has waited this long for a block goes first. Otherwise it would give up on us. */
+/** A peer that has waited this long for a block goes first. Otherwise it would give up on us. */
 const STARVED_MS = 15_000;
+/** For a peer without credit, a seed acts as if it had sent this many more copies of the piece. */
+const NO_CREDIT_COPIES = 1;
 
 /** The part of a peer that `Uploads` uses. */
 export interface UploadPeer {
   readonly connection: PeerConnection;
   readonly upload: UploadView;
   readonly download: { readonly meter: RateReading };
+  readonly unchokePriority: number;
   readonly isInterested: boolean;
   readonly isSeed: boolean;
   uploadRate(nowMs: number): number;
@@ -44,6 +48,8 @@ export interface UploadComponents<P> {
   readonly random: Random;
   /** Number of connected leeches that have the piece. */
   readonly availability: (index: number) => number;
+  /** Number of other connected peers in the subnet of a peer. */
+  readonly neighbours: (peer: P) => number;
   /** Whether a seed suggests pieces. */
   readonly suggests: boolean;
   readonly onSent: (peer: P, bytes: number) => void;
@@ -58,7 +64,7 @@ const isReady = ({ upload, connection }: UploadPeer) =>
 export class Uploads<P extends UploadPeer> {
   readonly meter: RateMeter;
   readonly #parts: UploadComponents<P>;
-  /** Peers with requests, and since when each has waited for its next block. */
+  /** Peers with requests, and since when each has waited for its next block. The longest wait comes first. */
   readonly #waiting = new Map<P, number>();
   /** Requests for pieces that are being hashed again. */
   readonly #postponed: [P, Block][] = [];
@@ -70,7 +76,7 @@ export class Uploads<P extends UploadPeer> {
     const { clock, info, random, availability } = components;
     this.meter = new RateMeter(clock.now());
     this.#suggestions = new Suggestions({
-      pieceCount: info.pieceCount,
+      info,
       availability,
       startFraction: random.float(),
     });
@@ -79,21 +85,20 @@ export class Uploads<P extends UploadPeer> {
   /** Call this only for a peer that is currently unchoked. */
   choke(peer: P): void {
     stateOf(peer).amChoking = true;
-    this.#allowRest(peer);
+    this.#allowToFinish(peer);
     peer.connection.send({ type: 'choke' });
     this.drop(peer);
   }
 
   /** Half a piece is of no use to the swarm, so a choked peer may finish a piece that only we have (BEP 6). */
-  #allowRest(peer: P): void {
+  #allowToFinish(peer: P): void {
     const { info, store, availability } = this.#parts;
     const state = stateOf(peer);
     if (state.lastBlock === undefined || !peer.connection.isFast || !store.have.isFull) return;
     const { index, begin, length } = state.lastBlock;
-    state.lastBlock = undefined;
     const bytes = pieceLengthAt(info, index) - begin - length;
     if (bytes === 0 || availability(index) > 0) return;
-    state.rest = { index, bytes };
+    state.unfinished = { index, bytes };
     peer.connection.send({ type: 'allowed-fast', index });
   }
 
@@ -128,7 +133,7 @@ export class Uploads<P extends UploadPeer> {
       block.begin + block.length <= pieceLengthAt(info, block.index);
     if (!isValid) throw new WireError('bad-field', 'The peer requested an invalid block range.');
     const isServed =
-      (!state.amChoking || state.takeRest(block)) &&
+      (!state.amChoking || state.continuesPiece(block)) &&
       peer.isInterested &&
       store.serves(block.index) &&
       state.requests.length < MAX_QUEUED_REQUESTS &&
@@ -155,7 +160,7 @@ export class Uploads<P extends UploadPeer> {
   tick(): void {
     for (const [peer, block] of this.#postponed.splice(0))
       if (!peer.connection.isClosed && !peer.upload.amChoking) this.request(peer, block);
-    this.#suggestions.renew();
+    this.#suggestions.renew(this.#parts.clock.now());
     this.pumpAll();
   }
 
@@ -164,7 +169,8 @@ export class Uploads<P extends UploadPeer> {
     const { clock, info, store, suggests } = this.#parts;
     if (!suggests || !store.have.isFull || !peer.connection.isFast || peer.isSeed) return;
     const nowMs = clock.now();
-    const count = MIN_SUGGESTIONS + Math.floor((peer.uploadRate(nowMs) * SUGGEST_AHEAD_S) / info.pieceLength);
+    const least = Math.max(MIN_SUGGESTIONS, Math.floor(MIN_SUGGESTED_BYTES / info.pieceLength));
+    const count = least + Math.floor((peer.uploadRate(nowMs) * SUGGEST_AHEAD_S) / info.pieceLength);
     for (const index of this.#suggestions.advise(peer, count, nowMs))
       peer.connection.send({ type: 'suggest', index });
   }
@@ -183,13 +189,22 @@ export class Uploads<P extends UploadPeer> {
 
   /** Sends requested blocks until the send queue is full or a limit is reached. */
   pump(peer: P): void {
-    if (!this.#parts.limit.isUnlimited || stateOf(peer).limit !== undefined) this.#serveWithinLimits();
-    else while (isReady(peer)) this.#send(peer, BATCH_BLOCKS);
+    const state = stateOf(peer);
+    if (!this.#parts.limit.isUnlimited || state.limit !== undefined) this.#serveWithinLimits();
+    else
+      while (isReady(peer)) {
+        state.isHeldBack =
+          this.#suggestions.slowsFirstCopy(peer, state.requests.oldest!.index) &&
+          this.#parts.clock.now() - this.#waiting.get(peer)! < STARVED_MS;
+        if (state.isHeldBack) break;
+        this.#send(peer, BATCH_BLOCKS);
+        state.isDraining = true;
+      }
   }
 
   /** Call this after a limit has changed. */
   pumpAll(): void {
-    for (const peer of this.#waiting.keys()) this.pump(peer);
+    for (const peer of [...this.#waiting.keys()]) this.pump(peer);
   }
 
   /** Under a limit, all peers share one queue. The next block goes to the peer with the lowest cost. */
@@ -212,41 +227,48 @@ export class Uploads<P extends UploadPeer> {
         this.#limitTimer = clock.setTimer(next.waitMs, () => this.#serveWithinLimits());
         return;
       }
-      this.#send(next.peer, 1);
+      // A peer pays for a large block by moving to the back, as in deficit round robin. Otherwise it would win more bytes.
+      if (stateOf(next.peer).extraBlocks-- > 0) this.#requeue(next.peer, nowMs);
+      else stateOf(next.peer).extraBlocks = this.#send(next.peer, 1) / BLOCK_LENGTH - 1;
     }
   }
 
   /**
    * A leech serves the peer that owes it least. A seed serves the piece that it has sent least, and finishes it
-   * first. The longest wait breaks ties. A larger block must wait longer, or it would win more bytes.
+   * first, but prefers peers with credit.
    */
-  #costOf(peer: P, sinceMs: number): number {
-    const { info, store } = this.#parts;
-    const { index, begin, length } = stateOf(peer).requests.oldest!;
-    const waitedMs = (sinceMs * BLOCK_LENGTH) / Math.max(BLOCK_LENGTH, length);
+  #costOf(peer: P, waitedMs: number): number {
+    const { info, store, neighbours } = this.#parts;
+    const { index, begin } = stateOf(peer).requests.oldest!;
     if (waitedMs > STARVED_MS) return -waitedMs;
     const debt = (peer.upload.meter.total - peer.download.meter.total) / info.pieceLength;
     const copies = Math.floor(this.#suggestions.sentBytes(index) / info.pieceLength);
+    const penalty = peer.unchokePriority > 0 ? 0 : NO_CREDIT_COPIES;
+    const forSeed = copies + penalty - (0.9 * begin) / info.pieceLength;
     // A debt of less than one piece is free, so that a newcomer gets something to trade.
-    const cost = store.have.isFull ? copies - (0.9 * begin) / info.pieceLength : debt < 1 ? 0 : debt;
-    return cost - waitedMs / 1e9;
+    // Neighbours cost extra, or an attacker would collect that piece with each of its identities.
+    return (store.have.isFull ? forSeed : debt < 1 ? 0 : debt) + neighbours(peer);
   }
 
-  #send(peer: P, count: number): void {
+  #requeue(peer: P, nowMs: number): void {
+    this.#waiting.delete(peer);
+    if (peer.upload.hasRequests) this.#waiting.set(peer, nowMs);
+  }
+
+  /** Sends up to `count` blocks, and returns their bytes. */
+  #send(peer: P, count: number): number {
     const { clock, info, limit, store } = this.#parts;
     const nowMs = clock.now();
     const state = stateOf(peer);
     const blocks = state.requests.take(count);
     const bytes = blocks.reduce((sum, block) => sum + block.length, 0);
-    if (store.have.isFull)
-      for (const { index, length } of blocks) this.#suggestions.sent(index, length, nowMs);
+    if (store.have.isFull) for (const block of blocks) this.#suggestions.sent(peer, block, nowMs);
     limit.spend(bytes, nowMs);
     state.limit?.spend(bytes, nowMs);
     this.meter.add(bytes, nowMs);
     state.blocksSent(bytes, nowMs);
     state.lastBlock = blocks.at(-1);
-    if (state.hasRequests) this.#waiting.set(peer, nowMs);
-    else this.#waiting.delete(peer);
+    this.#requeue(peer, nowMs);
     this.#parts.onSent(peer, bytes);
     peer.connection.tcp.sendBlocks(
       store.content,
@@ -256,6 +278,7 @@ export class Uploads<P extends UploadPeer> {
         length: block.length,
       })),
     );
+    return bytes;
   }
 
   close(): void {
