@@ -126,7 +126,7 @@ describe('small messages', () => {
     expect([link.passSmall(0, 1_000), link.passSmall(0, 500)]).toEqual([1, 1.5]);
   });
 
-  test('do not wait for bulk flows, and the total stays within the link rate', () => {
+  test('wait for one bulk turn, and the total stays within the link rate', () => {
     const clock = new Clock();
     const link = new Link(clock, 100_000);
     const flows = [new Bulk(16_384), new Bulk(16_384)];
@@ -139,7 +139,9 @@ describe('small messages', () => {
       smallBytes += 300;
     }
     const bulkBytes = flows[0]!.passedBytes + flows[1]!.passedBytes;
-    expect(maxDelayMs).toBeLessThan(10);
+    // A block takes 164 ms, and the small messages of the last turn add 30 %.
+    expect(maxDelayMs).toBeGreaterThan(164);
+    expect(maxDelayMs).toBeLessThan(2 * 164);
     expect((bulkBytes + smallBytes) / 6_000_000).toBeCloseTo(1, 2);
   });
 

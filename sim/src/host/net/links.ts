@@ -4,9 +4,9 @@
  * Bulk flows take turns of up to about 50 ms (deficit round robin, Shreedhar and Varghese 1995). The
  * simulation cost is proportional to the data moved, and starting or stopping a flow needs no recomputation.
  *
- * Small messages (single segments and datagrams) do not wait for a turn, because a real fair scheduler would
- * interleave them with bulk packets. They use the full rate on an idle link and half the rate on a busy one.
- * Their time is added to the next bulk turn, so the link stays within its rate.
+ * A small message (one segment or a datagram) waits for the bulk data that is on the link, but not for the flows that
+ * wait for their turn. It uses the full rate on an idle link and half the rate on a busy one. Its time is added to the
+ * next bulk turn, so the link stays within its rate.
  */
 import { type EventQueue, SimEvent } from '../event-queue.ts';
 
@@ -156,7 +156,7 @@ export class Link {
     const isBulkBusy = this.#first !== undefined || this.#freeAtMs > this.#clock.now();
     if (isBulkBusy) this.#smallDebtMs += costMs;
     this.#smallFreeAtMs = Math.max(this.#smallFreeAtMs, startMs) + (isBulkBusy ? 2 * costMs : costMs);
-    return this.#smallFreeAtMs;
+    return this.#smallFreeAtMs + Math.max(0, this.#freeAtMs - this.#clock.now());
   }
 
   // -------------------------------------------------------------- bulk

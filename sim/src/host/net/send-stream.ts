@@ -87,7 +87,7 @@ export class SendStream implements LinkFlow {
   #headSlice = 0;
   #headByte = 0;
   /** Queued bytes that are not waiting for a disk read. */
-  #readyBytes = 0;
+  readyBytes = 0;
   #firstUnacked: Chunk | undefined;
   #lastUnacked: Chunk | undefined;
   /** Next chunk to retransmit. All later chunks are retransmitted too. */
@@ -108,7 +108,7 @@ export class SendStream implements LinkFlow {
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.queuedBytes += bytes.length;
-    this.#readyBytes += bytes.length;
+    this.readyBytes += bytes.length;
     this.#enqueue(bytes);
   }
 
@@ -121,7 +121,7 @@ export class SendStream implements LinkFlow {
   /** Supplies a run's data after the disk has read it. Takes ownership of the array. */
   fillRun(run: BlockRun, slices: Slice[]): void {
     run.slices = slices;
-    this.#readyBytes += run.lengthBytes;
+    this.readyBytes += run.lengthBytes;
     this.pump();
   }
 
@@ -189,7 +189,7 @@ export class SendStream implements LinkFlow {
 
   /** Whether the ready data fits into one segment, which need not wait for a turn. */
   get #isSmall(): boolean {
-    return this.#resend === undefined && !this.turns.isWaiting && this.#readyBytes <= SEGMENT_BYTES;
+    return this.#resend === undefined && !this.turns.isWaiting && this.readyBytes <= SEGMENT_BYTES;
   }
 
   #sendSmall(uplink: Link): void {
@@ -208,7 +208,7 @@ export class SendStream implements LinkFlow {
     if (last.hasArrived || last.isEnd || this.turns.isWaiting || !this.#isHeadReady) return;
     const { chunkBytes } = this.#path;
     const maxBytes = uplink.isUnlimited && chunkBytes === uplink.turnBytes ? chunkBytes : SEGMENT_BYTES;
-    if (last.lengthBytes + Math.min(this.#readyBytes, SEGMENT_BYTES) > maxBytes) return;
+    if (last.lengthBytes + Math.min(this.readyBytes, SEGMENT_BYTES) > maxBytes) return;
     const room = Math.min(this.#sendableBytes, maxBytes - last.lengthBytes);
     if (room <= 0) return;
     const before = last.lengthBytes;
@@ -283,7 +283,7 @@ export class SendStream implements LinkFlow {
     chunk.lengthBytes += moved;
     this.sentBytes += moved;
     this.queuedBytes -= moved;
-    this.#readyBytes -= moved;
+    this.readyBytes -= moved;
   }
 
   #headOfQueue(): Slice {
@@ -354,7 +354,7 @@ export class SendStream implements LinkFlow {
    */
   get #sendableBytes(): number {
     const bytes = this.window.bytes - this.flightBytes;
-    if (bytes < SEGMENT_BYTES && bytes < this.#readyBytes) return 0;
+    if (bytes < SEGMENT_BYTES && bytes < this.readyBytes) return 0;
     return Math.min(bytes, this.#windowEnd - this.sentBytes);
   }
 

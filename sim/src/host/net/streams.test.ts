@@ -198,7 +198,7 @@ describe('fairness', () => {
     expect(fast.far.bytes / 27e6 / PAYLOAD_SHARE).toBeCloseTo(1, 1);
   });
 
-  test('small messages do not wait for bulk data on other connections', async () => {
+  test('small messages wait behind the bulk data of one other connection', async () => {
     const { world, connect } = await worldOf({ latencyMs: 20 }, [
       { upBytesPerSecond: 250_000 },
       {},
@@ -218,8 +218,18 @@ describe('fairness', () => {
       maxMs = Math.max(maxMs, small.far.lastMs - sentMs);
       await world.run({ untilMs: world.nowMs + 37 });
     }
-    // Allow the latency plus one 6 ms packet from each of the four bulk flows.
-    expect(maxMs).toBeLessThan(20 + 4 * 6);
+    // The latency is 20 ms, and a turn takes 50 ms.
+    expect(maxMs).toBeGreaterThan(20 + 40);
+    expect(maxMs).toBeLessThan(20 + 60);
+  });
+
+  test('the send buffer hides 64 KiB from the sender', async () => {
+    const { connect } = await worldOf({ latencyMs: 20 }, [{ upBytesPerSecond: 1_000 }, {}]);
+    const { connection } = (await connect(0, 1)).near;
+    connection.send(new Uint8Array(60_000));
+    expect(connection.queuedBytes).toBe(0);
+    connection.send(new Uint8Array(60_000));
+    expect(connection.queuedBytes).toBeGreaterThan(120_000 - 65_536 - 3_000);
   });
 });
 

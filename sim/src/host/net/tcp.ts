@@ -31,6 +31,7 @@ export interface TcpEnds {
 }
 
 const HIGH_WATER_BYTES = 2 ** 20;
+const MIN_SEND_BUFFER_BYTES = 64 * 1024;
 
 export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner {
   readonly local: Address;
@@ -48,6 +49,8 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   #isDiscarded = false;
   #isEndReported = false;
   #wasAboveHighWater = false;
+  /** The unsent bytes that the kernel accepts. As in Linux, it grows with the congestion window and never shrinks. */
+  #sendBufferBytes = MIN_SEND_BUFFER_BYTES;
   #isInputHeld = false;
   /** Whether a delivery is already queued for when the paused process resumes. */
   #isDeliveryHeld = false;
@@ -65,8 +68,10 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
 
   // -------------------------------------------------------------- TcpConnection
 
+  /** A process cannot see the bytes in the kernel's send buffer. */
   get queuedBytes(): number {
-    return this.#sender.queuedBytes;
+    const { isOpen, queuedBytes, readyBytes } = this.#sender;
+    return isOpen ? queuedBytes - Math.min(readyBytes, this.#sendBufferBytes) : queuedBytes;
   }
 
   get highWaterBytes(): number {
@@ -89,7 +94,10 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     content.readBlocks(blocks, (outcome) => {
       if (this.#phase === 'closed') return;
       if ('error' in outcome) this.#failRead(outcome.error);
-      else this.#sender.fillRun(run, slicesOf(blocks, outcome.value));
+      else {
+        this.#sender.fillRun(run, slicesOf(blocks, outcome.value));
+        this.onSent();
+      }
     });
     this.#pump();
   }
@@ -171,7 +179,8 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   }
 
   onSent(): void {
-    if (this.#wasAboveHighWater && this.#sender.queuedBytes < HIGH_WATER_BYTES / 2) {
+    this.#sendBufferBytes = Math.max(this.#sendBufferBytes, this.#sender.window.bytes);
+    if (this.#wasAboveHighWater && this.queuedBytes < HIGH_WATER_BYTES / 2) {
       this.#wasAboveHighWater = false;
       this.#components.process.later(0, () => {
         if (this.#phase === 'open') this.#enter(() => this.#handler?.onDrain?.());
@@ -303,9 +312,8 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   }
 
   #pump(): void {
-    const sender = this.#sender;
-    sender.pump();
-    if (sender.queuedBytes > HIGH_WATER_BYTES) this.#wasAboveHighWater = true;
+    this.#sender.pump();
+    if (this.queuedBytes > HIGH_WATER_BYTES) this.#wasAboveHighWater = true;
   }
 
   // -------------------------------------------------------------- closing
