@@ -139,7 +139,9 @@ export class Audit {
     } else if (nowMs - watched.heardAtMs > this.#silenceMs) {
       this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
       const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs) + SLACK_MS;
-      if (nowMs - watched.heardAtMs > patienceMs) this.flag(this.#nodeDoubt);
+      // Packet loss can delay reports for any length of time. The run then waits for the next one.
+      const isLossy = (this.#plan.network?.lossRate ?? 0) > 0;
+      if (nowMs - watched.heardAtMs > patienceMs && !isLossy) this.flag(this.#nodeDoubt);
     }
   }
 
