@@ -25,6 +25,9 @@ export function concludeStudy(output: Output, folder: StudyFolder, runs: readonl
     ...studySummaryLines(summary),
     ...(['failed', 'inconclusive', 'missing'] as const).flatMap((kind) => listRuns(kind, by[kind] ?? [])),
     ...(hasGaps ? [`To complete the study, run: skep run ${path}`] : []),
+    ...(by.inconclusive
+      ? ['That uses saved copies. If you change a file, run the scenario again instead.']
+      : []),
     isWhole ? verdict : `This part, ${runs.length} of ${study.runs.length} runs: ${verdict}`,
     `  table         ${join(path, studyFiles.table)}`,
     `  report        ${report}`,

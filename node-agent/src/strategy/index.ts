@@ -14,7 +14,7 @@ import {
 } from '@skep/p2p-core';
 import type { Random } from '@skep/p2p-core/host';
 import type { ReputationPolicy } from '@skep/p2p-core/reputation';
-import { checkPiece, checkPlan, checkRating, demand, show } from './results.ts';
+import { checkPiece, checkPlan, checkRating, demand, guard, show } from './results.ts';
 import { compile, describeError, evaluate, isTimeout, withTimeLimit } from './sandbox.ts';
 
 export { syntaxErrorIn } from './sandbox.ts';
@@ -109,16 +109,19 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
       const candidates = choice.candidates();
       // The engine often asks when there is no choice, and each call of the strategy is slow.
       if (candidates.length === 0) return undefined;
-      const answer = attempt('pickPiece', () => checkPiece(ask('pickPiece', choice), candidates));
+      const answer = attempt('pickPiece', () => checkPiece(ask('pickPiece', guard(choice)), candidates));
       return answer ? answer.value : defaults.pickPiece(choice);
     };
-    // The strategy gets a copy of the list, so that it can sort or empty it.
-    const choosePeers: Decisions['choosePeers'] = (round) =>
-      attempt('choosePeers', () =>
-        checkPlan(ask('choosePeers', { ...round, peers: [...round.peers] }), round),
-      )?.value ?? defaults.choosePeers(round);
-    const rate: Decisions['rate'] = (...args) =>
-      attempt('rate', () => checkRating(ask('rate', ...args)))?.value ?? defaults.rate(...args);
+    const choosePeers: Decisions['choosePeers'] = (round) => {
+      // The strategy gets a copy of the list, so that it can sort or empty it.
+      const [peers, optimistic] = [round.peers.map(guard), round.optimistic && guard(round.optimistic)];
+      const view = guard({ ...round, peers, optimistic });
+      const answer = attempt('choosePeers', () => checkPlan(ask('choosePeers', view), round));
+      return answer?.value ?? defaults.choosePeers(round);
+    };
+    const rate: Decisions['rate'] = (peer, evidence) =>
+      attempt('rate', () => checkRating(ask('rate', peer, guard(evidence))))?.value ??
+      defaults.rate(peer, evidence);
     const onReport: Decisions['onReport'] = (...args) =>
       void attempt('onReport', () => ask('onReport', ...args));
 

@@ -1,5 +1,5 @@
-/** Checks what a strategy returns, because the engine trusts its policies. Each check returns a safe copy. */
-import type { ChokeRound, UploadPlan } from '@skep/p2p-core';
+/** Checks what a strategy reads and returns, because the engine trusts its policies. Each check returns a safe copy. */
+import type { ChokePeer, ChokeRound, UploadPlan } from '@skep/p2p-core';
 import type { Rating } from '@skep/p2p-core/reputation';
 
 /** Throws an error with this message unless the rule holds. */
@@ -12,6 +12,28 @@ export function show(value: unknown): string {
   return typeof value === 'object' ? String(JSON.stringify(value)) : String(value);
 }
 
+const guards = new WeakMap<object, object>();
+
+/**
+ * Returns a read-only view that throws for an unknown field, always the same one for an object. Nothing checks a
+ * strategy's types, so a misspelled field would otherwise give wrong results that look right.
+ */
+export function guard<T extends object>(value: T): T {
+  const view =
+    guards.get(value) ??
+    new Proxy(value, {
+      get(target, key) {
+        if (typeof key === 'symbol' || key in target || key === 'toJSON') return Reflect.get(target, key);
+        throw new Error(`There is no field ${key}. Use one of: ${Object.keys(target).join(', ')}.`);
+      },
+      set(_, key) {
+        throw new Error(`Cannot set ${String(key)}. Keep your own data in a variable or a Map.`);
+      },
+    });
+  guards.set(value, view);
+  return view as T;
+}
+
 export function checkPiece(index: number | undefined, candidates: readonly number[]): number | undefined {
   if (index === undefined || candidates.includes(index)) return index;
   throw new Error(
@@ -19,9 +41,13 @@ export function checkPiece(index: number | undefined, candidates: readonly numbe
   );
 }
 
+/** The plan names the guarded views of the round's peers. The copy names the peers. */
 export function checkPlan(plan: UploadPlan, round: ChokeRound): UploadPlan {
   demand(Array.isArray(plan?.queue), 'choosePeers returned no queue. Return { queue: [...] }.');
-  const [queue, slots, peers] = [[...plan.queue], plan.slots, new Set(round.peers)];
+  const unknown = Object.keys(plan).find((key) => !['queue', 'slots', 'limits'].includes(key));
+  demand(unknown === undefined, `choosePeers returned ${unknown}. Return only queue, slots and limits.`);
+  const [queue, slots] = [[...plan.queue], plan.slots];
+  const peers = new Map(round.peers.map((peer) => [guard(peer), peer]));
   demand(
     queue.every((peer) => peers.has(peer)) && new Set(queue).size === queue.length,
     'choosePeers returned an invalid queue. List only objects from round.peers, each at most once.',
@@ -33,10 +59,12 @@ export function checkPlan(plan: UploadPlan, round: ChokeRound): UploadPlan {
   const advice =
     'choosePeers returned invalid limits. Return a Map from objects of round.peers to rates above 0.';
   demand(plan.limits === undefined || Symbol.iterator in Object(plan.limits), advice);
-  const limits = plan.limits && new Map(plan.limits);
-  for (const [peer, rate] of limits ?? [])
+  const limits = new Map<ChokePeer, number>();
+  for (const [peer, rate] of plan.limits ?? []) {
     demand(peers.has(peer) && typeof rate === 'number' && rate > 0, advice);
-  return { queue, slots, limits };
+    limits.set(peers.get(peer)!, rate);
+  }
+  return { queue: queue.map((peer) => peers.get(peer)!), slots, limits };
 }
 
 export function checkRating(rating: Rating): Rating {

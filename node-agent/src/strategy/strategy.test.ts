@@ -14,7 +14,7 @@ const choice = {
   suggested: () => [],
   rarest: () => 4,
 } as unknown as PieceChoice;
-const round = { peers: [], slots: 4, random: () => 0.5 } as unknown as ChokeRound;
+const round = { peers: [{ downloadRate: 1 }], slots: 4, random: () => 0.5 } as unknown as ChokeRound;
 const evidence = { accountOf: () => ({ received: 7, sent: 0 }) } as unknown as Evidence;
 const returning = (decisions: string) => `export default ({ record }) => ({\n${decisions}\n});`;
 
@@ -52,6 +52,12 @@ it.each([
   [returning('choosePeers: () => ({ queue: [{}] })'), 'invalid queue'],
   [returning('choosePeers: () => ({ queue: [], slots: 1.5 })'), '1.5 slots'],
   [returning('choosePeers: () => ({ queue: [], limits: {} })'), 'invalid limits'],
+  [returning('choosePeers: () => ({ queue: [], slot: 2 })'), 'returned slot.'],
+  [
+    returning('choosePeers: ({ peers }) => peers[0].downloadrate'),
+    './a.ts:2: There is no field downloadrate',
+  ],
+  [returning('choosePeers({ peers }) { peers[0].downloadRate = 2 }'), './a.ts:2: Cannot set downloadRate'],
   [returning('rate: () => ({ direct: NaN, witnesses: [] })'), 'invalid rating'],
   [returning('pickPeice() {}'), 'never calls pickPeice'],
   ['export const other = 1;', 'export default'],

@@ -48,7 +48,8 @@ export default function ({ param, record, defaults }) {
   expect(record.metrics['mine.setups']).toBe(2);
   // A peer can send a block before its first round.
   expect(record.metrics.mineUpload).toBeLessThanOrEqual(16_384);
-  expect(record.metrics.mineDownload).toBeGreaterThan(4_000);
+  // The seeder needs 4 s for one copy, less the burst that its limit allows.
+  expect(record.metrics.mineDownload).toBeGreaterThan(3_000);
   expect(events.find(({ kind }) => kind === 'strategy-log')?.data).toEqual({ message: 'hello {"setups":2}' });
   expect((await run(source, { timeline })).record).toEqual(record);
 });
@@ -59,7 +60,7 @@ it('ends the run at an exception, and names the group, the file and the line', a
 });`);
   expect(record.verdict).toBe('inconclusive');
   expect(record.problem).toMatch(
-    /^The strategy of mine failed on peer-\d\. mine\.ts:2: choice\.missing is not/,
+    /^The strategy of mine failed on peer-\d\. mine\.ts:2: There is no field missing/,
   );
   expect(record.durationMs).toBeLessThan(10_000);
 });
