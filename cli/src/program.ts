@@ -29,7 +29,6 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   'Experiments:': {
     run: async () => (await import('./commands/study/run.ts')).runCommand,
     new: async () => (await import('./commands/study/new.ts')).newCommand,
-    scenario: async () => (await import('./commands/study/scenario.ts')).scenarioCommand,
     study: async () => (await import('./commands/study/study.ts')).studyCommand,
   },
   'BitTorrent, without a cluster:': {

@@ -48,6 +48,6 @@ it('names the line of an exception on processes', async () => {
 
 it('accepts the examples', async () => {
   const files = globSync(join(import.meta.dirname, '../../examples/*/scenario.yaml'));
-  const { code, stdout } = await skep('scenario', 'check', ...files);
+  const { code, stdout } = await skep('study', 'check', ...files);
   expect(code, stdout).toBe(0);
 });

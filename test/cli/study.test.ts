@@ -37,10 +37,10 @@ it('--dry-run plans the runs of a shard and writes nothing', async () => {
   expect(readdirSync(root)).toEqual(['study.yaml']);
 });
 
-it('scenario check lists the mistakes of all files, one per line', async () => {
+it('study check lists the mistakes of all files, one per line', async () => {
   const { file, at, skep } = studyBench('runners: [moon]\nvary: { cluster.grace: [2s, 1ms] }');
   writeFileSync(at('binary'), Uint8Array.of(0xff));
-  const { code, stdout } = await skep('scenario', 'check', at('none'), file, at('binary'));
+  const { code, stdout } = await skep('study', 'check', at('none'), file, at('binary'));
   const lines = [
     /none: /,
     /yaml:5: runners\[0\]: Unknown runner/,
@@ -53,7 +53,7 @@ it('scenario check lists the mistakes of all files, one per line', async () => {
 
 it('the shipped scenarios are valid, have the name of their file, and point editors to the schema', async () => {
   const files = globSync(join(import.meta.dirname, '../../scenarios/*.yaml'));
-  expect(await studyBench().skep('scenario', 'check', ...files)).toMatchObject({ code: 0 });
+  expect(await studyBench().skep('study', 'check', ...files)).toMatchObject({ code: 0 });
   for (const file of files) {
     const text = readFileSync(file, 'utf8');
     expect(parse(text)).toMatchObject({ name: basename(file, '.yaml'), description: expect.any(String) });

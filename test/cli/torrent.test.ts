@@ -76,7 +76,7 @@ describe('invalid arguments', () => {
     [['fault', '{kind: flood, nodes: [peer-1]}'], /Invalid fault. kind:/],
     [['fault', '{kind: pause, nodes: [peer-1]}'], /for: This field is required/],
     [['fault', '{kind: pause, nodes: leader, forMs: 5}'], /write for, and add the unit/],
-    [['kill', 'leeches'], /seeder, leech, leader/],
+    [['kill', 'all leeches'], /seeder, leech, leader/],
     [['fault', '{kind: [}'], /neither YAML nor JSON/],
     [['fault', 'cancel', 'x'], /whole number from 1/],
     [['nodes', 'add', '--role', 'queen'], /Allowed choices are bootstrap, index, peer/],

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import type { Perform } from '../../context.ts';
+import { checkCommand, schemaCommand } from './check.ts';
 import { compareCommand } from './compare.ts';
 import { diffCommand } from './diff.ts';
 import { fidelityCommand } from './fidelity.ts';
@@ -8,7 +9,9 @@ import { reportCommand } from './report.ts';
 
 export function studyCommand(perform: Perform): Command {
   return new Command('study')
-    .description('Report, compare and merge the results of runs')
+    .description('Check scenario files, and report, compare and merge the results of runs')
+    .addCommand(checkCommand(perform))
+    .addCommand(schemaCommand(perform))
     .addCommand(reportCommand(perform))
     .addCommand(compareCommand(perform))
     .addCommand(mergeCommand(perform))

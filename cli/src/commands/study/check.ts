@@ -9,9 +9,9 @@ import { planFile, runnerIssues } from '../../run/scenario-file.ts';
 import { chosenRunner, type RunnerFlags, runnersFor } from '../../runners/registry.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 
-export function scenarioCommand(perform: Perform): Command {
+export function checkCommand(perform: Perform): Command {
   const runners = runnersFor('run').map(({ name }) => name);
-  const check = new Command('check')
+  return new Command('check')
     .description('List the mistakes in scenarios and all their variants, with file, line and field')
     .argument('<files...>', 'scenarios (YAML files)')
     .addOption(new Option('--runner <name>', 'also check that this runner can run them').choices(runners))
@@ -31,7 +31,10 @@ export function scenarioCommand(perform: Perform): Command {
         return ok ? exitCodes.ok : exitCodes.failed;
       }),
     );
-  const schema = new Command('schema')
+}
+
+export function schemaCommand(perform: Perform): Command {
+  return new Command('schema')
     .description('Print the JSON Schema of scenario files, for editors')
     .action(() =>
       perform({}, async ({ output }) => {
@@ -39,7 +42,6 @@ export function scenarioCommand(perform: Perform): Command {
         return exitCodes.ok;
       }),
     );
-  return new Command('scenario').description('Check scenario files').addCommand(check).addCommand(schema);
 }
 
 async function checkFile(context: Context, file: string, flags: RunnerFlags): Promise<readonly Mistake[]> {
