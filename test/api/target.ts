@@ -135,7 +135,9 @@ async function withRealValues(
   const text = Buffer.from(await request.arrayBuffer())
     .toString('latin1')
     .replace(the.secret, route?.name === 'join' ? agent.join.joinSecret! : signInCode)
-    .replace(examples.join.body.tokenSha256, agent.join.tokenSha256!);
+    .replace(examples.join.body.tokenSha256, agent.join.tokenSha256!)
+    // The fixture already has the example's cluster.
+    .replace(`"${the.spec.name}"`, (name) => (route?.name === 'createCluster' ? '"wasps"' : name));
   return new Request(url, {
     method: request.method,
     headers,
