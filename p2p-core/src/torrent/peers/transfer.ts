@@ -203,7 +203,6 @@ export class Transfer {
     return {
       limit: this.#parts.uploadLimit.rateBytesPerSecond,
       measured: this.uploads.meter.bytesPerSecond(nowMs),
-      pieceBytes: this.info.pieceLength,
       isSeeding: this.picker.isComplete,
       hasSentCopy: this.store.have.isFull && this.uploads.meter.total >= this.info.length,
     };

@@ -56,7 +56,7 @@ export interface UploadPlan {
 }
 
 export interface ChokePolicy {
-  /** Called for each torrent every 3 s, or every 3 to 10 s if the node has no upload limit. */
+  /** Called for each torrent every 3 s, or every 10 s if the node has no upload limit. */
   choosePeers(round: ChokeRound): UploadPlan;
 }
 

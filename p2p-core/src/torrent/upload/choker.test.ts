@@ -5,7 +5,7 @@ import { Choker, slotsFor } from './choker.ts';
 
 const ROUND_MS = 3_000;
 /** This limit gives two regular slots and the optimistic one. */
-const load = { limit: 1_000, measured: 0, pieceBytes: 262_144, isSeeding: false, hasSentCopy: false };
+const load = { limit: 1_000, measured: 0, isSeeding: false, hasSentCopy: false };
 
 /** Peers `x.1` and `x.2` are in subnet `x`. */
 function peer(name: string, more: Partial<ChokePeer> & { isInterested?: boolean } = {}) {

@@ -6,8 +6,8 @@ import type { Random } from '../../host/host.ts';
 import { alternateSubnets, byPoints, type ChokePeer, type ChokePolicy } from './choke-policy.ts';
 
 const ROUND_MS = 3_000;
-const MAX_ROUND_MS = 10_000;
-const MIN_SLOT_BYTES = 64 * 1024;
+/** Without a limit, the blocks of choked peers still wait in the sockets, so a change of slots costs more. */
+const UNLIMITED_ROUND_MS = 10_000;
 const OPTIMISTIC_MS = 30_000;
 const NEWCOMER_MS = 60_000;
 const MAX_SLOTS = 50;
@@ -42,7 +42,6 @@ export interface UploadLoad {
   /** Infinity means unlimited. */
   readonly limit: number;
   readonly measured: number;
-  readonly pieceBytes: number;
   readonly isSeeding: boolean;
   /** Whether we have all pieces, and have sent as many bytes as they hold. */
   readonly hasSentCopy: boolean;
@@ -122,10 +121,7 @@ export class Choker<P extends ChokerPeer> {
   /** Call this every second. It lets the slots follow a rising rate, and returns whether a round is due. */
   tick(load: UploadLoad, nowMs: number): boolean {
     this.#usualSlots = Math.max(this.#usualSlots, slotsFor(load));
-    // Without a limit, the blocks of choked peers still wait in the sockets, so a slow link needs longer rounds.
-    const pieceMs = (1_000 * Math.max(MIN_SLOT_BYTES, load.pieceBytes) * this.#usualSlots) / load.measured;
-    const lengthMs = load.limit === Infinity ? Math.min(MAX_ROUND_MS, pieceMs) : 0;
-    return nowMs - this.#roundMs >= Math.max(ROUND_MS, lengthMs);
+    return nowMs - this.#roundMs >= (load.limit === Infinity ? UNLIMITED_ROUND_MS : ROUND_MS);
   }
 
   /** Asks the policy for a new queue, and reassigns the slots. */

@@ -30,8 +30,8 @@ export class UploadState implements UploadView {
   isHeldBack = false;
   /** The size of the last block in usual blocks, minus one. */
   extraBlocks = 0;
-  /** The last blocks went out without a limit, so they may still wait unseen in the kernel's send buffer. */
-  isDraining = false;
+  /** How long the last blocks may wait unseen in the kernel's send buffer. */
+  drainMs = 0;
   lastAskedPiece = -1;
   lastBlock: Block | undefined;
   /** The piece that the peer may finish while it is choked, and the bytes that it may still ask for. */
@@ -58,7 +58,7 @@ export class UploadState implements UploadView {
 
   unchoke(nowMs: number): void {
     this.amChoking = false;
-    this.isDraining = false;
+    this.drainMs = 0;
     this.#servedMs = nowMs;
   }
 
@@ -87,6 +87,7 @@ export class UploadState implements UploadView {
     if (this.amChoking && !hasQueued) return false;
     const asksNothing = !hasQueued && (!this.hasRequests || this.isHeldBack);
     if (!asksNothing) return nowMs - this.#readMs > READ_IDLE_MS;
-    return nowMs - this.#servedMs > (this.isDraining && !this.isHeldBack ? READ_IDLE_MS : REQUEST_IDLE_MS);
+    const drainMs = this.isHeldBack ? 0 : Math.min(READ_IDLE_MS, this.drainMs);
+    return nowMs - this.#servedMs > Math.max(REQUEST_IDLE_MS, drainMs);
   }
 }

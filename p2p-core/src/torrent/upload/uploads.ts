@@ -17,6 +17,8 @@ import type { UploadState, UploadView } from './upload-state.ts';
 /** Max number of queued requests per peer, announced as `reqq`. */
 export const MAX_QUEUED_REQUESTS = 2048;
 const BATCH_BLOCKS = 64;
+/** What the kernel's send buffers typically hold together on a slow link. */
+const BUFFERED_BYTES = 16 * BLOCK_LENGTH;
 /** Suggestions cover a short request pipeline and `SUGGEST_AHEAD_S` of upload. A leech without any picks at random. */
 const MIN_SUGGESTIONS = 3;
 const MIN_SUGGESTED_BYTES = 8 * BLOCK_LENGTH;
@@ -198,7 +200,7 @@ export class Uploads<P extends UploadPeer> {
           this.#parts.clock.now() - this.#waiting.get(peer)! < STARVED_MS;
         if (state.isHeldBack) break;
         this.#send(peer, BATCH_BLOCKS);
-        state.isDraining = true;
+        state.drainMs = (1_000 * BUFFERED_BYTES) / this.meter.bytesPerSecond(this.#parts.clock.now());
       }
   }
 
