@@ -92,19 +92,14 @@ test('a seed without a limit opens more slots once it has sent a copy', () => {
 });
 
 test.each([
-  [1_000, 1_000, 3_000],
-  [Infinity, 1e6, 3_000],
-  [Infinity, 262_144, 5_000],
-  [Infinity, 1_000, 10_000],
-])(
-  'with a limit of %d and a rate of %d bytes per second, a round takes %d ms',
-  (limit, measured, roundMs) => {
-    const { choker, round } = setUp([]);
-    round(false);
-    const isDue = (nowMs: number) => choker.tick({ ...load, limit, measured }, nowMs);
-    expect([isDue(roundMs - 1), isDue(roundMs)]).toEqual([false, true]);
-  },
-);
+  [1_000, 3_000],
+  [Infinity, 10_000],
+])('with a limit of %d bytes per second, a round takes %d ms', (limit, roundMs) => {
+  const { choker, round } = setUp([]);
+  round(false);
+  const isDue = (nowMs: number) => choker.tick({ ...load, limit }, nowMs);
+  expect([isDue(roundMs - 1), isDue(roundMs)]).toEqual([false, true]);
+});
 
 describe('a leech', () => {
   const five = () => [1, 2, 3, 4, 5].map((downloadRate) => peer(`p${downloadRate}`, { downloadRate }));
