@@ -7,10 +7,9 @@ description: >
   Skep has no home advantage. The download is short, so a client that starts slowly loses much.
   Transmission, for example, reviews its peers only every ten seconds.
 
-  Result: Alone, qBittorrent is fastest (21.5 s), and Skep is fourth of five (27 s). In the mixed swarm, all
-  medians lie within 3 s, and Skep and libtorrent upload most. Each client reports its own upload, which can
-  include blocks that are still queued. The study took 33 minutes on two cores. Other work ran on them at a
-  lower priority, so treat small differences with care.
+  Result: Alone, Skep has the lowest median (19.6 s), and qBittorrent is second (21.5 s). In the mixed swarm,
+  Transmission needs 27 s and the others about 23 s. Skep and libtorrent upload most. Each client reports its
+  own upload, which can include blocks that are still queued. The study takes 32 minutes on two cores.
 
 # The image must contain the clients. See docs/how-to/compare-clients.md.
 runners: [docker]
