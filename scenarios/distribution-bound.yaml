@@ -6,9 +6,8 @@ description: >
   counts only payload. The first variant limits the payload rate. The second limits the links, which also
   carry headers and protocol messages.
 
-  Result: The last leech takes 1.03 times the bound with the payload limit, and 1.12 times with the link
-  limit. Smaller files do worse, because the start and the duplicate blocks weigh more. On 2 Mbit/s links,
-  trial runs with 500 pieces of 64, 32 and 16 KiB took 1.14, 1.16 and 1.22 times the bound.
+  Result: The last leech takes 1.01 times the bound with the payload limit, and 1.11 times with the link
+  limit. Smaller files do worse, because the start and the duplicate blocks weigh more.
 
 vary:
   - { name: payload-limit, set: { cluster.upload: 4 Mbit/s, network.links: {} } }
