@@ -12,6 +12,7 @@ const projects = {
     testsIn('test/dashboard,test/engine,test/fuzz,test/packages,test/server'),
   ],
   interop: ['test/interop/**/*.test.ts'],
+  kubernetes: ['test/kubernetes/*.test.ts'],
   simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
 };
 
@@ -31,7 +32,12 @@ export default defineConfig({
       ...Object.entries(projects).map(([name, include], index) => ({
         extends: true as const,
         // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
-        test: { name, include, maxWorkers: 2, sequence: { groupOrder: index + 1 } },
+        test: {
+          name,
+          include,
+          maxWorkers: name === 'kubernetes' ? 1 : 2,
+          sequence: { groupOrder: index + 1 },
+        },
       })),
     ],
     exclude: notSources,

@@ -37,7 +37,8 @@ export async function buildCommand(folder: string): Promise<void> {
     build(folder, { ...serverPrograms, ...commandPrograms }),
     writePlayground(join(folder, 'playground')),
   ]);
-  cpSync(join(root, 'scenarios'), join(folder, 'scenarios'), { recursive: true });
+  for (const name of ['scenarios', 'charts'])
+    cpSync(join(root, name), join(folder, name), { recursive: true });
   // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();
 }

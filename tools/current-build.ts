@@ -32,7 +32,7 @@ const recordFile = join(dist, 'bundle.json');
 const sourcePatterns = [
   '*/{src,app,worker}/**',
   '*/package.json',
-  'scenarios/**',
+  '{scenarios,charts}/**',
   relative(root, join(import.meta.dirname, 'build.ts')),
   'node_modules/.package-lock.json',
 ];

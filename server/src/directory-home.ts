@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { serverIdentity } from '@skep/control-api/certificate';
 import { SqliteStore } from '@skep/control-api/stores/sqlite';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -13,8 +14,8 @@ import type { Home } from './home.ts';
 
 const SECRET_BYTES = 32;
 
-/** Throws `StoreError` if another control API is using the directory. */
-export function openDirectory(host: Host, env: Environment): Home {
+/** Rejects with `StoreError` if another control API is using the directory. */
+export async function openDirectory(host: Host, env: Environment): Promise<Home> {
   const directory = stateDirectoryIn(env);
   const store = new SqliteStore(join(directory, 'control-api.sqlite'));
   // Record the owner only after opening the store, which takes an exclusive lock.
@@ -22,8 +23,11 @@ export function openDirectory(host: Host, env: Environment): Home {
   const adminTokenFile = env.SKEP_ADMIN_TOKEN_FILE ?? join(directory, 'admin-token');
   const viewerTokenFile = join(directory, 'viewer-token');
   const portFile = join(directory, 'port');
+  const name = env.SKEP_NAME;
+  const tlsSeed = () => Buffer.from(secretFile(host, join(directory, 'tls-seed')), 'hex');
   return {
     store,
+    ...(name && { tls: { name, identity: await serverIdentity(tlsSeed(), name) } }),
     adminToken: secretFile(host, adminTokenFile),
     viewerToken: secretFile(host, viewerTokenFile),
     masterSecret: Buffer.from(secretFile(host, join(directory, 'master-secret')), 'hex'),

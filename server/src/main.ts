@@ -14,6 +14,7 @@
  * Network:
  * - SKEP_LISTEN: listen address. Port 0 picks a free port and reuses it after a restart. Default:
  *   127.0.0.1:7700.
+ * - SKEP_NAME: the DNS name of the control API. With it, SKEP_LISTEN serves TLS.
  * - SKEP_LOCAL_LISTEN: additional loopback address without TLS, for operators and health checks.
  * - SKEP_PUBLIC_URL: the URL that agents use, if it differs from SKEP_LISTEN. Without it, the Docker runner
  *   also listens at the gateway of each cluster's network.
