@@ -4,6 +4,7 @@
  *
  * Environment:
  * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
+ * - SKEP_ADDRESS: the machine's IP address, if that file has no listen host.
  * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.
  *
  * Exit codes:
@@ -51,8 +52,12 @@ async function claim(files: Files, configPath: string): Promise<void> {
 }
 
 function readConfig(path: string): AgentConfig {
-  const parsed = AgentConfig.safeParse(JSON.parse(readFileSync(path, 'utf8')));
+  const written = JSON.parse(readFileSync(path, 'utf8'));
+  const listen = { host: process.env.SKEP_ADDRESS, ...written?.listen };
+  const parsed = AgentConfig.safeParse({ ...written, listen });
   if (parsed.success) return parsed.data;
+  if (written?.listen && !listen.host)
+    throw new Error(`${path} has no listen host. Set SKEP_ADDRESS to the machine's IP address.`);
   const [issue] = parsed.error.issues;
   throw new Error(`${path} is not a valid agent configuration: ${issue?.path.join('.')}: ${issue?.message}`);
 }

@@ -54,7 +54,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       expect(nodes.filter(({ state }) => state !== 'serving')).toEqual([]);
       const zones = new Set(nodes.map((node) => cluster.instanceOf(node)?.subnet.zone));
       expect(zones.size).toBe(2);
-      for (const node of nodes) expect(cluster.instanceOf(node)?.address).toBe(node.address.host);
+      for (const node of nodes) expect(cluster.instanceOf(node)?.address).toBe(node.address!.host);
     },
     STEP_MS,
   );
@@ -251,9 +251,9 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
 
   async function lookUpThrough({ address }: NodeView): Promise<void> {
     const peers = (await cluster.nodes()).filter(({ role }) => role === 'peer');
-    const expected = new Set(peers.map((peer) => peer.address.host));
+    const expected = new Set(peers.map((peer) => peer.address!.host));
     const local = { host: deployment.account.gateway, port: 0 };
-    const dht = await createDht({ host }, { local, bootstrap: [address], readOnly: true });
+    const dht = await createDht({ host }, { local, bootstrap: [address!], readOnly: true });
     try {
       const found = new Promise<void>((resolve) => {
         const again = { wantedPeers: 1, firstDelayMs: 50, maxDelayMs: 500 };

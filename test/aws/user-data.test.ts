@@ -6,6 +6,7 @@ import {
   type LaunchRequest,
   MemoryStore,
   type SlotAddresses,
+  withSlotHost,
 } from '@skep/control-api';
 import { MemoryLauncher } from '@skep/control-api/testing';
 import { renderNodeUserData } from '@skep/lambdas/user-data';
@@ -87,7 +88,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       () => launcher.launched() !== undefined,
       () => 'nothing was launched',
     );
-    const { config } = launcher.launched()!;
+    const config = withSlotHost(launcher.launched()!.config);
     node = machine('node', address(10), renderNodeUserData({ image, config }));
     const missing = image.replace(/[0-9a-f]{64}$/, '0'.repeat(64));
     withoutImage = machine('hopeless', address(11), renderNodeUserData({ image: missing, config }));

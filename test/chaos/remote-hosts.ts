@@ -13,7 +13,7 @@ import {
   type Change,
   type ClusterState,
   type Decision,
-  ringAddress,
+  keptRingAddress,
   type SlotRow,
 } from '@skep/control-api/decisions';
 import { findFreePorts, ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
@@ -86,7 +86,7 @@ function withNewAddresses<A>(state: ClusterState, decision: Decision<A>): Decisi
       if (change.table !== 'ring' || change.value === undefined) return change;
       const members = change.value.members.map((member) => {
         const slot = moved.get(member.slot);
-        return slot === undefined ? member : { ...member, address: ringAddress(slot.addresses) };
+        return slot === undefined ? member : { ...member, ...keptRingAddress(slot.addresses) };
       });
       return { ...change, value: { ...change.value, members } };
     }),

@@ -270,9 +270,14 @@ export class ChaosRounds {
 
   async #lookUp(through: NodeView['address']): Promise<void> {
     const nodes = (await this.#cluster.nodes()) ?? [];
-    const expected = nodes.filter(({ role }) => role === 'peer').map(({ address }) => address);
+    const expected = nodes.filter(({ role }) => role === 'peer').map(({ address }) => address!);
     const signal = AbortSignal.timeout(HEALING_MS);
-    await lookUpThrough(this.#cluster.host, { through, infoHash: this.#infoHash, expected, signal });
+    await lookUpThrough(this.#cluster.host, {
+      through: through!,
+      infoHash: this.#infoHash,
+      expected,
+      signal,
+    });
   }
 
   /** Waits until all redeployments are complete, all nodes are serving and the ring has a leader. */

@@ -55,7 +55,7 @@ describe('a leader that resumes after it was replaced', () => {
         .sort(),
     ).toEqual([1, 2]);
     const current = (await cluster.nodes())!.find((node) => node.slot === slot)!;
-    expect(current.address.host).not.toBe(oldAddress.host);
+    expect(current.address!.host).not.toBe(oldAddress!.host);
 
     const from = await cluster.lastSequence();
     const asZombie = cluster.clientOf(slot, 1);
@@ -77,11 +77,11 @@ describe('a leader that resumes after it was replaced', () => {
     // A lookup through the new machine finds the content, and the old address is free again.
     const expected = (await cluster.nodes())!
       .filter(({ role }) => role === 'peer')
-      .map(({ address }) => address);
+      .map(({ address }) => address!);
     const signal = AbortSignal.timeout(SHORT_TIMEOUT_MS);
-    const lookup = { through: current.address, infoHash: fromHex(infoHash)!, expected, signal };
+    const lookup = { through: current.address!, infoHash: fromHex(infoHash)!, expected, signal };
     expect(expected).toContainEqual(await lookUpThrough(cluster.host, lookup));
-    const socket = await cluster.host.net.bindUdp(oldAddress, () => undefined);
+    const socket = await cluster.host.net.bindUdp(oldAddress!, () => undefined);
     socket.close();
 
     // No new event comes from the zombie, or names it as leader, candidate or requester.

@@ -202,7 +202,7 @@ export class Steps {
         `${key} is recorded as launched`,
         move,
         true,
-        decisions.decideLaunched(this.#state, effect, 'machine', NOW),
+        decisions.decideLaunched(this.#state, effect, { name: 'machine' }, NOW),
       );
       if (!guarantees.tokensAreUnique && vm.duplicates === 0) {
         this.#world(`${key} is launched again`, true, { ...vm, duplicates: 1 });

@@ -77,9 +77,9 @@ export const allPlanted = Object.keys(plants) as readonly Planted[];
 
 /** Overrides some methods of a launcher. Spreading a class instance would lose its methods. */
 function launcherWith(launcher: Launcher, replaced: Partial<Launcher>): Launcher {
-  const { pause, resume } = launcher;
+  const { allocate, pause, resume } = launcher;
   return {
-    allocate: (count, taken, options) => launcher.allocate(count, taken, options),
+    ...(allocate === undefined ? {} : { allocate: allocate.bind(launcher) }),
     launch: (request) => launcher.launch(request),
     stop: (machine, options) => launcher.stop(machine, options),
     kill: (machine, options) => launcher.kill(machine, options),

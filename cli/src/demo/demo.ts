@@ -332,7 +332,7 @@ export class Demo {
 
   async #lookUp(replaced: NodeView): Promise<void> {
     const { host, signal } = this.#parts;
-    const expected = this.#nodes.filter((node) => node.role === 'peer').map((node) => node.address);
+    const expected = this.#nodes.filter((node) => node.role === 'peer').flatMap((node) => node.address ?? []);
     const { infoHash } = this.#content.metainfo.info;
     await within(
       {
@@ -341,7 +341,7 @@ export class Demo {
         timeoutMs: LOOKUP_MS,
         awaited: () => `a DHT lookup through ${replaced.slot}`,
       },
-      (limited) => lookUpThrough(host, { through: replaced.address, infoHash, expected, signal: limited }),
+      (limited) => lookUpThrough(host, { through: replaced.address!, infoHash, expected, signal: limited }),
     );
     this.#lookedUp(replaced);
   }

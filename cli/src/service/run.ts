@@ -56,7 +56,9 @@ async function ensureRing({ host, interrupts }: Context, api: ApiClient, service
   const name = 'ring';
   const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: TIMEOUT_MS };
   const stored = (await api.listClusters({})).find((cluster) => cluster.name === name);
-  const addresses = stored?.nodes.filter(({ role }) => role === 'bootstrap').map(({ address }) => address);
+  const addresses = stored?.nodes
+    .filter(({ role }) => role === 'bootstrap')
+    .flatMap(({ address }) => address ?? []);
   const isKept =
     stored?.state === 'active' &&
     addresses?.length === service.nodes &&

@@ -47,7 +47,7 @@ export const AgentConfig = z
     attempt: z.int().min(1),
     /** Lets this machine register its token once. No other machine can use it. */
     joinSecret: z.string().regex(/^[0-9a-f]{64}$/),
-    /** TCP and DHT share this port; the ring's datagrams use `ringPort`. */
+    /** TCP and DHT share this port; the ring's datagrams use `ringPort`. `SKEP_ADDRESS` fills in a missing host. */
     listen: Address,
     ringPort: z.int().min(1).max(65535).optional(),
     /** Health and metrics, loopback only. */
@@ -219,6 +219,8 @@ const RunClient = z.object({
   directory: z.string().optional(),
   listen: Address,
   tracker: Address,
+  /** Set if a replacement of the tracker's node has another address. */
+  trackerMoves: z.boolean().optional(),
   passkey: Passkey,
   upBytesPerSecond: z.int().min(0),
   downBytesPerSecond: z.int().min(0),
@@ -245,7 +247,8 @@ export const Command = z
     /**
      * Lists machines that are confirmed dead but not yet replaced, and machines that stopped reporting. The node
      * pings a silent machine at `address` before it counts as dead. Ring members already ping each other, so they
-     * have no `address`. A ping cannot pass a NAT, so a machine behind one sends heartbeats instead.
+     * have no `address`. A ping cannot pass a NAT, and a reused address may answer for another machine, so
+     * such machines send heartbeats instead.
      */
     z.object({
       kind: z.literal('apply-deaths'),
@@ -256,7 +259,7 @@ export const Command = z
             machine: MachineId,
             silentMs: z.number().min(0),
             address: Address.optional(),
-            isBehindNat: z.boolean().optional(),
+            byHeartbeat: z.boolean().optional(),
           }),
         )
         .max(1_000)

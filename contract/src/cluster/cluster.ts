@@ -199,7 +199,8 @@ export const NodeView = z
     generation: Generation,
     attempt: z.int(),
     state: NodeState,
-    address: Address,
+    /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
+    address: Address.optional(),
     placement: MachinePlacement.optional(),
     /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
     moving: z.enum(['joining', 'leaving']).optional(),

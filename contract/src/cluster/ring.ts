@@ -6,7 +6,7 @@ import { Address, Generation, MachineId, SlotName, Term } from './identity.ts';
 const RingMember = z.object({
   slot: SlotName,
   generation: Generation,
-  address: Address,
+  address: Address.optional(),
   voter: z.boolean(),
   admittedAtTerm: z.int().min(0),
 });

@@ -79,7 +79,12 @@ it('advances on changes that affect commands, but not on routine commits', () =>
       'the new machine is launched',
       false,
       () =>
-        decideLaunched(state, [...state.effects.values()].find(({ kind }) => kind === 'launch')!, 'm', T0),
+        decideLaunched(
+          state,
+          [...state.effects.values()].find(({ kind }) => kind === 'launch')!,
+          { name: 'm' },
+          T0,
+        ),
     ],
     ['a slot is added', true, () => decideAddNode(state, { role: 'bootstrap' }, addresses, T0)],
     ['the new slot is removed', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, T0)],

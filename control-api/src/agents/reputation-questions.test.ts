@@ -11,7 +11,7 @@ async function setUp() {
   await agent.join();
   await agent.report();
   const ask = () => admin.getReputation({ params: { cluster: 'bees', slot: 'peer-1' } });
-  return { world, agent, ask, secondHost: nodes.at(-1)!.address.host };
+  return { world, agent, ask, secondHost: nodes.at(-1)!.address!.host };
 }
 
 it('asks a waiting agent at once, answers all callers, and names the slots itself', async () => {

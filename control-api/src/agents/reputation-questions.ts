@@ -1,8 +1,10 @@
 /** Asks machines for their reputation tables, which are too large to be part of every report. */
+
 import { formatMachineId, type MachineId, type ReputationView } from '@skep/contract';
 import { peerNameOf } from '@skep/p2p-core/reputation';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineTopic, type Wakeups } from '../clusters/wakeups.ts';
+import { addressedSlots } from '../decisions/addresses.ts';
 import { ProblemError } from '../http/problems.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -69,9 +71,7 @@ const answerTopic = (topic: string) => `reputation/${topic}`;
 
 /** Replaces any slot names that the machine sent, because it could invent them. */
 function withSlots(view: ReputationView, record: ClusterRecord): ReputationView {
-  const slots = new Map(
-    [...record.slots.values()].map(({ slot, addresses }) => [peerNameOf(addresses.listen), slot]),
-  );
+  const slots = new Map(addressedSlots(record).map(({ row, address }) => [peerNameOf(address), row.slot]));
   const named = <Entry extends { address: string }>(entry: Entry) => ({
     ...entry,
     slot: slots.get(entry.address),

@@ -12,7 +12,7 @@ import { formatAddress, type Host, shuffle } from '@skep/p2p-core/host';
 import { formatMagnet } from '@skep/p2p-core/metainfo';
 import { IndexError, type IndexRow, searchIndex } from '@skep/p2p-core/search';
 import type { ClusterState } from '../decisions/decision.ts';
-import { type IndexNode, indexNodes } from '../decisions/index-nodes.ts';
+import { type IndexNode, indexNodes, isServing, type ServingIndexNode } from '../decisions/index-nodes.ts';
 import { ProblemError } from '../http/problems.ts';
 import { nodeViews } from '../http/views.ts';
 import type { Liveness } from './liveness.ts';
@@ -58,7 +58,7 @@ export async function searchCluster(
 }
 
 /** Each replica numbers its rows differently, so all pages of a search must come from one machine. */
-function nodesToAsk(state: ClusterState, slot?: string, pageMachine?: string): IndexNode[] {
+function nodesToAsk(state: ClusterState, slot?: string, pageMachine?: string): ServingIndexNode[] {
   const { name, spec } = state.about;
   if (hasGroupWith(spec, 'client')) {
     const detail = `The peers of ${name} run a mix of clients, which do not announce to index nodes. Search a cluster in which no group has a \`client\`.`;
@@ -72,7 +72,7 @@ function nodesToAsk(state: ClusterState, slot?: string, pageMachine?: string): I
   const named = all.filter(({ machine }) => slot === undefined || machine.slot === slot);
   if (named.length === 0)
     throw new ProblemError({ code: 'node-not-found', detail: `${name} has no index node ${slot}.` });
-  const serving = named.filter(({ machine }) => machine.state === 'serving');
+  const serving = named.filter(isServing);
   if (serving.length === 0) throw unavailable(slot ? `${slot} is not serving.` : 'No index node is serving.');
   if (pageMachine === undefined) return serving;
   const owner = serving.find(({ machine }) => formatMachineId(machine) === pageMachine);
@@ -85,7 +85,7 @@ function resultOf({ random }: Host, row: IndexRow, live: readonly NodeView[]): S
   const infoHash = toHex(row.infoHash);
   const seeds = live
     .filter(({ torrents }) => torrents.some((each) => each.infoHash === infoHash && each.state === 'seeding'))
-    .map(({ address }) => address);
+    .flatMap(({ address }) => address ?? []);
   const peers = shuffle(random, seeds).slice(0, SEEDS_PER_MAGNET);
   return {
     infoHash,

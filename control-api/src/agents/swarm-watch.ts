@@ -1,8 +1,10 @@
 /** Collects the pieces and transfers of the torrents that callers watch. They are too large for every report. */
+
 import { type Link, MAX_DETAILED_TORRENTS, type NodePieces, type TorrentDetail } from '@skep/contract';
 import { type Clock, formatAddress } from '@skep/p2p-core/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Wakeups } from '../clusters/wakeups.ts';
+import { addressedSlots } from '../decisions/addresses.ts';
 import { ProblemError } from '../http/problems.ts';
 import type { Liveness } from './liveness.ts';
 
@@ -39,7 +41,7 @@ export class SwarmWatch {
   async links(record: ClusterRecord, infoHash: string): Promise<Link[]> {
     const details = await this.#details(record, infoHash);
     const slots = new Map(
-      [...record.slots.values()].map((row) => [formatAddress(row.addresses.listen), row.slot]),
+      addressedSlots(record).map(({ row, address }) => [formatAddress(address), row.slot]),
     );
     return details
       .flatMap(({ slot: to, sources }) => sources.map((source) => ({ to, ...source })))

@@ -49,7 +49,6 @@ export class ClusterRecord implements ClusterState {
   readonly uid: string;
   /** Lamport time of the control API in this cluster. */
   lamport = 0;
-  /** Increases with every change that can affect a machine's commands. */
   commandEpoch = 0;
   /** True once the cluster has been deleted. */
   ended = false;
@@ -156,7 +155,7 @@ export class ClusterRecord implements ClusterState {
     if (tablesWithoutCommands.has(table)) return false;
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);
-    return before?.state !== value?.state || before?.reason !== value?.reason;
+    return before?.state !== value?.state || before?.reason !== value?.reason || before?.host !== value?.host;
   }
 
   #set(table: TableName, id: string, value: unknown): void {

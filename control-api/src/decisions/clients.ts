@@ -1,4 +1,5 @@
 /** Derives the settings of machines in a cluster whose peers run a mix of clients. */
+
 import {
   hasGroupWith,
   linkOf,
@@ -7,6 +8,7 @@ import {
   type RunClient,
   type ServeTracker,
 } from '@skep/contract';
+import { addressedSlots, addressOf, isKept } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
 
@@ -16,20 +18,23 @@ export type PublicClientCommand =
   | (Omit<ServeTracker, 'peers'> & { readonly peers: readonly (MachineId & { readonly host: string })[] });
 
 /** The command that tells a bootstrap node's tracker about the cluster's peers and torrents. */
-export function trackerCommands({ about, slots, torrents }: ClusterState): PublicClientCommand[] {
+export function trackerCommands(state: ClusterState): PublicClientCommand[] {
+  const { about, torrents } = state;
   if (!hasGroupWith(about.spec, 'client')) return [];
-  const peers = [...slots.values()]
-    .filter(({ role }) => role === 'peer')
-    .map(({ slot, generation, addresses }) => ({ slot, generation, host: addresses.listen.host }));
+  const peers = addressedSlots(state)
+    .filter(({ row }) => row.role === 'peer')
+    .map(({ row: { slot, generation }, address: { host } }) => ({ slot, generation, host }));
   return [{ kind: 'serve-tracker', peers, infoHashes: [...torrents.keys()] }];
 }
 
-/** The command that starts a peer's client. */
-export function clientCommands(state: ClusterState, slot: SlotRow): PublicClientCommand[] {
+/** The command that starts a peer's client. There is none while the tracker's address is not known. */
+export function clientCommands(state: ClusterState, slot: SlotRow, host: string): PublicClientCommand[] {
   const { spec } = state.about;
   if (!hasGroupWith(spec, 'client')) return [];
   const { client = 'skep', command, image, env } = memberOf(spec, slot.slot)!;
-  const tracker = state.slots.get(state.ring.members[0]!.slot)!.addresses;
+  const first = state.slots.get(state.ring.members[0]!.slot)!;
+  const tracker = addressOf(state, first, first.addresses.healthPort);
+  if (tracker === undefined) return [];
   const link = spec.shaping === 'client' && spec.network ? linkOf(spec.network, slot.role, slot.slot) : {};
   return [
     {
@@ -37,8 +42,9 @@ export function clientCommands(state: ClusterState, slot: SlotRow): PublicClient
       client,
       ...(client === 'custom' && { command, image, env, directory: spec.directory }),
       // Peers are not in the ring, so their ring port is free.
-      listen: { host: slot.addresses.listen.host, port: slot.addresses.ringPort },
-      tracker: { host: tracker.listen.host, port: tracker.healthPort },
+      listen: { host, port: slot.addresses.ringPort },
+      tracker,
+      ...(!isKept(first.addresses) && { trackerMoves: true }),
       upBytesPerSecond: lowerLimit(spec.uploadBytesPerSecond, link?.upBytesPerSecond),
       downBytesPerSecond: lowerLimit(spec.downloadBytesPerSecond, link?.downBytesPerSecond),
     },

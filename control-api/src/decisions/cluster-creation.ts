@@ -1,9 +1,9 @@
 /** Builds the initial rows of clusters and slots. */
 import type { ClusterSpec, RingConfiguration, Role } from '@skep/contract';
-import type { SlotAddresses } from '../ports/launcher.ts';
+import { keptRingAddress } from './addresses.ts';
 import { type Change, type Decided, put } from './decision.ts';
 import { placementFor } from './placement.ts';
-import type { SlotRow } from './rows.ts';
+import type { SlotPlace, SlotRow } from './rows.ts';
 
 /** The preferred zone of each slot of a new cluster, in the order of address allocation. */
 export function slotZones(spec: ClusterSpec): (string | undefined)[] {
@@ -17,7 +17,7 @@ export function slotZones(spec: ClusterSpec): (string | undefined)[] {
 export function decideCreateCluster(
   spec: ClusterSpec,
   uid: string,
-  addresses: readonly SlotAddresses[],
+  addresses: readonly SlotPlace[],
   now: number,
 ): Decided<undefined> {
   const left = [...addresses];
@@ -56,7 +56,7 @@ export function decideCreateCluster(
   };
 }
 
-export function newSlot(role: Role, ordinal: number, addresses: SlotAddresses): SlotRow {
+export function newSlot(role: Role, ordinal: number, addresses: SlotPlace): SlotRow {
   return { slot: `${role}-${ordinal}`, role, ordinal, addresses, generation: 1 };
 }
 
@@ -84,14 +84,9 @@ function firstRing(slots: readonly SlotRow[]): RingConfiguration {
     .map(({ slot, generation, addresses }) => ({
       slot,
       generation,
-      address: ringAddress(addresses),
+      ...keptRingAddress(addresses),
       voter: true,
       admittedAtTerm: 0,
     }));
   return { version: 1, members };
-}
-
-/** The address at which a slot's machine receives ring messages. */
-export function ringAddress({ listen, ringPort }: SlotAddresses): { host: string; port: number } {
-  return { host: listen.host, port: ringPort };
 }

@@ -4,6 +4,7 @@
  */
 
 import { type Command, hasGroupWith, isBehindNat, type MachineId } from '@skep/contract';
+import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
@@ -43,11 +44,14 @@ export function commandsFor(
   const isRemoved = slot.leaving && machine.state === 'stopping';
   if (state.about.state === 'deleting' || slot.held || isRemoved)
     return [{ kind: 'stop', reason: 'drained' }];
+  const address = addressOf(state, slot);
+  // The agent has joined before its launch returned. It waits, because no other node can reach it yet.
+  if (address === undefined) return [];
   const commands: PublicCommand[] = [
     { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
     ...conditionsCommand(state, slot, networkContext, now),
     ...selfTestCommands(state, machine),
-    ...scriptCommands(state, slot, machine),
+    ...scriptCommands(state, address, machine),
   ];
   if (slot.role === 'bootstrap') {
     const { createdAtMs, spec } = state.about;
@@ -56,14 +60,14 @@ export function commandsFor(
     commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(state, silent, now) });
     commands.push(...trackerCommands(state));
   } else if (slot.role === 'index') {
-    commands.push(serveIndexCommand(state, slot));
+    commands.push(serveIndexCommand(state, slot, address.host), ...heartbeatCommands(state, slot));
   } else {
     commands.push(
       ...useIndexCommands(state),
       ...programCommands(state, slot),
       ...heartbeatCommands(state, slot),
     );
-    commands.push(...clientCommands(state, slot), ...attackCommands(state, slot));
+    commands.push(...clientCommands(state, slot, address.host), ...attackCommands(state, slot));
     for (const torrent of state.torrents.values()) {
       const command = holdTorrent(state, torrent, slot.slot);
       if (command !== undefined) commands.push(command);
@@ -74,13 +78,11 @@ export function commandsFor(
 
 /**
  * Fields left out of the revision hash. `ageMs` and `silentMs` change constantly. The others can be
- * large, and a small hashed field identifies each: the infohash for `metainfo`, the fault id for `conditions`
- * and the ring version for `members`.
+ * large, and a small hashed field identifies each: the infohash for `metainfo` and the ring version for `members`.
  */
 const unhashedFields: ReadonlySet<string> = new Set([
   'metainfo',
   'leechMetainfo',
-  'conditions',
   'members',
   'ageMs',
   'silentMs',
@@ -89,12 +91,20 @@ const unhashedFields: ReadonlySet<string> = new Set([
 /** Max deaths, and max silent machines, in one command. The rest follow once these have been replaced. */
 const MAX_LISTED = 1_000;
 
+/** A path of a fault can list thousands of hosts. Many machines share such a list, so it is hashed only once. */
+const hostHashes = new WeakMap<object, string>();
+
 /** A short hash that changes when the commands change. `hash` returns SHA-256 in hex. */
 export function revisionOf(commands: readonly PublicCommand[], hash: (text: string) => string): string {
+  const shorten = (key: string, value: unknown) => {
+    if (key !== 'with' || !Array.isArray(value)) return unhashedFields.has(key) || value;
+    if (!hostHashes.has(value)) hostHashes.set(value, hash(JSON.stringify(value)));
+    return hostHashes.get(value);
+  };
   const texts = commands.map((command) =>
     command.kind === 'bootstrap-from'
       ? command.addresses.map(({ host, port }) => `${host} ${port}`).join()
-      : JSON.stringify(command, (key, value) => (unhashedFields.has(key) ? true : value)),
+      : JSON.stringify(command, shorten),
   );
   return hash(texts.join('\n')).slice(0, 16);
 }
@@ -113,31 +123,37 @@ function bootstrapAddresses(state: ClusterState, slot: SlotRow) {
       const machine = state.machines.get(machineKey(member.slot, member.generation));
       return machine?.state === 'joined' || machine?.state === 'serving';
     })
-    .map((member) => state.slots.get(member.slot)!.addresses.listen);
+    .flatMap((member) => addressOf(state, state.slots.get(member.slot)!) ?? []);
+}
+
+/** A ping cannot pass a NAT. At an address that the runner reuses, another machine could answer it. */
+function needsHeartbeats({ about }: ClusterState, { slot, role, addresses }: SlotRow): boolean {
+  return role !== 'bootstrap' && (isBehindNat(about.spec, slot) || !isKept(addresses));
 }
 
 /** A bootstrap node receives heartbeats on the UDP port that has the number of its health port. */
-function heartbeatCommands({ about, ring, slots }: ClusterState, { slot }: SlotRow): PublicCommand[] {
-  if (!isBehindNat(about.spec, slot)) return [];
-  const addresses = ring.members.map((member) => {
-    const { listen, healthPort } = slots.get(member.slot)!.addresses;
-    return { host: listen.host, port: healthPort };
+function heartbeatCommands(state: ClusterState, slot: SlotRow): PublicCommand[] {
+  if (!needsHeartbeats(state, slot)) return [];
+  const addresses = state.ring.members.flatMap((member) => {
+    const row = state.slots.get(member.slot)!;
+    return addressOf(state, row, row.addresses.healthPort) ?? [];
   });
   return [{ kind: 'send-heartbeats', addresses }];
 }
 
 function conditionsCommand(
-  { about, slots, faults }: ClusterState,
+  cluster: ClusterState,
   slot: SlotRow,
   networkContext: NetworkContext,
   now: number,
 ): PublicCommand[] {
+  const { about, faults } = cluster;
   const { network } = about.spec;
   if (about.spec.shaping === 'client') return [];
-  const base = network === undefined ? {} : baseConditions(network, slots, slot, networkContext);
+  const base = network === undefined ? {} : baseConditions(network, cluster, slot, networkContext);
   const active = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
     if (state !== 'active') return [];
-    const conditions = faultConditions(fault, slots, slot.slot, networkContext);
+    const conditions = faultConditions(fault, cluster, slot.slot, networkContext);
     if (conditions === undefined) return [];
     return [{ id, conditions, forMs: untilMs - injectedAtMs, ageMs: Math.max(0, now - injectedAtMs) }];
   });
@@ -162,15 +178,17 @@ function knownDeaths(state: ClusterState) {
   return deaths;
 }
 
-function silences({ about, slots }: ClusterState, silent: readonly Silent[], now: number) {
+function silences(state: ClusterState, silent: readonly Silent[], now: number) {
   if (silent.length === 0) return {};
   const listed = silent.slice(0, MAX_LISTED).map(({ slot, generation, sinceMs }) => {
-    const row = slots.get(slot);
+    const row = state.slots.get(slot);
     return {
       machine: { slot, generation },
       silentMs: Math.max(0, now - sinceMs),
-      ...(row !== undefined && row.role !== 'bootstrap' && { address: row.addresses.listen }),
-      ...(isBehindNat(about.spec, slot) && { isBehindNat: true }),
+      ...(row !== undefined &&
+        row.role !== 'bootstrap' &&
+        isKept(row.addresses) && { address: row.addresses.listen }),
+      ...(row !== undefined && needsHeartbeats(state, row) && { byHeartbeat: true }),
     };
   });
   return { silent: listed };

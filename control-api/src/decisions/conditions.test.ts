@@ -13,8 +13,9 @@ import { baseConditions, faultConditions, type NetworkContext } from './conditio
 const API = '10.9.9.9';
 const networkContext: NetworkContext = { controlApiHosts: [API], modelsNetwork: false };
 const STRANGER = '203.0.113.7';
-const { slots } = serving();
-const hosts = Object.fromEntries([...slots.values()].map((row) => [row.slot, row.addresses.listen.host]));
+const state = serving();
+const { slots } = state;
+const hosts = Object.fromEntries([...slots.values()].map((row) => [row.slot, row.addresses.listen.host!]));
 const everywhere = { ...hosts, api: API, stranger: STRANGER };
 
 /** The effective path conditions towards each remote, by name. Omits unaffected remotes. */
@@ -30,7 +31,7 @@ function pathsByRemote(conditions: Conditions | undefined): Record<string, Omit<
 }
 
 const ofFault = (fault: unknown, slot: string) =>
-  faultConditions(Fault.parse(fault), slots, slot, networkContext);
+  faultConditions(Fault.parse(fault), state, slot, networkContext);
 const both = { cut: 'both' };
 
 describe('a partition', () => {
@@ -111,7 +112,7 @@ describe('a partition', () => {
   it('leaves out a control API whose address is not known', () => {
     const fault = Fault.parse(partition({ nodes: ['peer-1'], from: ['control-api'] }));
     expect(
-      faultConditions(fault, slots, 'peer-1', { ...networkContext, controlApiHosts: [] }),
+      faultConditions(fault, state, 'peer-1', { ...networkContext, controlApiHosts: [] }),
     ).toBeUndefined();
   });
 });
@@ -172,7 +173,7 @@ it('applies clock and disk faults only to the named slots', () => {
 
 describe('baseConditions', () => {
   const of = (network: object, slot = 'peer-1', around = networkContext) =>
-    baseConditions(NetworkSpec.parse(network), slots, slots.get(slot)!, around);
+    baseConditions(NetworkSpec.parse(network), state, slots.get(slot)!, around);
 
   it('is empty if the spec is empty or the launcher models the network', () => {
     expect(of({})).toEqual({});

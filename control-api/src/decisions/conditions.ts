@@ -15,6 +15,7 @@ import {
   type NetworkSpec,
   type PathConditions,
 } from '@skep/contract';
+import { addressedSlots, hostOf } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
 
@@ -27,16 +28,18 @@ export interface NetworkContext {
 }
 
 type Path = Omit<PathConditions, 'with'>;
-type Slots = ClusterState['slots'];
 
 /** Caches. A fault can name thousands of nodes, so it is too costly to evaluate for every report. */
 const sets = new WeakMap<readonly FaultNode[], ReadonlySet<FaultNode>>();
-const derived = new WeakMap<Fault, { networkContext: NetworkContext } & { [S in Side]?: Conditions }>();
+const derived = new WeakMap<
+  Fault,
+  { networkContext: NetworkContext; commandEpoch: number } & { [S in Side]?: Conditions }
+>();
 
 /** The slot's network conditions without faults. Returns `{}` if no shaping is needed. */
 export function baseConditions(
   network: NetworkSpec,
-  slots: Slots,
+  state: ClusterState,
   slot: SlotRow,
   { controlApiHosts, modelsNetwork }: NetworkContext,
 ): Conditions {
@@ -48,11 +51,11 @@ export function baseConditions(
   const toControlApi = bothWays(pathTo(latencyBetweenMs(network, slot.slot, CONTROL_API_NODE)));
   const uniform = typeof network.latencyMs === 'number';
   const paths: PathConditions[] = [
-    ...pathTowards([slot.addresses.listen.host], {}),
+    ...pathTowards(hostsOf([slot.slot], state), {}),
     ...pathTowards(controlApiHosts, toControlApi),
     ...(uniform
       ? []
-      : pathsByLatency(network, slots, slot).map(([delayMs, hosts]) => ({
+      : pathsByLatency(network, state, slot).map(([delayMs, hosts]) => ({
           with: hosts,
           ...pathTo(delayMs),
         }))),
@@ -63,14 +66,14 @@ export function baseConditions(
 }
 
 /** Groups the hosts of the other slots by latency. */
-function pathsByLatency(network: NetworkSpec, slots: Slots, slot: SlotRow): [number, string[]][] {
+function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow): [number, string[]][] {
   const byLatency = new Map<number, string[]>();
-  for (const other of slots.values()) {
+  for (const { row: other, address } of addressedSlots(state)) {
     if (other.slot === slot.slot) continue;
     const latencyMs = latencyBetweenMs(network, slot.slot, other.slot);
     const hosts = byLatency.get(latencyMs);
-    if (hosts === undefined) byLatency.set(latencyMs, [other.addresses.listen.host]);
-    else hosts.push(other.addresses.listen.host);
+    if (hosts === undefined) byLatency.set(latencyMs, [address.host]);
+    else hosts.push(address.host);
   }
   return [...byLatency];
 }
@@ -79,26 +82,27 @@ function pathsByLatency(network: NetworkSpec, slots: Slots, slot: SlotRow): [num
 type Side = 'named' | 'other' | 'both';
 
 /**
- * The conditions that one fault imposes on a slot, if any. They are constant and equal for all slots on one
- * side, so they are cached.
+ * The conditions that one fault imposes on a slot, if any. They are equal for all slots on one side, so they
+ * are cached until an address may have changed.
  */
 export function faultConditions(
   fault: Fault,
-  slots: Slots,
+  state: ClusterState,
   slot: string,
   networkContext: NetworkContext,
 ): Conditions | undefined {
   const side = sideOf(fault, slot);
   if (side === undefined) return undefined;
   let known = derived.get(fault);
-  if (known?.networkContext !== networkContext) {
-    known = { networkContext };
+  const { commandEpoch } = state;
+  if (known?.networkContext !== networkContext || known.commandEpoch !== commandEpoch) {
+    known = { networkContext, commandEpoch };
     derived.set(fault, known);
   }
-  known[side] ??= sideConditions(fault, side, slots, networkContext);
+  known[side] ??= sideConditions(fault, side, state, networkContext);
   const conditions = known[side];
   if (side !== 'both' || conditions?.paths === undefined) return conditions;
-  return { ...conditions, paths: [...pathTowards(hostsOf([slot], slots), {}), ...conditions.paths] };
+  return { ...conditions, paths: [...pathTowards(hostsOf([slot], state), {}), ...conditions.paths] };
 }
 
 /** Only `degrade` can put a slot on both sides. A partition keeps the traffic within a group. */
@@ -114,7 +118,7 @@ function sideOf(fault: Fault, slot: string): Side | undefined {
 function sideConditions(
   fault: Fault,
   side: Side,
-  slots: Slots,
+  state: ClusterState,
   networkContext: NetworkContext,
 ): Conditions | undefined {
   switch (fault.kind) {
@@ -129,7 +133,7 @@ function sideConditions(
       const cut = side === 'named' || way === 'both' ? way : way === 'in' ? 'out' : 'in';
       const ownGroup = side === 'named' ? nodes : [];
       return nonEmpty({
-        paths: pathsOf(side === 'named' ? from : nodes, ownGroup, slots, networkContext, { cut }),
+        paths: pathsOf(side === 'named' ? from : nodes, ownGroup, state, networkContext, { cut }),
       });
     }
     case 'degrade': {
@@ -149,7 +153,7 @@ function sideConditions(
       const isWorse = Object.keys(path).length > 0;
       return nonEmpty({
         link: side !== 'other' ? withoutUndefined({ upBytesPerSecond, downBytesPerSecond }) : {},
-        paths: isWorse ? pathsOf(remotes, [], slots, networkContext, path) : [],
+        paths: isWorse ? pathsOf(remotes, [], state, networkContext, path) : [],
       });
     }
     default:
@@ -161,27 +165,30 @@ function sideConditions(
 function pathsOf(
   remotes: readonly FaultNode[] | undefined,
   spared: readonly FaultNode[],
-  slots: Slots,
+  state: ClusterState,
   { controlApiHosts }: NetworkContext,
   path: Path,
 ): PathConditions[] {
   const toControlApi = bothWays(path);
   if (remotes === undefined) {
     return [
-      ...pathTowards(hostsOf(spared, slots), {}),
+      ...pathTowards(hostsOf(spared, state), {}),
       ...pathTowards(controlApiHosts, spared.includes(CONTROL_API_NODE) ? {} : toControlApi),
       { with: 'any', ...path },
     ];
   }
   const affected = remotes.filter((remote) => !setOf(spared).has(remote));
   return [
-    ...pathTowards(hostsOf(affected, slots), path),
+    ...pathTowards(hostsOf(affected, state), path),
     ...(affected.includes(CONTROL_API_NODE) ? pathTowards(controlApiHosts, toControlApi) : []),
   ];
 }
 
-function hostsOf(nodes: readonly FaultNode[], slots: Slots): string[] {
-  return nodes.flatMap((node) => slots.get(node)?.addresses.listen.host ?? []);
+function hostsOf(nodes: readonly FaultNode[], state: ClusterState): string[] {
+  return nodes.flatMap((node) => {
+    const row = state.slots.get(node);
+    return (row && hostOf(state, row)) ?? [];
+  });
 }
 
 function pathTowards(hosts: readonly string[], path: Path): PathConditions[] {

@@ -27,6 +27,8 @@ import {
 
 /** A read-only view of a cluster's rows. `put` shows the key of each map. */
 export interface ClusterState {
+  /** Increases with every change that can affect a machine's commands. */
+  readonly commandEpoch: number;
   readonly about: AboutRow;
   readonly lease: LeaseRow;
   readonly ring: RingConfiguration;

@@ -3,7 +3,9 @@
  * add a row, from which commands are derived. The row stores the expiry time, so faults still expire after
  * the control API restarts.
  */
+
 import { CONTROL_API_NODE, clientFaultRefusal, type Fault, type FaultNode, MAX_FAULTS } from '@skep/contract';
+import { isKept } from './addresses.ts';
 import {
   type Change,
   type ClusterState,
@@ -182,7 +184,8 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
 /** A runner gives either all slots the same IP address, or each its own. */
 function sharesHost({ slots }: ClusterState): boolean {
   const [first, second] = slots.values();
-  return second !== undefined && first?.addresses.listen.host === second.addresses.listen.host;
+  if (second === undefined || !isKept(second.addresses)) return false;
+  return first?.addresses.listen.host === second.addresses.listen.host;
 }
 
 /** Stores a finished fault and resumes the machines that no other fault pauses. Returns the events. */

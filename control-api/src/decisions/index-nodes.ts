@@ -1,6 +1,6 @@
 /** Derives the commands of the search index, and decides which torrents it hides. */
 import { type Address, formatMachineId, MAX_BLOCKED, type ServeIndex, type UseIndex } from '@skep/contract';
-import { ringAddress } from './cluster-creation.ts';
+import { addressedSlots, addressOf } from './addresses.ts';
 import { type ClusterState, currentMachine, type Decision, put, refuse } from './decision.ts';
 import { takeOrdinal } from './healing/ring-change.ts';
 import type { MachineRow, SlotRow } from './rows.ts';
@@ -8,7 +8,13 @@ import type { MachineRow, SlotRow } from './rows.ts';
 export interface IndexNode {
   readonly machine: MachineRow;
   /** Index nodes are not in the ring, so they serve the index at their ring port. */
-  readonly address: Address;
+  readonly address: Address | undefined;
+}
+
+export type ServingIndexNode = IndexNode & { readonly address: Address };
+
+export function isServing(node: IndexNode): node is ServingIndexNode {
+  return node.machine.state === 'serving' && node.address !== undefined;
 }
 
 /** The current machine of each index slot. Looks slots up by name, to avoid a scan of thousands of peers. */
@@ -16,13 +22,16 @@ export function indexNodes(state: ClusterState): IndexNode[] {
   const length = takeOrdinal(state.about, 'index').ordinal - 1;
   return Array.from({ length }, (_, at) => state.slots.get(`index-${at + 1}`))
     .filter((slot) => slot !== undefined)
-    .map((slot) => ({ machine: currentMachine(state, slot), address: ringAddress(slot.addresses) }));
+    .map((slot) => ({
+      machine: currentMachine(state, slot),
+      address: addressOf(state, slot, slot.addresses.ringPort),
+    }));
 }
 
 /** A peer's command. It lists only serving nodes, because the peer contacts them at once. */
 export function useIndexCommands(state: ClusterState): UseIndex[] {
   const nodes = indexNodes(state)
-    .filter(({ machine }) => machine.state === 'serving')
+    .filter(isServing)
     .map(({ machine, address }) => ({ machine: formatMachineId(machine), address }));
   return nodes.length === 0 ? [] : [{ kind: 'use-index', nodes }];
 }
@@ -31,14 +40,14 @@ export function useIndexCommands(state: ClusterState): UseIndex[] {
 const partnerStates: readonly MachineRow['state'][] = ['launching', 'joined', 'serving'];
 
 /** An index node's command. */
-export function serveIndexCommand(state: ClusterState, self: SlotRow): ServeIndex {
-  const hosts = [...state.slots.values()].map(({ addresses }) => addresses.listen.host);
+export function serveIndexCommand(state: ClusterState, self: SlotRow, host: string): ServeIndex {
+  const hosts = addressedSlots(state).map(({ address }) => address.host);
   return {
     kind: 'serve-index',
-    listen: ringAddress(self.addresses),
+    listen: { host, port: self.addresses.ringPort },
     partners: indexNodes(state)
       .filter(({ machine }) => machine.slot !== self.slot && partnerStates.includes(machine.state))
-      .map(({ address }) => address),
+      .flatMap(({ address }) => address ?? []),
     // HTTP requests between local processes come from 127.0.0.1, even if each slot has its own address.
     exempt: [...new Set(['127.0.0.1', ...hosts])],
     exemptTorrents: [...state.torrents.keys()],

@@ -1,5 +1,6 @@
 /** Exports the pure decisions for tools that explore the control API's state space. */
 export * from './actor.ts';
+export * from './addresses.ts';
 export * from './cluster-creation.ts';
 export * from './decision.ts';
 export * from './deletion.ts';

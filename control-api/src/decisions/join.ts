@@ -3,10 +3,11 @@
  * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
 import { formatMachineId, type JoinRequest, type Role } from '@skep/contract';
+import { completeRing } from './addresses.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
 import { takeOrdinal } from './healing/ring-change.ts';
-import { machineKey } from './rows.ts';
+import { type MachineRow, machineKey } from './rows.ts';
 
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */
 export function decideJoin(
@@ -68,17 +69,11 @@ function admit(
   const acceptedMs = state.redeployments.get(machineKey(slot, generation))?.times.acceptedMs ?? now;
   const bootedMs = Math.max(acceptedMs, now - Math.round(request.runningMs ?? 0));
   const { changes } = reached(state, slot, generation, { bootedMs, joinedMs: now }, now);
+  const { tokenSha256 } = request;
+  const joined: MachineRow = { ...withoutReason(machine), state: 'joined', tokenSha256, sinceMs: now };
   return {
     answer: undefined,
-    changes: [
-      put.machine({
-        ...withoutReason(machine),
-        state: 'joined',
-        tokenSha256: request.tokenSha256,
-        sinceMs: now,
-      }),
-      ...changes,
-    ],
+    changes: [put.machine(joined), ...completeRing(state, joined), ...changes],
     guards: ['about'],
     events: [{ kind: 'node-joined', slot, generation, data: { attempt: machine.attempt } }],
   };

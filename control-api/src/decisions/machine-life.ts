@@ -4,6 +4,8 @@
  * An exit before joining counts as a failed launch, and the reconciler starts the next attempt. An exit after
  * joining is a death, and the leader or the watchdog must request the replacement.
  */
+import type { LaunchedMachine } from '../ports/launcher.ts';
+import { completeRing } from './addresses.ts';
 import { type Change, type ClusterState, type Decided, pendingLaunches, put, remove } from './decision.ts';
 import { reached, resetForRetry } from './healing/redeployment-progress.ts';
 import { describePlacement, placementFor } from './placement.ts';
@@ -15,7 +17,7 @@ const nothing: Decided<undefined> = { answer: undefined };
 export function decideLaunched(
   state: ClusterState,
   effect: EffectRow,
-  name: string,
+  { name, host }: Omit<LaunchedMachine, 'machine'>,
   now: number,
 ): Decided<undefined> {
   const key = effectKey(effect);
@@ -25,13 +27,13 @@ export function decideLaunched(
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine === undefined || machine.attempt !== attempt) return { answer: undefined, changes };
   const { reason: _, ...known } = machine;
-  changes.push(
-    put.machine(
-      machine.state === 'failed'
-        ? { ...known, state: 'launching', name, sinceMs: now }
-        : { ...machine, name, sinceMs: now },
-    ),
-  );
+  const launched: MachineRow = {
+    ...(machine.state === 'failed' ? { ...known, state: 'launching' } : machine),
+    name,
+    ...(host !== undefined && { host }),
+    sinceMs: now,
+  };
+  changes.push(put.machine(launched), ...completeRing(state, launched));
   changes.push(...reached(state, slot, generation, { launchedMs: now }, now).changes);
   const data = { attempt, machine: name, ...placed(machine.placement) };
   return { answer: undefined, changes, events: [{ kind: 'node-launched', slot, generation, data }] };
@@ -115,7 +117,7 @@ export function decideNextAttempt(
   const { slot, generation, attempt } = machine;
   const redeployment = state.redeployments.get(machineKey(slot, generation));
   const placement = placementFor(state.about.spec, state.slots.get(slot)!, attempt + 1);
-  const { name: _, placement: failed, ...kept } = machine;
+  const { name: _name, host: _host, placement: failed, ...kept } = machine;
   return {
     answer: undefined,
     changes: [

@@ -12,7 +12,7 @@ import type {
   SelfTestResult,
   TorrentSettings,
 } from '@skep/contract';
-import type { SlotAddresses } from '../ports/launcher.ts';
+import type { LaunchRequest, SlotAddresses } from '../ports/launcher.ts';
 import type { Actor, LeaseHolder } from './actor.ts';
 
 export interface AboutRow {
@@ -41,11 +41,15 @@ export interface LeaseRow {
   readonly untilMs: number;
 }
 
+/** `listen` has no host if each machine gets its own address. */
+export type SlotPlace = Omit<SlotAddresses, 'listen'> & Pick<LaunchRequest['config'], 'listen'>;
+
 export interface SlotRow {
   readonly slot: string;
   readonly role: Role;
   readonly ordinal: number;
-  readonly addresses: SlotAddresses;
+  /** Use addresses.ts to find the address of the slot's current machine. */
+  readonly addresses: SlotPlace;
   /** The current generation. Older ones are fenced: they can no longer act for the slot. */
   readonly generation: number;
   /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */
@@ -67,6 +71,8 @@ export interface MachineRow {
   readonly tokenSha256?: string;
   /** The name that the launcher assigned to the machine. */
   readonly name?: string;
+  /** The IP address that the launch of the current attempt returned, if the slot has none. */
+  readonly host?: string;
   /** When the current attempt was created, launched or joined, whichever happened last. */
   readonly sinceMs: number;
   /** Sequence number of the last event accepted from this machine. */

@@ -5,6 +5,7 @@
  * A run fixes its list of machines at the start, so a machine that dies during the run shows as missing.
  * There can be 10,000 results, so each has its own row and old runs are deleted in batches.
  */
+import type { Address } from '@skep/contract';
 import {
   type Command,
   combinedOutcome,
@@ -16,6 +17,7 @@ import {
   type SelfTestResult,
   scriptLimits,
 } from '@skep/contract';
+import { addressOf } from './addresses.ts';
 import {
   type Change,
   type ClusterState,
@@ -26,14 +28,7 @@ import {
   refuse,
   remove,
 } from './decision.ts';
-import {
-  type MachineRow,
-  machineKey,
-  type SlotRow,
-  type TestResultRow,
-  type TestRow,
-  testResultKey,
-} from './rows.ts';
+import { type MachineRow, machineKey, type TestResultRow, type TestRow, testResultKey } from './rows.ts';
 
 /** Timeout of a run. Longer than the timeouts of a node's checks. */
 const RUN_LIMIT_MS = 60_000;
@@ -188,7 +183,8 @@ export function selfTestCommand(
   const next = () => machines[(place + step) % machines.length]!;
   while (step < machines.length && isBehindNat(state.about.spec, parseMachineId(next())!.slot)) step += 1;
   const partner = state.machines.get(next());
-  const address = partner && state.slots.get(partner.slot)?.addresses.listen;
+  const home = partner && state.slots.get(partner.slot);
+  const address = home && addressOf(state, { ...home, generation: partner.generation });
   if (address === undefined || step === machines.length) return { kind: 'self-test', id };
   const machine = { slot: partner!.slot, generation: partner!.generation };
   return { kind: 'self-test', id, partner: { machine, address } };
@@ -197,12 +193,12 @@ export function selfTestCommand(
 /** A command for each script whose result from this machine is still awaited. */
 export function scriptCommands(
   state: ClusterState,
-  { addresses }: SlotRow,
+  address: Address,
   machine: MachineId,
 ): Extract<Command, { kind: 'run-script' }>[] {
   return runningTests(state).flatMap(({ id, script }) =>
     script !== undefined && isAwaited(state, machine, { id })
-      ? [{ kind: 'run-script', id, script, address: addresses.listen }]
+      ? [{ kind: 'run-script', id, script, address }]
       : [],
   );
 }

@@ -175,7 +175,7 @@ export class Reconciler {
     const machine = this.#ref(record, effect);
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
     try {
-      const { name } = await this.#limited(() =>
+      const launched = await this.#limited(() =>
         launcher.launch({
           machine,
           config: this.#options.configFor(record, machine),
@@ -184,7 +184,7 @@ export class Reconciler {
           ...(placement === undefined ? {} : { placement }),
         }),
       );
-      await this.#transact(record, (state, now) => decideLaunched(state, effect, name, now));
+      await this.#transact(record, (state, now) => decideLaunched(state, effect, launched, now));
     } catch (error) {
       if (this.#stopped || record.ended) return;
       const reason = messageOf(error);

@@ -26,6 +26,7 @@ import { type Clusters, gone } from '../clusters/clusters.ts';
 import type { Faults } from '../clusters/faults.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
 import { machineActor } from '../decisions/actor.ts';
+import { isKept } from '../decisions/addresses.ts';
 import { decideCreateCluster, slotZones } from '../decisions/cluster-creation.ts';
 import { currentMachine, type Decision } from '../decisions/decision.ts';
 import { decideDelete } from '../decisions/deletion.ts';
@@ -34,13 +35,13 @@ import { decideCancelRedeployment } from '../decisions/healing/operator.ts';
 import { decideAddNode } from '../decisions/healing/ring-change.ts';
 import { decideBlock } from '../decisions/index-nodes.ts';
 import { decideJoin } from '../decisions/join.ts';
-import type { Attempt, MachineRow, SlotRow } from '../decisions/rows.ts';
+import type { Attempt, MachineRow, SlotPlace, SlotRow } from '../decisions/rows.ts';
 import { decideRemoveTorrent, decideSetLeeches } from '../decisions/torrents.ts';
 import type { Healing } from '../healing/healing.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
 import { spaceTimeDiagram } from '../page/space-time.ts';
 import type { Journal } from '../ports/journal.ts';
-import { LaunchError, type Launcher, machineRef, type SlotAddresses } from '../ports/launcher.ts';
+import { LaunchError, type Launcher, machineRef, slotPorts } from '../ports/launcher.ts';
 import type { Store } from '../ports/store.ts';
 import type { Studies } from '../ports/studies.ts';
 import { describeTorrent, readMetainfo } from '../seedbox/sources.ts';
@@ -131,10 +132,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     zones: readonly (string | undefined)[],
     spec: ClusterSpec,
     clusterUid: string,
-  ): Promise<readonly SlotAddresses[]> => {
+  ): Promise<readonly SlotPlace[]> => {
+    if (launcher.allocate === undefined) return zones.map(() => slotPorts);
     const taken = clusters
       .all()
-      .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses));
+      .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses).filter(isKept));
     try {
       const ownHosts =
         spec.network !== undefined ||

@@ -1,4 +1,5 @@
 /** Builds API responses from a cluster's rows and its machines' latest reports. */
+
 import {
   type ClusterView,
   type FaultView,
@@ -13,6 +14,7 @@ import {
 import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs } from '../agents/reachability.ts';
 import { formatActor } from '../decisions/actor.ts';
+import { addressOf } from '../decisions/addresses.ts';
 import { type ClusterState, currentMachine } from '../decisions/decision.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, SlotRow, TestRow, TorrentRow } from '../decisions/rows.ts';
@@ -35,6 +37,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const latest = liveness.of(state.about.uid, machine);
   const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
+  const address = addressOf(state, slot);
   const group = memberOf(state.about.spec, slot.slot)?.group;
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
@@ -45,7 +48,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     generation: machine.generation,
     attempt: machine.attempt,
     state: machine.state,
-    address: slot.addresses.listen,
+    ...(address && { address }),
     ...(machine.name === undefined ? {} : { machine: machine.name }),
     ...(machine.placement === undefined ? {} : { placement: machine.placement }),
     ...movingOf(state, slot),

@@ -3,10 +3,7 @@
  * addresses are reserved for a while, because the caller needs time to record them as taken.
  */
 import type { Clock } from '@skep/p2p-core/host';
-import type { SlotAddresses } from '../ports/launcher.ts';
-
-/** The ports of a machine that has its own IP address. */
-const slotPorts = { listen: 6_881, ring: 6_882, health: 6_883 } as const;
+import { type SlotAddresses, slotPorts } from '../ports/launcher.ts';
 
 const RESERVATION_MS = 60_000;
 
@@ -28,10 +25,6 @@ export class OwnAddresses {
     for (const [host, untilMs] of this.#reserved) if (untilMs <= now) this.#reserved.delete(host);
     const hosts = choose(new Set([...taken.map(({ listen }) => listen.host), ...this.#reserved.keys()]));
     for (const host of hosts) this.#reserved.set(host, now + RESERVATION_MS);
-    return hosts.map((host) => ({
-      listen: { host, port: slotPorts.listen },
-      ringPort: slotPorts.ring,
-      healthPort: slotPorts.health,
-    }));
+    return hosts.map((host) => ({ ...slotPorts, listen: { host, ...slotPorts.listen } }));
   }
 }

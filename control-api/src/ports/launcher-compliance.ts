@@ -6,6 +6,7 @@ import {
   type MachineExit,
   type MachineRef,
   machineRef,
+  slotPorts,
 } from './launcher.ts';
 
 export type Behaviour = 'runs' | 'ignores-stop' | 'exits';
@@ -53,7 +54,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     const ref = (attempt = 1): MachineRef =>
       machineRef(world.compute, { clusterUid, slot: 'peer-1', generation: 1, attempt });
     async function request(machine = ref(), behaviour: Behaviour = 'runs'): Promise<LaunchRequest> {
-      const [addresses] = await launcher.allocate(1, [], { clusterUid });
+      const [addresses] = (await launcher.allocate?.(1, [], { clusterUid })) ?? [slotPorts];
       const { slot, generation, attempt } = machine;
       const config: LaunchRequest['config'] = {
         apiUrl: 'http://127.0.0.1:1',
@@ -77,12 +78,23 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     const names = async (from = launcher) => (await from.list(clusterUid)).map((machine) => machine.name);
 
     test('allocates distinct addresses that are not taken', async () => {
+      if (launcher.allocate === undefined) return;
       const first = await launcher.allocate(5, [], { clusterUid });
       const all = [...first, ...(await launcher.allocate(5, first, { clusterUid }))];
       const texts = all.flatMap(({ listen, ringPort, healthPort }) =>
         [listen.port, ringPort, healthPort].map((port) => `${listen.host} ${port}`),
       );
       expect(new Set(texts).size).toBe(30);
+    });
+
+    test('returns the same own address from every launch of a token, if it allocates none', async () => {
+      if (launcher.allocate !== undefined) return;
+      const [one, other] = [await request(), await request(ref(2))];
+      const [{ host }, second] = await Promise.all([launcher.launch(one), launcher.launch(other)]);
+      for (const each of [host, second.host]) expect(each).toMatch(/^\d+(\.\d+){3}$/);
+      expect(second.host).not.toBe(host);
+      expect((await launcher.launch(one)).host).toBe(host);
+      expect((await world.restart().launch(one)).host).toBe(host);
     });
 
     test('creates one machine per token, across repeated launches and restarts', async () => {
@@ -139,7 +151,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     });
 
     test('allocates a separate IP address for each slot on request', async () => {
-      if (world.ownHosts === false) return;
+      if (launcher.allocate === undefined || world.ownHosts === false) return;
       const own = { clusterUid, ownHosts: true };
       const first = await launcher.allocate(3, [], own);
       const all = [...first, ...(await launcher.allocate(3, first, own))];

@@ -2,6 +2,10 @@
  * A launcher creates machines and confirms that they are gone, which means that they are not running and can
  * no longer start. A machine is identified by its token, a hash of the cluster UID, slot, generation and
  * attempt. At most one machine ever exists per token, even if several callers launch it or a caller retries.
+ *
+ * A launcher provides IP addresses in one of two ways:
+ * - It has `allocate`. A slot then keeps its address, and each `LaunchRequest` names it.
+ * - It has no `allocate`. Each machine then gets its own address, which `launch` returns as `host`.
  */
 import type { Abilities, Address, AgentConfig, ClientSupport, MachinePlacement } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -24,10 +28,18 @@ export interface SlotAddresses {
   readonly healthPort: number;
 }
 
+/** The ports of a machine that has its own IP address. */
+export const slotPorts = { listen: { port: 6_881 }, ringPort: 6_882, healthPort: 6_883 } as const;
+
 export interface LaunchRequest {
   readonly machine: MachineRef;
-  /** The agent's configuration. The launcher adds the directories. */
-  readonly config: Omit<AgentConfig, 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'>;
+  /**
+   * The agent's configuration. The launcher adds the directories. If the launcher has no `allocate`, `listen`
+   * has no host, and the launcher gives the agent its address in the environment variable `SKEP_ADDRESS`.
+   */
+  readonly config: Omit<AgentConfig, 'listen' | 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'> & {
+    readonly listen: { readonly host?: string; readonly port: number };
+  };
   /** Whether the machine deletes its data when it shuts down permanently. */
   readonly ephemeral: boolean;
   /** Whether the machine starts with an empty disk instead of the slot's existing data. */
@@ -40,6 +52,11 @@ export interface LaunchedMachine {
   readonly machine: MachineRef;
   /** The runner's identifier for the machine: a pid, container ID or instance ID. */
   readonly name: string;
+  /**
+   * The machine's IP address, if the launcher has no `allocate`. It never changes, and another machine may get it
+   * once this one has exited. `launch` must return it unless the machine has exited. `list` may omit it.
+   */
+  readonly host?: string;
 }
 
 /** Confirmation that a machine is gone. */
@@ -86,7 +103,7 @@ export interface Launcher {
    * slot, which the runner uses if it can.
    * Rejects with `no-free-address`.
    */
-  allocate(
+  allocate?(
     count: number,
     taken: readonly SlotAddresses[],
     options: {
@@ -98,7 +115,8 @@ export interface Launcher {
   ): Promise<readonly SlotAddresses[]>;
   /**
    * Creates the token's machine or returns the existing one. If that machine has already exited, reports its
-   * exit again. Rejects with `LaunchError`.
+   * exit again. Rejects with `LaunchError`. A `stop` of the same slot waits for this call, so a launcher that
+   * waits for an address must give up with `not-launched` after some seconds. The caller then asks again.
    */
   launch(request: LaunchRequest): Promise<LaunchedMachine>;
   /**
@@ -147,4 +165,9 @@ export function machineRef(
 /** The error for a launch of a machine that has already been stopped. */
 export function calledOffError({ slot, generation }: MachineRef): LaunchError {
   return new LaunchError('called-off', `${slot}@${generation} was stopped before it was launched`);
+}
+
+/** For a launcher with `allocate`: the configuration, typed with the slot's address that it always has. */
+export function withSlotHost(config: LaunchRequest['config']): typeof config & { readonly listen: Address } {
+  return { ...config, listen: { host: config.listen.host!, port: config.listen.port } };
 }

@@ -129,7 +129,7 @@ export class Gateway {
       const reachable = nodes.filter(({ slot }) => !isBehindNat(record.about.spec, slot));
       const peers = peersToCall(reachable, infoHash, isImport);
       torrent.addPeers(
-        peers.map(({ address }) => address),
+        peers.flatMap(({ address }) => address ?? []),
         { isFirstHand: true },
       );
     }

@@ -61,7 +61,8 @@ export function serving(overrides: object = {}): ClusterRecord {
   }));
   const state = new ClusterRecord('u');
   apply(state, decideCreateCluster(spec, 'u', addresses, T0));
-  for (const effect of [...state.effects.values()]) apply(state, decideLaunched(state, effect, 'm', T0));
+  for (const effect of [...state.effects.values()])
+    apply(state, decideLaunched(state, effect, { name: 'm' }, T0));
   for (const machine of [...state.machines.values()]) {
     const value = { ...machine, state: 'serving' as const, tokenSha256: machine.slot };
     state.apply({ table: 'machines', id: `${machine.slot}@1`, value });

@@ -51,7 +51,11 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
       </h2>
       {current && (
         <p>
-          {[`${current.address.host}:${current.address.port}`, current.machine, current.placement?.zone]
+          {[
+            current.address && `${current.address.host}:${current.address.port}`,
+            current.machine,
+            current.placement?.zone,
+          ]
             .filter(Boolean)
             .join(', ')}
         </p>

@@ -14,7 +14,7 @@ export function createAnnouncerService({ host, node, loadSearch }: ServiceContex
       if (isClosed) return;
       announcer ??= startAnnouncer({ host, node });
       announcer.setIndexNodes(nodes.map(({ address }) => address));
-      // A replacement keeps its slot's address, but its disk may be empty.
+      // A replacement may keep its slot's address, but its disk may be empty.
       if (known.length > 0 && nodes.some(({ machine }) => !known.includes(machine)))
         announcer.announceAgain();
       known = nodes.map(({ machine }) => machine);

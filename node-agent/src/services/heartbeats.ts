@@ -1,12 +1,11 @@
 /**
- * Keeps a peer behind a NAT from being replaced while only its reports are stalled. The pings of silence-probe.ts
- * cannot reach such a peer, so the peer sends its name to the bootstrap nodes instead.
+ * Keeps a node from being replaced while only its reports are stalled. The pings of silence-probe.ts cannot pass a
+ * NAT, and cannot tell who answers at a reused address. Such a node sends its name to the bootstrap nodes instead.
  */
 import type { Command } from '@skep/contract';
-import { formatMachineId } from '@skep/contract/cluster/identity';
 import type { Address, Timer, UdpSocket } from '@skep/p2p-core/host';
 import type { Service, ServiceContext } from './service.ts';
-import { PING_INTERVAL_MS } from './silence-probe.ts';
+import { heartbeatOf, PING_INTERVAL_MS } from './silence-probe.ts';
 
 /** Heartbeats start when a response is this late. The control API waits at least 6 s before it tells the ring. */
 const LATE_MS = 3_000;
@@ -40,7 +39,7 @@ export class HeartbeatService implements Service {
   #beat(): void {
     const { host, config, controlSilentMs } = this.#context;
     const dueInMs = config.reportIntervalMs + LATE_MS - controlSilentMs();
-    const name = new TextEncoder().encode(formatMachineId(config));
+    const name = new TextEncoder().encode(heartbeatOf(config.clusterUid, config));
     if (dueInMs <= 0) for (const address of this.#addresses) this.#socket!.send(name, address);
     this.#timer = host.clock.setTimer(Math.max(dueInMs, PING_INTERVAL_MS), () => this.#beat());
   }

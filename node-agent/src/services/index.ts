@@ -37,7 +37,7 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
     attack,
     dht,
     ring,
-    context.config.nat && new HeartbeatService(context),
+    new HeartbeatService(context),
     createTrackerService(context),
     createReputationService(context),
     createAnnouncerService(context),

@@ -12,6 +12,7 @@ function serviceOf(world: SimWorld, onEvent: (event: RingServiceEvent) => void =
   const host = world.createHost({ address: local.host });
   const service = new RingService(host, {
     heartbeatPort: 0,
+    clusterUid: 'c',
     cluster: 'bees',
     self: { slot: 'bootstrap-1', generation: 1 },
     local,

@@ -22,6 +22,7 @@ type ApplyDeaths = Extract<Command, { kind: 'apply-deaths' }>;
 
 export interface RingServiceOptions {
   readonly cluster: string;
+  readonly clusterUid: string;
   readonly self: MachineId;
   readonly local: Address;
   readonly heartbeatPort: number;
@@ -56,6 +57,7 @@ export function createRingService(context: ServiceContext): RingService | undefi
   if (config.role !== 'bootstrap' || config.ringPort === undefined) return undefined;
   return new RingService(context.host, {
     cluster: config.cluster,
+    clusterUid: config.clusterUid,
     self: { slot: config.slot, generation: config.generation },
     local: { host: config.listen.host, port: config.ringPort },
     heartbeatPort: config.healthPort,

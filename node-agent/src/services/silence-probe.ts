@@ -1,7 +1,7 @@
 /**
  * Checks whether machines that stopped reporting are really gone. Reports use TCP, which stalls for many seconds
  * on a lossy network. A bootstrap node therefore pings each such machine's DHT port over UDP. For a machine behind
- * a NAT, a heartbeat (see heartbeats.ts) counts as the response.
+ * a NAT or without a lasting address, a heartbeat (see heartbeats.ts) counts as the response.
  *
  * The pings have their own socket. The node's DHT limits its pending queries, so it would drop pings when many
  * machines are silent. It would also evict living nodes from its routing table after a few lost pings.
@@ -15,6 +15,7 @@ import { encodeBencode } from '@skep/p2p-core/wire';
 type SilentMachine = NonNullable<Extract<Command, { kind: 'apply-deaths' }>['silent']>[number];
 
 export interface SilenceProbeOptions {
+  readonly clusterUid: string;
   readonly local: Pick<Address, 'host'>;
   readonly heartbeatPort: number;
   readonly graceMs: number;
@@ -39,6 +40,11 @@ const MIN_PINGS = 15;
 /** A DHT ping (BEP 5). `ro` keeps the sender out of the receiver's routing table (BEP 43). */
 const ping = encodeBencode({ t: 'sp', y: 'q', q: 'ping', ro: 1, a: { id: new Uint8Array(20) } });
 
+/** A heartbeat names the cluster too, because a node of another cluster may have had the receiver's address. */
+export function heartbeatOf(clusterUid: string, machine: MachineId): string {
+  return `${clusterUid}/${formatMachineId(machine)}`;
+}
+
 export class SilenceProbe {
   readonly #host: Host;
   readonly #options: SilenceProbeOptions;
@@ -56,16 +62,16 @@ export class SilenceProbe {
   }
 
   /**
-   * Replaces the list of silent machines. A machine without an address needs no check. Rejects with HostError if
+   * Replaces the list of silent machines. A machine without an address or heartbeats needs no check. Rejects with HostError if
    * it cannot open a socket.
    */
   async watch(silent: readonly SilentMachine[]): Promise<void> {
     const { clock, net } = this.#host;
     const before = this.#suspects;
     this.#suspects = new Map();
-    for (const { machine, address, silentMs } of silent) {
-      const name = formatMachineId(machine);
-      const progress = before.get(name) ?? { pingsLeft: MIN_PINGS, isConfirmed: address === undefined };
+    for (const { machine, address, byHeartbeat, silentMs } of silent) {
+      const name = heartbeatOf(this.#options.clusterUid, machine);
+      const progress = before.get(name) ?? { pingsLeft: MIN_PINGS, isConfirmed: !address && !byHeartbeat };
       this.#suspects.set(name, { ...progress, machine, address, sinceMs: clock.now() - silentMs });
     }
     this.#options.onChange();
@@ -73,7 +79,7 @@ export class SilenceProbe {
     this.#socket ??= await net.bindUdp({ host: this.#options.local.host, port: 0 }, (_message, from) => {
       if (this.#timer !== undefined) this.#responded.add(formatAddress(from));
     });
-    if (silent.some(({ isBehindNat }) => isBehindNat)) {
+    if (silent.some(({ byHeartbeat }) => byHeartbeat)) {
       const { local, heartbeatPort } = this.#options;
       this.#heartbeats ??= await net.bindUdp({ host: local.host, port: heartbeatPort }, (message) => {
         const name = new TextDecoder().decode(message);
@@ -106,20 +112,20 @@ export class SilenceProbe {
 
   #pingRound(): void {
     const { clock } = this.#host;
-    const { graceMs, orphanMs, onChange } = this.#options;
+    const { clusterUid, graceMs, orphanMs, onChange } = this.#options;
     const suspects = this.#unconfirmed();
     for (const suspect of suspects) {
-      const address = suspect.address!;
+      const { address, machine } = suspect;
       // A response is a sign of life, so the machine gets a whole new grace period.
       if (
-        this.#responded.has(formatAddress(address)) ||
-        this.#responded.has(formatMachineId(suspect.machine))
+        (address && this.#responded.has(formatAddress(address))) ||
+        this.#responded.has(heartbeatOf(clusterUid, machine))
       )
         suspect.pingsLeft = Math.max(MIN_PINGS, graceMs / PING_INTERVAL_MS);
       // An agent without contact exits after `orphanMs`. Later responses come from a stuck agent or a stranger.
       suspect.isConfirmed = suspect.pingsLeft <= 0 || clock.now() - suspect.sinceMs >= orphanMs;
       suspect.pingsLeft -= 1;
-      if (!suspect.isConfirmed) this.#socket?.send(ping, address);
+      if (address && !suspect.isConfirmed) this.#socket?.send(ping, address);
     }
     this.#responded.clear();
     this.#timer = suspects.length > 0 ? clock.setTimer(PING_INTERVAL_MS, () => this.#pingRound()) : undefined;

@@ -13,8 +13,11 @@ export interface RingConfiguration {
 }
 
 export interface RingMember extends MemberId {
-  /** Where the member's agent listens: UDP for the ring, TCP on the same port number. */
-  readonly address: Address;
+  /**
+   * Where the member's agent listens: UDP for the ring, TCP on the same port number. It is missing until the
+   * control API knows it, and then never changes within a generation.
+   */
+  readonly address?: Address | undefined;
   readonly voter: boolean;
   /** This generation votes only in later terms, because it does not know how its predecessors voted. */
   readonly admittedAtTerm: number;
@@ -55,6 +58,7 @@ export function checkConfiguration(configuration: RingConfiguration): void {
     if (!isCount(member.generation) || member.generation < 1)
       throw bad(`the generation of ${name} must be an integer from 1 to 2^48`);
     if (!isCount(member.admittedAtTerm)) throw bad(`${name} has an invalid admittedAtTerm`);
+    if (member.address === undefined) continue;
     const { host, port } = member.address;
     if (host === '' || !Number.isInteger(port) || port < 1 || port > 65_535) {
       throw bad(`${name} has an invalid address ("${host}", port ${port})`);

@@ -446,7 +446,7 @@ export class RingMachine {
 
   #send(now: number, to: MemberId, message: RingMessage, claims?: readonly Claim[]): void {
     const member = findMember(this.#configuration, to);
-    if (member === undefined) return;
+    if (member?.address === undefined) return;
     // Attach the previous leader's state to vote requests, so that voters learn that it has died or left.
     const asks = message.kind === 'pre-vote' || message.kind === 'vote';
     const about = asks ? this.#election.formerLeader : undefined;

@@ -97,7 +97,7 @@ async function startNode(
     { host, authority },
     {
       self: member,
-      local: member.address,
+      local: member.address!,
       stateDirectory: join(stateDirectory, slot),
       configuration,
       keys: keysOf(slot),
@@ -228,7 +228,7 @@ describe('a ring on loopback', () => {
   it('rejects invalid options', async () => {
     const options = {
       self: configuration.members[0]!,
-      local: configuration.members[0]!.address,
+      local: configuration.members[0]!.address!,
       stateDirectory,
       configuration,
       keys: keysOf('a'),

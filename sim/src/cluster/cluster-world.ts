@@ -165,7 +165,7 @@ export class ClusterWorld {
   }
 
   addressOf(node: string): string {
-    return node === CONTROL_API_NODE ? CONTROL_ADDRESS : this.ledger.slots.get(node)!.addresses.listen.host;
+    return node === CONTROL_API_NODE ? CONTROL_ADDRESS : this.ledger.slots.get(node)!.addresses.listen.host!;
   }
 
   /**

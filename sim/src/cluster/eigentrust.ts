@@ -13,7 +13,7 @@ export function sharedEigenTrust(world: { readonly spec: ClusterSpec; readonly l
       Array.from({ length: world.spec.peers }, (_, index) => `peer-${index + 1}`)
         .filter((slot) => attackOf(world.spec, slot) === undefined)
         .slice(-3)
-        .flatMap((slot) => world.ledger.slots.get(slot)?.addresses.listen ?? []),
+        .flatMap((slot) => world.ledger.addressOf(slot) ?? []),
     );
     return policy;
   };

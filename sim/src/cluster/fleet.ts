@@ -163,7 +163,7 @@ export class Fleet {
     const entry: Entry = {
       ref: machine,
       name: `sim-${this.#count}`,
-      address: this.#addressFor(request.config.listen.host),
+      address: this.#addressFor(request.config.listen.host!),
       state: 'booting',
       host: undefined,
       evidence: undefined,

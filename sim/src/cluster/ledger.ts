@@ -2,7 +2,7 @@
  * A copy of the control API's rows, built by observing commits. If a cluster is deleted and created again, it
  * gets a new uid. Accessors refer to the newest cluster unless they take a uid.
  */
-import type { RingConfiguration } from '@skep/contract';
+import type { Address, RingConfiguration } from '@skep/contract';
 import type {
   EffectRow,
   LeaseRow,
@@ -12,6 +12,7 @@ import type {
   RedeploymentRow,
   SlotRow,
 } from '@skep/control-api';
+import { addressOf } from '@skep/control-api/decisions';
 import type { Committed } from './store.ts';
 
 interface Tables {
@@ -76,6 +77,12 @@ export class Ledger {
   /** Returns the machine row of the slot's current generation. */
   current(slot: SlotRow): MachineRow | undefined {
     return this.machine(slot.slot, slot.generation);
+  }
+
+  /** The address that the control API gives out for the slot's current machine. */
+  addressOf(name: string): Address | undefined {
+    const slot = this.slots.get(name);
+    return slot && addressOf(this.#rows, slot);
   }
 
   /** Whether a machine row or a pending effect (a launcher call) tracks this machine. */

@@ -112,7 +112,7 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
     network: networkOptions(plan.network, (address) => {
       const known = places.get(address);
       if (known !== undefined || world === undefined) return known;
-      for (const { slot, addresses } of world.ledger.slots.values()) places.set(addresses.listen.host, slot);
+      for (const { slot, addresses } of world.ledger.slots.values()) places.set(addresses.listen.host!, slot);
       return places.get(address);
     }),
     fleet: {

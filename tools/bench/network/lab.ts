@@ -34,7 +34,7 @@ export async function openLab(flags: readonly string[], nats = NatKind.options, 
   const api = createApiClient({ baseUrl: url, token, fetch });
   const nodes = await api.listNodes({ params });
   const node = async (slot: string) => (await api.listNodes({ params })).find((each) => each.slot === slot)!;
-  const hosts = Object.fromEntries(nodes.map(({ slot, address }) => [slot, address.host]));
+  const hosts = Object.fromEntries(nodes.map(({ slot, address }) => [slot, address!.host]));
 
   const start = async (slots: readonly string[], call: string) => {
     const test = { ...params, test: randomBytes(8).toString('hex') };

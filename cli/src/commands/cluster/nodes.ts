@@ -66,7 +66,7 @@ function rowOf(node: NodeView): string[] {
     String(node.generation),
     stateOf(node),
     node.moving === undefined ? ring : `${ring} (${node.moving})`,
-    formatAddress(node.address),
+    node.address ? formatAddress(node.address) : '-',
     node.machine ?? '-',
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),

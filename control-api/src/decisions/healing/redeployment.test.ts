@@ -127,7 +127,7 @@ describe('a redeployment', () => {
       seen.push(row(state).state);
     };
     step(decideStopped(state, effectOf(state, 'stop'), T0 + 2));
-    step(decideLaunched(state, effectOf(state, 'launch'), 'm', T0 + 3));
+    step(decideLaunched(state, effectOf(state, 'launch'), { name: 'm' }, T0 + 3));
     step(decideJoin(state, join(1, 1.4), true, T0 + 5));
     step(decideReport(state, report('serving'), T0 + 6));
     expect(seen).toEqual(['stopping', 'launching', 'booting', 'joining', 'complete']);
@@ -167,7 +167,7 @@ describe('a redeployment', () => {
   it('discards the milestones of a failed attempt', () => {
     const state = begun();
     apply(state, decideStopped(state, effectOf(state, 'stop'), T0 + 2));
-    apply(state, decideLaunched(state, effectOf(state, 'launch'), 'm', T0 + 3));
+    apply(state, decideLaunched(state, effectOf(state, 'launch'), { name: 'm' }, T0 + 3));
     const first = { slot: 'peer-1', generation: 2, attempt: 1 };
     apply(state, decideExit(state, first, 'exit code 1', 100, T0 + 4));
     expect(row(state)).toMatchObject({ state: 'launching', attempts: 2 });
@@ -216,7 +216,7 @@ describe('a redeployment', () => {
       expect(decideGivenUp(state, machine, 'late', 0, T0 + 3)).toEqual({ answer: undefined });
       expect(decideJoin(state, join(), true, T0 + 3)).toMatchObject({ refusal: { code: 'generation-over' } });
       expect(
-        decideLaunched(state, { ...machine, kind: 'launch', notBeforeMs: 0 }, 'm', T0 + 3),
+        decideLaunched(state, { ...machine, kind: 'launch', notBeforeMs: 0 }, { name: 'm' }, T0 + 3),
       ).not.toHaveProperty('changes');
       for (const stop of [...state.effects.values()]) apply(state, decideStopped(state, stop, T0 + 4));
       expect(decideJoin(state, join(), true, T0 + 5)).toMatchObject({ refusal: { code: 'generation-over' } });

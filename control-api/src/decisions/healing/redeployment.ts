@@ -2,7 +2,7 @@
  * Decides whether to replace generation g of a slot with g+1. A single commit:
  * - advances the slot's generation, which fences g (it can no longer act for the slot);
  * - swaps the ring member, for a bootstrap slot;
- * - queues stop(g) before launch(g+1), because both machines use the same address.
+ * - queues stop(g) before launch(g+1), because both machines may use the same address and disk.
  *
  * Member swaps do not wait for each other, or a ring with two of three members dead could not heal. After two
  * quick swaps, majorities of the old and new configurations may not overlap. This is safe: the lease has one
@@ -11,7 +11,7 @@
 
 import type { ClusterSpec, RingConfiguration } from '@skep/contract';
 import { type Actor, formatActor, isSameHolder, type LeaseHolder } from '../actor.ts';
-import { ringAddress } from '../cluster-creation.ts';
+import { keptRingAddress } from '../addresses.ts';
 import {
   type Change,
   type ClusterState,
@@ -286,9 +286,10 @@ function swapMember(
     members: members.map((member) =>
       member.slot === slot.slot
         ? {
-            ...member,
+            slot: member.slot,
             generation,
-            address: ringAddress(slot.addresses),
+            ...keptRingAddress(slot.addresses),
+            voter: member.voter,
             admittedAtTerm: Math.max(term, reportedTerm, member.admittedAtTerm),
           }
         : member,

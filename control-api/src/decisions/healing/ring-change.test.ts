@@ -46,7 +46,9 @@ const execute = (state: ClusterRecord) => {
   for (const effect of [...state.effects.values()]) {
     apply(
       state,
-      effect.kind === 'stop' ? decideStopped(state, effect, T0) : decideLaunched(state, effect, 'm', T0),
+      effect.kind === 'stop'
+        ? decideStopped(state, effect, T0)
+        : decideLaunched(state, effect, { name: 'm' }, T0),
     );
   }
 };

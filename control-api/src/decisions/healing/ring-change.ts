@@ -25,8 +25,8 @@ import {
   type Role,
 } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
-import type { SlotAddresses } from '../../ports/launcher.ts';
-import { firstMachine, newSlot, ringAddress } from '../cluster-creation.ts';
+import { isKept, keptRingAddress } from '../addresses.ts';
+import { firstMachine, newSlot } from '../cluster-creation.ts';
 import {
   type Change,
   type ClusterState,
@@ -41,7 +41,7 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
-import { type AboutRow, machineKey, type SlotRow } from '../rows.ts';
+import { type AboutRow, machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
 
 type Member = RingConfiguration['members'][number];
@@ -57,7 +57,7 @@ const nothing: Decided<undefined> = { answer: undefined };
 export function decideAddNode(
   state: ClusterState,
   node: NewNode,
-  addresses: SlotAddresses,
+  addresses: SlotPlace,
   now: number,
 ): Decision<SlotRow> {
   const { about, ring } = state;
@@ -97,7 +97,7 @@ export function decideAddNode(
   const member: Member = {
     slot: slot.slot,
     generation: 1,
-    address: ringAddress(addresses),
+    ...keptRingAddress(addresses),
     voter: false,
     admittedAtTerm: 0,
   };
@@ -338,8 +338,8 @@ function ringChanged(
   return { kind: 'ring-changed', slot, generation, data };
 }
 
-function overlap(one: SlotAddresses, other: SlotAddresses): boolean {
-  if (one.listen.host !== other.listen.host) return false;
+function overlap(one: SlotPlace, other: SlotPlace): boolean {
+  if (!isKept(one) || one.listen.host !== other.listen.host) return false;
   const ports = new Set([one.listen.port, one.ringPort, one.healthPort]);
   return [other.listen.port, other.ringPort, other.healthPort].some((port) => ports.has(port));
 }

@@ -29,6 +29,7 @@ import {
   type MachineExit,
   type MachineRef,
   type SlotAddresses,
+  withSlotHost,
 } from '../../ports/launcher.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { AwsAddresses } from './addresses.ts';
@@ -331,7 +332,7 @@ export class AwsLauncher implements Launcher {
 function orderOf({ machine, config, placement, emptyDisk }: LaunchRequest): MachineOrder {
   return {
     machine,
-    config,
+    config: withSlotHost(config),
     ...(placement === undefined ? {} : { placement }),
     ...(emptyDisk === undefined ? {} : { emptyDisk }),
   };

@@ -186,7 +186,7 @@ export class ComposeLauncher implements Launcher {
         `the Compose project ${this.#options.project} has no free container for ${machine.slot}: start its service or scale it up`,
       );
     }
-    await this.#readdress(best, config.listen.host);
+    await this.#readdress(best, config.listen.host!);
     await this.#engine.start(best.id);
     const deadline = this.#host.clock.now() + READY_MS;
     for (;;) {

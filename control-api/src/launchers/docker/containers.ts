@@ -2,7 +2,7 @@
 import type { AgentConfig } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/p2p-core/memory-budget';
 import type { ContainerCreateOptions, HostConfig, MountSettings } from 'dockerode';
-import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
+import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/launcher.ts';
 import { networkHelperCommand } from '../network-helper.ts';
 import type { ArchiveEntry } from './archive.ts';
 import type { Companion } from './companions.ts';
@@ -170,7 +170,7 @@ export function configFiles(
   { memoryBytes }: ContainerLimits,
 ): ArchiveEntry[] {
   const fullConfig: AgentConfig = {
-    ...config,
+    ...withSlotHost(config),
     dataDirectory: DATA_DIRECTORY,
     memoryBytes,
     // With an image, the directory is a mount point, which the agent cannot remove.
@@ -194,7 +194,11 @@ export function composeConfig(
   disk: string,
   memoryBytes: number,
 ): AgentConfig {
-  return { ...config, memoryBytes: memoryBytes || undefined, dataDirectory: `${DISK_DIRECTORY}/${disk}` };
+  return {
+    ...withSlotHost(config),
+    memoryBytes: memoryBytes || undefined,
+    dataDirectory: `${DISK_DIRECTORY}/${disk}`,
+  };
 }
 
 /** Describes why a container exited. */

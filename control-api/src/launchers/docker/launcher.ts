@@ -165,7 +165,7 @@ export class DockerLauncher implements Launcher {
         }
         return this.#adopt(machine, found);
       }
-      const served = await this.#network(machine.clusterUid, listen.host, hasClients);
+      const served = await this.#network(machine.clusterUid, listen.host!, hasClients);
       // An interrupted launch can leave a container that never started. Reuse it and write its configuration
       // again.
       const id = found?.id ?? (await this.#create(request));

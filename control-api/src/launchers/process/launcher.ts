@@ -112,7 +112,7 @@ export class ProcessLauncher implements Launcher {
   allocate(
     count: number,
     taken: readonly SlotAddresses[],
-    { ownHosts = false, shapesInKernel }: Parameters<Launcher['allocate']>[2],
+    { ownHosts = false, shapesInKernel }: Parameters<Required<Launcher>['allocate']>[2],
   ): Promise<readonly SlotAddresses[]> {
     if (shapesInKernel) return this.#addresses.allocateInNamespaces(count, taken);
     const { firstNode } = this.#options;
@@ -227,7 +227,7 @@ export class ProcessLauncher implements Launcher {
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn({ machine, config }: LaunchRequest): Promise<ProcessIdentity> {
     const cluster = this.#directories.cluster(machine.clusterUid);
-    const own = config.shapesInKernel && (await this.#namespaces.enter(cluster, config.listen.host));
+    const own = config.shapesInKernel && (await this.#namespaces.enter(cluster, config.listen.host!));
     const [command, ...args] = [
       ...(own?.prefix ?? []),
       process.execPath,

@@ -1,7 +1,6 @@
 /** Helpers for launching machines that run the fake agent, `fixtures/agent.ts`. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Address } from '@skep/contract';
-import { type LaunchRequest, machineRef } from '../../ports/launcher.ts';
+import { type LaunchRequest, machineRef, slotPorts } from '../../ports/launcher.ts';
 import { clusterUid, type LauncherWorld } from '../../ports/launcher-compliance.ts';
 
 /** The `uploadBytesPerSecond` value that selects each behaviour of the fake agent. */
@@ -33,10 +32,10 @@ export async function requestFor(
     generation = 1,
     emptyDisk = false,
     behaviour = 0,
-    listen = undefined as Address | undefined,
+    listen = undefined as LaunchRequest['config']['listen'] | undefined,
   } = {},
 ): Promise<LaunchRequest> {
-  const [addresses] = await launcher.allocate(1, [], { clusterUid });
+  const [addresses] = (await launcher.allocate?.(1, [], { clusterUid })) ?? [slotPorts];
   const machine = machineRef(compute, { clusterUid, slot, generation, attempt: 1 });
   return {
     machine,

@@ -341,6 +341,7 @@ export class Detector {
   #unanswered(now: number, peer: Peer, sinceMs: number): void {
     peer.silentSinceMs ??= sinceMs;
     if (!this.#connectForEvidence || now - peer.lastConnectMs < this.#timing.connectIntervalMs) return;
+    if (peer.address === undefined) return;
     peer.lastConnectMs = now;
     this.#outputs.push({ type: 'connect', member: peer.id, address: peer.address });
   }

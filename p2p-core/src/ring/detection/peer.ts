@@ -7,7 +7,7 @@ export interface Peer {
   readonly id: MemberId;
   /** Cached result of `formatMember(id)`. */
   readonly key: string;
-  address: Address;
+  address: Address | undefined;
   incarnation: number;
   standing: Standing;
   /** Whether the member is known to have started. */
@@ -29,7 +29,7 @@ export interface FinalCheck {
   nextMs: number;
 }
 
-export function newPeer({ slot, generation, address }: MemberId & { address: Address }): Peer {
+export function newPeer({ slot, generation, address }: MemberId & { address?: Address | undefined }): Peer {
   const id = { slot, generation };
   return {
     id,
