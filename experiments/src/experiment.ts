@@ -147,12 +147,14 @@ class Experiment {
     // The observer must still see all events, so the start has its own position in the journal.
     const journal = new Subject({ api, clock, signal: this.#options.signal }, this.#options.cluster);
     for (;;) {
-      if (hasPrograms(cluster)) {
+      const view = await this.#subject.view();
+      if (hasPrograms(cluster) || view.nodes.some(({ state }) => state === 'failed')) {
         await journal.readEvents((event) => {
           if (event.kind === 'program-failed') throw new InconclusiveRun(event.data.message);
+          if (event.kind === 'node-launch-failed' && event.data.isRefused)
+            throw new InconclusiveRun(`${event.slot} cannot start. ${event.data.reason}`);
         });
       }
-      const view = await this.#subject.view();
       const elapsedMs = clock.now() - startedAtMs;
       this.#reportProgress('starting', elapsedMs, { view, downloads: [] });
       const reason = notServing(view);

@@ -28,12 +28,13 @@
  *   files inside it identify the processes that use it.
  *
  * Runner:
- * - SKEP_RUNNER: `process` (default), `docker`, `compose` or `aws`.
+ * - SKEP_RUNNER: `process` (default), `docker`, `compose`, `kubernetes` or `aws`.
  * - SKEP_FIRST_NODE: host and port of the process runner's first node. Further nodes get the next ports.
  *   Default: random ports on 127.0.0.1.
  * - SKEP_IMAGE: container image. Default: skep:VERSION.
  * - SKEP_DOCKER_OWNER: the name that marks this control API's containers. Default: generated once.
  * - SKEP_CONTENT: JSON array of the files and directories that containers may read.
+ * - SKEP_KUBERNETES: the namespace, the Helm release and the settings of pods, as JSON. The chart sets it.
  * - SKEP_DEPLOY_FUNCTION, SKEP_TEARDOWN_FUNCTION: the Lambda functions that launch and terminate instances.
  * - SKEP_EVENTS_QUEUE: the queue that reports instance exits.
  * - SKEP_SUBNETS: the subnets for instances, as JSON.

@@ -5,7 +5,7 @@ import { type ApiClient, NodeSubnet } from '@skep/contract';
 import type { Launcher } from '@skep/control-api';
 import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
 import { ProcessLauncher } from '@skep/control-api/launchers/process';
-import type { Host } from '@skep/p2p-core/host';
+import { formatAddress, type Host } from '@skep/p2p-core/host';
 import { version } from '@skep/p2p-core/version';
 import * as z from 'zod';
 import { builtFile } from './built-file.ts';
@@ -43,8 +43,9 @@ export async function createRunner(host: Host, options: RunnerOptions): Promise<
   if (runner === 'process') return processRunner(host, options);
   if (runner === 'docker') return dockerRunner(host, options);
   if (runner === 'compose') return composeRunner(host, options);
+  if (runner === 'kubernetes') return kubernetesRunner(host, options);
   if (runner === 'aws') return awsRunner(host, options);
-  throw new Error(`SKEP_RUNNER is ${runner}: set it to process, docker, compose or aws`);
+  throw new Error(`SKEP_RUNNER is ${runner}: set it to process, docker, compose, kubernetes or aws`);
 }
 
 function processRunner(host: Host, { env }: RunnerOptions): Runner {
@@ -126,6 +127,23 @@ async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promi
       return follower;
     },
   };
+}
+
+async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Runner> {
+  const { KubernetesLauncher, PodSettings } = await import('@skep/control-api/launchers/kubernetes');
+  const Settings = z.strictObject({ namespace: z.string(), release: z.string(), pod: PodSettings });
+  const port = Number(required(env, 'KUBERNETES_SERVICE_PORT'));
+  const launcher = new KubernetesLauncher(
+    { host },
+    {
+      ...jsonIn(env, 'SKEP_KUBERNETES', Settings),
+      server: `https://${formatAddress({ host: required(env, 'KUBERNETES_SERVICE_HOST'), port })}`,
+      credentials: '/var/run/secrets/kubernetes.io/serviceaccount',
+      image: required(env, 'SKEP_IMAGE'),
+      environment: env.SKEP_OFFLINE === undefined ? {} : { SKEP_OFFLINE: env.SKEP_OFFLINE },
+    },
+  );
+  return { launcher, start: () => launcher.start() };
 }
 
 async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Promise<Runner> {

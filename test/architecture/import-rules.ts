@@ -29,7 +29,7 @@ export const directIo = [
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
   '^experiments/src/node/',
-  '^control-api/src/launchers/(process/|docker/engine)',
+  '^control-api/src/launchers/(process/|docker/engine|kubernetes/api)',
   '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
   '^(infra|cli|server|dashboard/src|playground/src)/',

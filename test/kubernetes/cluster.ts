@@ -11,7 +11,7 @@ const directory = process.env.SKEP_TEST_CLUSTER ?? '';
 if (directory === '') throw new Error('These tests need a cluster. Run them with npm run test:kubernetes.');
 
 /** Resolves with the standard output. Rejects if the program fails. */
-async function run(program: string, args: readonly string[], input = ''): Promise<string> {
+export async function run(program: string, args: readonly string[], input = ''): Promise<string> {
   const running = promisify(execFile)(program, args, { maxBuffer: 64_000_000 });
   running.child.stdin!.on('error', () => undefined).end(input);
   return (await running).stdout.trim();

@@ -12,6 +12,8 @@ export interface Abilities {
   readonly runsPrograms?: boolean;
   /** Whether a group's own image can run beside the agent. */
   readonly runsImages?: boolean;
+  /** Whether the runner can find an image's own command, for a group without `command`. */
+  readonly readsImages?: boolean;
   readonly hasNat?: boolean;
 }
 
@@ -19,7 +21,8 @@ export interface Abilities {
 export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   sim: { runsStrategies: true, hasExtraAddresses: true, sharesMemory: true, hasNat: true },
   process: { runsStrategies: true, runsPrograms: true, hasExtraAddresses: true, hasNat: true },
-  docker: { runsStrategies: true, runsPrograms: true, runsImages: true, hasNat: true },
+  docker: { runsStrategies: true, runsPrograms: true, runsImages: true, readsImages: true, hasNat: true },
+  kubernetes: { runsStrategies: true, runsPrograms: true, runsImages: true, hasNat: true },
 };
 
 /** The spare addresses of a runner are enough for this many attackers. */
@@ -125,6 +128,12 @@ export function abilityRefusal(spec: Spec, abilities: Abilities = {}): Refusal |
       'runsImages',
       'groups',
       'This runner cannot run the image of a group.',
+    ),
+    needs(
+      sizedGroups(spec).some(({ image, command }) => image && !command),
+      'readsImages',
+      'groups',
+      'This runner cannot read the command of an image, so the group needs `command`.',
     ),
     needs(hasGroupWith(spec, 'nat'), 'hasNat', 'groups', 'This runner cannot put peers behind a NAT.'),
     needs(hasPrograms(spec), 'runsPrograms', 'groups', 'This runner cannot run programs.'),

@@ -14,6 +14,8 @@ export interface ClientSupport {
    * this computer cannot reach.
    */
   readonly loopback: boolean;
+  /** Whether kernel shaping needs rights that users often lack. A cluster then gets it only if it must. */
+  readonly kernelNeedsRights?: boolean;
   /** Says why the kernel cannot shape the network here, and what to do. */
   kernelProblem?(): string | undefined;
 }
@@ -41,8 +43,8 @@ export function plannedCluster({ cluster, network, timeline }: ScenarioPlan) {
 export function chooseShaping(spec: Spec, support: ClientSupport | undefined): Shaping | undefined {
   if (spec.shaping || support === undefined) return spec.shaping;
   const isMix = hasGroupWith(spec, 'client');
-  const prefersKernel = hasPrograms(spec) || (isMix && spec.network) || kernelNeed(spec, support);
-  if (prefersKernel && !support.kernelProblem?.()) return 'kernel';
+  const prefersKernel = !support.kernelNeedsRights && (hasPrograms(spec) || (isMix && spec.network));
+  if ((prefersKernel || kernelNeed(spec, support)) && !support.kernelProblem?.()) return 'kernel';
   return isMix ? 'client' : undefined;
 }
 

@@ -69,16 +69,23 @@ const machineEvents = {
     machine: text,
     placement: text.optional(),
   }),
-  'node-launch-failed': event('A launch failed. `next` is the placement of the next attempt.', {
-    attempt: number,
-    reason: text,
-    placement: text.optional(),
-    next: text.optional(),
-  }),
+  'node-launch-failed': event(
+    'A launch failed. `next` is the next placement. A refusal needs a person to act.',
+    {
+      attempt: number,
+      reason: text,
+      placement: text.optional(),
+      next: text.optional(),
+      isRefused: z.boolean().optional(),
+    },
+  ),
   'node-joined': event('The agent registered its token.', { attempt: number }),
   'node-serving': event('All services of the agent are ready.', {}),
   'node-killed': event('An operator killed the machine.', {}),
-  'node-dead': event('The launcher saw the machine exit.', { evidence: text }),
+  'node-dead': event('The launcher saw the machine exit, or the platform evicted it.', {
+    evidence: text,
+    isEvicted: z.boolean().optional(),
+  }),
   'node-stopped': event('The machine stopped, because the cluster is being deleted.', {}),
   'generation-gone': event('The machine is not running and can no longer start.', {}),
   'ring-changed': event('The membership of the machine in the ring changed.', {

@@ -39,21 +39,21 @@ export function decideLaunched(
   return { answer: undefined, changes, events: [{ kind: 'node-launched', slot, generation, data }] };
 }
 
-/** Records the first error of a launch that may have succeeded. The launch is retried with the same token. */
+/**
+ * Records the first error of a launch that may have succeeded, and each new refusal. The launch is retried with
+ * the same token.
+ */
 export function decideLaunchError(
   state: ClusterState,
   effect: EffectRow,
   reason: string,
+  isRefused = false,
 ): Decided<undefined> {
   const { slot, generation, attempt } = effect;
   const machine = state.machines.get(machineKey(slot, generation));
-  if (
-    machine?.attempt !== attempt ||
-    machine.state !== 'launching' ||
-    !state.effects.has(effectKey(effect))
-  ) {
-    return nothing;
-  }
+  if (machine?.attempt !== attempt || !state.effects.has(effectKey(effect))) return nothing;
+  const isNewRefusal = isRefused && machine.state === 'failed' && machine.reason !== reason;
+  if (machine.state !== 'launching' && !isNewRefusal) return nothing;
   return {
     answer: undefined,
     changes: [put.machine({ ...machine, state: 'failed', reason })],
@@ -62,7 +62,7 @@ export function decideLaunchError(
         kind: 'node-launch-failed',
         slot,
         generation,
-        data: { attempt, reason, ...placed(machine.placement) },
+        data: { attempt, reason, ...placed(machine.placement), ...(isRefused && { isRefused }) },
       },
     ],
   };
@@ -75,6 +75,7 @@ export function decideExit(
   evidence: string,
   backOffMs: number,
   now: number,
+  isEvicted?: true,
 ): Decided<undefined> {
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine === undefined || machine.attempt !== attempt || machine.state === 'dead') return nothing;
@@ -83,7 +84,7 @@ export function decideExit(
   return {
     answer: undefined,
     changes: [put.machine({ ...machine, state: 'dead', reason: evidence })],
-    events: [{ kind: 'node-dead', slot, generation, data: { evidence } }],
+    events: [{ kind: 'node-dead', slot, generation, data: { evidence, ...(isEvicted && { isEvicted }) } }],
   };
 }
 

@@ -197,7 +197,9 @@ export class Reconciler {
         await this.#giveUp(record, effect, reason, delayMs);
         return;
       }
-      await clusters.transact(record, (state) => decideLaunchError(state, effect, reason));
+      await clusters.transact(record, (state) =>
+        decideLaunchError(state, effect, reason, code === 'refused'),
+      );
       throw error;
     }
   }
@@ -258,10 +260,11 @@ export class Reconciler {
     const { clusters } = this.#components;
     const record = clusters.all().find(({ uid }) => uid === exit.machine.clusterUid);
     if (record === undefined) return;
-    const { machine, evidence } = exit;
-    const delayMs = this.#attemptBackOffMs(machine.attempt);
+    const delayMs = this.#attemptBackOffMs(exit.machine.attempt);
     await this.#retry(async () => {
-      await clusters.transact(record, (state, now) => decideExit(state, machine, evidence, delayMs, now));
+      await clusters.transact(record, (state, now) =>
+        decideExit(state, exit.machine, exit.evidence, delayMs, now, exit.isEvicted),
+      );
     });
   }
 

@@ -12,9 +12,10 @@ export class WatchedMachines<Details> extends Map<string, Details> {
   }
 
   /** Stops watching the machine and notifies the listeners. Does nothing if the machine is not watched. */
-  exited(machine: MachineRef, evidence: string): void {
+  exited(machine: MachineRef, evidence: string, isEvicted?: true): void {
     if (!this.delete(machine.token)) return;
-    for (const listener of [...this.#listeners]) listener({ machine, evidence });
+    for (const listener of [...this.#listeners])
+      listener({ machine, evidence, ...(isEvicted && { isEvicted }) });
   }
 
   close(): void {

@@ -64,6 +64,8 @@ export interface MachineExit {
   readonly machine: MachineRef;
   /** For example, `exit code 1` or `killed by SIGKILL`. */
   readonly evidence: string;
+  /** Set if the platform or another person took the machine away. It may still be shutting down. */
+  readonly isEvicted?: true;
 }
 
 export type LaunchErrorCode =
@@ -71,6 +73,8 @@ export type LaunchErrorCode =
   | 'called-off'
   /** The launch failed or its outcome is unknown. It is safe to retry with the same token. */
   | 'not-launched'
+  /** Like `not-launched`, but a retry is unlikely to succeed until a person acts, for example on a quota. */
+  | 'refused'
   /** The placement has no capacity, so this launch creates nothing. A new attempt may succeed elsewhere. */
   | 'no-capacity'
   | 'no-free-address';

@@ -45,6 +45,7 @@ export class Audit {
   #effects: Effect[] = [];
   #nodeDoubt: string | undefined;
   #problem: string | undefined;
+  #cause: string | undefined;
 
   constructor(plan: ScenarioPlan) {
     this.#plan = plan;
@@ -53,12 +54,18 @@ export class Audit {
 
   /** The first certain problem. It makes the run inconclusive. */
   get problem(): string | undefined {
-    return this.#problem;
+    return this.#cause ?? this.#problem;
   }
 
   /** Records a problem. The run goes on, so that one node cannot end it for all others. */
   flag(problem: string): void {
     this.#problem ??= problem;
+  }
+
+  /** Records a problem that comes before all others, because it may have caused them. */
+  flagCause(problem: string): void {
+    this.#cause ??= problem;
+    this.flag(problem);
   }
 
   /** A problem that time may still solve. The run waits for that, and is inconclusive if it cannot. */

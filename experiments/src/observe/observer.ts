@@ -158,6 +158,8 @@ export class Observer {
         this.audit.flag(
           `${event.slot} could not shape its network. Run \`skep doctor\`. ${event.data.message}`,
         );
+      if (event.kind === 'node-dead' && event.data.isEvicted)
+        this.audit.flagCause(`${event.slot} was taken away: ${event.data.evidence}. Repeat the run.`);
       if (event.kind === 'program-failed') this.programFailure ??= event.data.message;
       if (reporterOf(event) !== 'node')
         this.#events.push({ ...event, atMs: runTimeOf(happenedAtMs ?? atMs) });

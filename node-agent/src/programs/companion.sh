@@ -15,5 +15,7 @@ run() {
 
 # The agent runs as another user, and must be able to read and remove the program's files.
 umask 0
+# In a pod, this script is process 1, which ignores signals that have no handler.
+trap 'exit 0' TERM
 exec 3<>/.skep/jobs
 while read -r job <&3; do run "$@" 3<&- 2>/dev/null & done

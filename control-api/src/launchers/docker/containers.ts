@@ -17,12 +17,12 @@ export interface ContainerLimits {
 }
 
 /** The user that the image runs as. */
-const USER_ID = 10001;
+export const USER_ID = 10001;
 /** Mount point of the slot's volume, which holds the slot's data and one directory per machine. */
 export const DISK_DIRECTORY = '/data';
-const DATA_DIRECTORY = `${DISK_DIRECTORY}/slot`;
+export const DATA_DIRECTORY = `${DISK_DIRECTORY}/slot`;
 /** Holds BusyBox and the pipes through which the agent starts programs in the user's image. */
-const TOOLS_DIRECTORY = '/.skep';
+export const TOOLS_DIRECTORY = '/.skep';
 const DEFAULT_CPUS = 1;
 const MAX_PROCESSES = 256;
 const MAX_LOG_BYTES = '8m';

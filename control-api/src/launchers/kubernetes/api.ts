@@ -1,0 +1,150 @@
+/** A small client for the pods and secrets of one namespace. It logs in with the pod's service account. */
+import { readFile } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Duplex } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { jsonOf, messageOf } from '@skep/contract/unknown-values';
+
+export interface KubernetesAccess {
+  /** The URL of the API server. */
+  readonly server: string;
+  readonly namespace: string;
+  /** A folder with the files `token` and `ca.crt`. */
+  readonly credentials: string;
+}
+
+export class KubernetesError extends Error {
+  override readonly name = 'KubernetesError';
+  /** HTTP status, or undefined if there was no response. */
+  readonly status: number | undefined;
+  constructor(message: string, status?: number) {
+    super(message);
+    this.status = status;
+  }
+}
+
+interface Call {
+  readonly body?: object;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal;
+}
+
+const TIMEOUT_MS = 30_000;
+const EXEC_TIMEOUT_MS = 15_000;
+const WATCH_SECONDS = 120;
+const NOT_FOUND = 404;
+const CONFLICT = 409;
+/** `exec` needs a WebSocket. The key only detects caching proxies, so it can be constant. */
+const websocket = {
+  connection: 'Upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-version': '13',
+  'sec-websocket-key': btoa('skep-exec-socket'),
+  'sec-websocket-protocol': 'v4.channel.k8s.io',
+};
+
+/** Paths start below the namespace, as in `pods/NAME`. All methods reject with `KubernetesError`. */
+export class KubernetesApi {
+  readonly #access: KubernetesAccess;
+  readonly #agent = new Agent({ keepAlive: true, timeout: 5_000 });
+
+  constructor(access: KubernetesAccess) {
+    this.#access = access;
+  }
+
+  /** Returns undefined if the object does not exist. */
+  get<T>(path: string): Promise<T | undefined> {
+    return this.#json<T>('GET', path, NOT_FOUND);
+  }
+
+  /** Returns undefined if the name is taken. */
+  create<T>(path: string, body: object): Promise<T | undefined> {
+    return this.#json<T>('POST', path, CONFLICT, body);
+  }
+
+  async delete(path: string): Promise<void> {
+    await this.#json('DELETE', path, NOT_FOUND);
+  }
+
+  text(path: string): Promise<string> {
+    return this.#call('GET', path, {}, text);
+  }
+
+  /** Passes on the changes of a list. Resolves when the server ends the watch. */
+  watch<T>(path: string, onEvent: (type: string, object: T) => void, stop: AbortSignal): Promise<void> {
+    const signal = AbortSignal.any([stop, AbortSignal.timeout(WATCH_SECONDS * 1_000 + TIMEOUT_MS)]);
+    return this.#call('GET', `${path}&watch=1&timeoutSeconds=${WATCH_SECONDS}`, { signal }, async (input) => {
+      for await (const line of createInterface({ input })) {
+        const { type, object } = JSON.parse(line);
+        if (type === 'ERROR') throw new KubernetesError(object.message, object.code);
+        onEvent(type, object);
+      }
+    });
+  }
+
+  /** Runs a command in a container and waits for its end. Ignores its output and exit code. */
+  exec(pod: string, container: string, command: readonly string[]): Promise<void> {
+    const query = new URLSearchParams({ container, stderr: '1' });
+    for (const word of command) query.append('command', word);
+    const call = { headers: websocket, signal: AbortSignal.timeout(EXEC_TIMEOUT_MS) };
+    return this.#call('GET', `pods/${pod}/exec?${query}`, call, async (socket) => {
+      call.signal.onabort = () => socket.destroy(call.signal.reason);
+      // A server does not mask its frames, so the final status appears as plain JSON.
+      let received = '';
+      for await (const chunk of socket) {
+        received += chunk;
+        if (/"status":"Success"|NonZeroExitCode/.test(received)) return;
+      }
+      throw new KubernetesError(/"message":"(.*?)",/.exec(received)?.[1] ?? 'exec ended without a status');
+    });
+  }
+
+  async #json<T>(method: string, path: string, tolerated: number, body?: object): Promise<T | undefined> {
+    try {
+      return JSON.parse(await this.#call(method, path, body ? { body } : {}, text));
+    } catch (error) {
+      if (error instanceof KubernetesError && error.status === tolerated) return undefined;
+      throw error;
+    }
+  }
+
+  async #call<T>(
+    method: string,
+    path: string,
+    { body, headers, signal = AbortSignal.timeout(TIMEOUT_MS) }: Call,
+    read: (stream: IncomingMessage | Duplex) => Promise<T>,
+  ): Promise<T> {
+    const { server, namespace, credentials } = this.#access;
+    try {
+      // Kubernetes replaces both files while the pod runs.
+      const [token, ca] = await Promise.all(
+        ['token', 'ca.crt'].map((name) => readFile(join(credentials, name), 'utf8')),
+      );
+      const [response, socket] = await new Promise<[IncomingMessage, Duplex?]>((resolve, reject) => {
+        const all = {
+          authorization: `Bearer ${token!.trim()}`,
+          'content-type': 'application/json',
+          ...headers,
+        };
+        const options = { method, headers: all, ca, signal, agent: this.#agent };
+        request(`${server}/api/v1/namespaces/${namespace}/${path}`, options, (answer) => resolve([answer]))
+          .on('upgrade', (answer, upgraded, head) => {
+            upgraded.unshift(head);
+            resolve([answer, upgraded]);
+          })
+          .on('error', reject)
+          .end(body && JSON.stringify(body));
+      });
+      if (response.statusCode! < 300) return await read(socket ?? response);
+      const answer = await text(response);
+      const status = jsonOf(answer) as { message?: string } | undefined;
+      throw new KubernetesError(status?.message ?? answer, response.statusCode);
+    } catch (error) {
+      if (error instanceof KubernetesError) throw error;
+      throw new KubernetesError(`Kubernetes did not answer: ${messageOf(signal.reason ?? error)}`);
+    }
+  }
+}

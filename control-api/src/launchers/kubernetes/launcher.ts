@@ -1,0 +1,339 @@
+/**
+ * Runs each machine as a bare pod. All durable state is in Kubernetes' own objects:
+ * - Each token maps to one name, for its pod and its secret.
+ * - The secret has the agent's configuration. It also records that the token was used, because anyone can
+ *   delete a pod.
+ * - A token that is stopped before its launch gets a tombstone, which is an empty secret.
+ * - The pod of a machine that has exited stays for its log.
+ *
+ * Generations share neither an address nor a disk, so `stop` may give up on a pod whose Kubernetes node is
+ * dead. docs/explanation/healing.md states the guarantee.
+ */
+import { type ClientSupport, runnerAbilities } from '@skep/contract';
+import type { Host } from '@skep/p2p-core/host';
+import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
+import {
+  calledOffError,
+  LaunchError,
+  type LaunchedMachine,
+  type Launcher,
+  type LaunchRequest,
+  type MachineExit,
+  type MachineRef,
+} from '../../ports/launcher.ts';
+import { containerName, labels, machineOf } from '../docker/naming.ts';
+import { WatchedMachines } from '../watched-machines.ts';
+import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
+import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
+import { PodWatch } from './pod-watch.ts';
+import { containersOf, type Ending, endingOf, hasEnded, isRunning, obstacleOf, type Pod } from './status.ts';
+
+export { PodSettings } from './manifests.ts';
+
+export interface KubernetesLauncherOptions extends KubernetesAccess, PodParts {
+  /** The time that a Kubernetes node gets to accept a pod, or to confirm its end after the grace period. */
+  readonly fenceMs?: number;
+}
+
+interface Secret {
+  readonly metadata: { readonly uid: string };
+  readonly data?: object;
+}
+
+interface Watched {
+  readonly machine: MachineRef;
+  isStopping?: boolean;
+  isPaused?: boolean;
+}
+
+const DEFAULT_FENCE_MS = 10_000;
+/** A quota or a Kubernetes node can be full for a moment, while the previous pods go away. */
+const OBSTACLE_MS = 3_000;
+/** After this time, a launch says that it is slow. The next call continues it. */
+const START_MS = 20_000;
+const CHECK_MS = 1_000;
+/** Kubernetes deletes a log with its pod, so the launcher keeps the ends of the latest ones. */
+const keptLogs = { count: 200, lines: 500, characters: 64_000 };
+/** Converts a number of bytes to the number of lines to request. */
+const SHORT_LINE_BYTES = 16;
+
+export class KubernetesLauncher implements Launcher {
+  readonly abilities = runnerAbilities.kubernetes;
+  readonly maxConcurrency = 64;
+  readonly #host: Host;
+  readonly #options: KubernetesLauncherOptions;
+  readonly #fenceMs: number;
+  readonly #api: KubernetesApi;
+  readonly #pods: PodWatch;
+  readonly #watched = new WatchedMachines<Watched>();
+  /** Serializes the launches and stops of each token. */
+  readonly #queue = new KeyedQueue();
+  /** Maps the names of watched pods to their machines' tokens. */
+  readonly #tokens = new Map<string, string>();
+  readonly #logs = new Map<string, Promise<string>>();
+  #ownerUid: string | undefined;
+
+  constructor(components: { host: Host }, options: KubernetesLauncherOptions) {
+    this.#host = components.host;
+    this.#options = options;
+    this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
+    this.#api = new KubernetesApi(options);
+    this.#pods = new PodWatch(
+      { clock: components.host.clock, api: this.#api },
+      { selector: this.#selector(), onChange: (name, pod) => this.#reportIfOver(name, pod) },
+    );
+  }
+
+  /** Finds the release and its pods. Idempotent. Rejects with Kubernetes' reason if a right is missing. */
+  async start(): Promise<void> {
+    const { release } = this.#options;
+    this.#ownerUid ??= (await this.#api.get<Secret>(`secrets/${release}`))?.metadata.uid;
+    if (this.#ownerUid === undefined)
+      throw new KubernetesError(`The secret ${release} is missing. Install the Helm chart again.`);
+    await this.#pods.start();
+  }
+
+  /** Stops watching. The machines keep running. */
+  close(): void {
+    this.#pods.close();
+    this.#watched.close();
+  }
+
+  clientSupport(): ClientSupport {
+    return { loopback: false, kernelNeedsRights: true };
+  }
+
+  /** Only a launch shows whether Kubernetes can pull an image. */
+  async hasImage(): Promise<boolean> {
+    return true;
+  }
+
+  launch(request: LaunchRequest): Promise<LaunchedMachine> {
+    return this.#queue.run(request.machine.token, async () => {
+      for (const endMs = this.#host.clock.now() + OBSTACLE_MS; ; await sleep(this.#host.clock, CHECK_MS)) {
+        try {
+          return await this.#launch(request);
+        } catch (error) {
+          if (!(error instanceof KubernetesError)) throw error;
+          const isRefused = [400, 403, 422].includes(error.status ?? 0);
+          if (!isRefused) throw new LaunchError('not-launched', error.message);
+          if (this.#host.clock.now() >= endMs) throw new LaunchError('refused', withAdvice(error.message));
+        }
+      }
+    });
+  }
+
+  async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
+    const { machine } = request;
+    const name = containerName(machine);
+    await this.start();
+    const secret = await this.#api.get<Secret>(`secrets/${name}`);
+    if (secret !== undefined && secret.data === undefined) throw calledOffError(machine);
+    const manifest = podOf(this.#options, request, this.#ownerUid!, this.#pods.silentNodes());
+    const created = secret ? undefined : await this.#api.create<Pod>('pods', manifest);
+    const pod = created ?? (await this.#api.get<Pod>(`pods/${name}`));
+    if (pod !== undefined) {
+      if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod.metadata.uid));
+      if (!(await this.#pods.until(name, Boolean, this.#fenceMs)))
+        throw new KubernetesError(
+          `Kubernetes does not report the pod ${name}. Check the right to watch pods.`,
+        );
+      await this.#awaitStart(machine);
+    }
+    return this.#adopt(machine);
+  }
+
+  /** Waits until the agent runs or the machine is over. After a refusal, the pod stays and may still start. */
+  async #awaitStart(machine: MachineRef): Promise<void> {
+    const { clock } = this.#host;
+    const name = containerName(machine);
+    const startMs = clock.now();
+    let unscheduledAtMs = startMs;
+    while (!(await this.#pods.until(name, (pod) => this.#endingOf(pod) || isRunning(pod!), CHECK_MS))) {
+      const pod = this.#pods.get(name)!;
+      const node = pod.spec.nodeName;
+      const obstacle = obstacleOf(pod);
+      if (obstacle !== undefined && clock.now() - startMs >= OBSTACLE_MS)
+        throw new LaunchError('refused', obstacle);
+      if (node === undefined) unscheduledAtMs = clock.now();
+      // Kubernetes keeps placing pods on a dead node until it notices the death.
+      const isIgnored = pod.status.startTime === undefined && clock.now() - unscheduledAtMs > this.#fenceMs;
+      if (isIgnored && this.#pods.suspect(node!, clock.now() - this.#fenceMs)) {
+        await this.#stop(machine, 0);
+        throw new LaunchError('no-capacity', `The Kubernetes node ${node} did not accept the pod ${name}.`);
+      }
+      if (clock.now() - startMs > START_MS)
+        throw new KubernetesError(`The pod is still starting. See \`kubectl describe pod ${name}\`.`);
+    }
+  }
+
+  stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
+    return this.#queue.run(machine.token, () => this.#stop(machine, graceMs));
+  }
+
+  async #stop(machine: MachineRef, graceMs: number): Promise<void> {
+    const name = containerName(machine);
+    await this.start();
+    const pod = await this.#api.get<Pod>(`pods/${name}`);
+    // An agent that has started has its secret. Without a secret, no pod of this name can start.
+    if (!pod?.status.podIP) {
+      await this.#createSecret(machine).catch((error: KubernetesError) => {
+        // A quota or a missing right blocks the launch as well, and must not keep a cluster from being deleted.
+        if (error.status !== 403) throw error;
+      });
+    }
+    if (pod !== undefined && !hasEnded(pod)) await this.#delete(machine, pod, graceMs);
+    this.#exited(machine, { evidence: 'stopped' });
+  }
+
+  async #delete(machine: MachineRef, pod: Pod, graceMs: number): Promise<void> {
+    const { name } = pod.metadata;
+    const node = pod.spec.nodeName ?? '';
+    const watched = this.#watched.get(machine.token);
+    if (watched !== undefined) watched.isStopping = true;
+    // Do not wait for a silent node again, or each round of replacements would take another deadline.
+    if (!this.#pods.silentNodes().includes(node)) {
+      const sinceMs = this.#host.clock.now();
+      this.#keepLog(name);
+      // A grace period of 0 would delete the pod without proof of its end.
+      await this.#api.delete(`pods/${name}?gracePeriodSeconds=${Math.max(1, Math.ceil(graceMs / 1_000))}`);
+      // A paused agent could not shut down. If this fails, the end of the grace period kills it.
+      if (watched?.isPaused) void this.#signal(name, 'CONT').catch(() => undefined);
+      if (await this.#pods.until(name, hasEnded, graceMs + this.#fenceMs)) return;
+      this.#pods.suspect(node, sinceMs + graceMs);
+    }
+    await this.#api.delete(`pods/${name}?gracePeriodSeconds=0`);
+    await this.#pods.until(name, hasEnded, this.#fenceMs);
+  }
+
+  /** Ignores `power`, because a pod's disk ends with it anyway. */
+  kill(machine: MachineRef): Promise<void> {
+    return this.#applyFault(machine, 'KILL');
+  }
+
+  pause(machine: MachineRef): Promise<void> {
+    return this.#applyFault(machine, 'STOP');
+  }
+
+  resume(machine: MachineRef): Promise<void> {
+    return this.#applyFault(machine, 'CONT');
+  }
+
+  async #applyFault(machine: MachineRef, signal: string): Promise<void> {
+    const name = containerName(machine);
+    await this.start();
+    const watched = this.#watched.get(machine.token);
+    if (watched !== undefined) watched.isPaused = signal === 'STOP';
+    try {
+      await this.#signal(name, signal);
+    } catch (error) {
+      if (!(error instanceof KubernetesError)) throw error;
+      // The slot's replacement waits for this call, so retries on a dead Kubernetes node would block healing.
+      if (await this.#pods.until(name, (pod) => this.#endingOf(pod), OBSTACLE_MS)) return;
+      if (watched !== undefined) watched.isStopping = true;
+      await this.#api.delete(`pods/${name}?gracePeriodSeconds=1`);
+      const evidence = `its pod was deleted, because SIG${signal} did not reach it (${error.message})`;
+      this.#exited(machine, { evidence, isEvicted: true });
+    }
+  }
+
+  /** Kubernetes has no kill or pause. This signals all processes of the agent and of the user's image. */
+  async #signal(name: string, signal: string): Promise<void> {
+    const pod = this.#pods.get(name);
+    // The program comes first, because its container ends with the agent.
+    for (const container of pod ? containersOf(pod) : []) {
+      if (container.state.running !== undefined && container.name !== 'network')
+        await this.#api.exec(name, container.name, [BUSYBOX, 'kill', `-${signal}`, '-1']);
+    }
+  }
+
+  async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
+    await this.start();
+    return this.#pods.all().flatMap((pod) => {
+      const machine = machineOf(this.#host.compute, pod.metadata.annotations ?? {});
+      const isListed = machine && (clusterUid ?? machine.clusterUid) === machine.clusterUid;
+      return isListed && !this.#endingOf(pod) ? this.#adopt(machine) : [];
+    });
+  }
+
+  watch(onExit: (exit: MachineExit) => void): () => void {
+    return this.#watched.listen(onExit);
+  }
+
+  async logs(machine: MachineRef, tailBytes: number): Promise<string> {
+    const name = containerName(machine);
+    const log = await (this.#logs.get(name) ?? this.#readLog(name, Math.ceil(tailBytes / SHORT_LINE_BYTES)));
+    return new TextDecoder().decode(new TextEncoder().encode(log).slice(-tailBytes));
+  }
+
+  async forget(clusterUid: string): Promise<void> {
+    const selector = `labelSelector=${this.#selector()},${labels.cluster}=${clusterUid}`;
+    await this.#api.delete(`pods?${selector}&gracePeriodSeconds=0`);
+    await this.#api.delete(`secrets?${selector}`);
+  }
+
+  /** Without `stringData`, creates a tombstone. Does nothing if the secret exists. */
+  async #createSecret(machine: MachineRef, stringData?: object): Promise<void> {
+    const metadata = metadataOf(this.#options, machine, this.#ownerUid!);
+    await this.#api.create('secrets', { metadata, immutable: true, stringData });
+  }
+
+  #readLog(name: string, lines: number, follow = false): Promise<string> {
+    const path = `pods/${name}/log?container=agent&tailLines=${lines}&follow=${follow}`;
+    return this.#api.text(path).catch((error: KubernetesError) => {
+      // The pod does not exist, or its agent has not started.
+      if (error.status === 404 || error.status === 400) return '';
+      return `The log is not available. ${error.message}\n`;
+    });
+  }
+
+  #keepLog(name: string): void {
+    if (this.#logs.has(name)) return;
+    this.#logs.set(
+      name,
+      this.#readLog(name, keptLogs.lines, true).then((log) => log.slice(-keptLogs.characters)),
+    );
+    if (this.#logs.size > keptLogs.count) this.#logs.delete(this.#logs.keys().next().value!);
+  }
+
+  #adopt(machine: MachineRef): LaunchedMachine {
+    const name = containerName(machine);
+    const pod = this.#pods.get(name);
+    if (!this.#watched.has(machine.token)) this.#watched.set(machine.token, { machine });
+    this.#tokens.set(name, machine.token);
+    // The caller records the launch first.
+    if (this.#endingOf(pod)) this.#host.clock.setTimer(0, () => this.#reportIfOver(name, pod));
+    const host = pod?.status.podIP;
+    return { machine, name, ...(host && { host }) };
+  }
+
+  #reportIfOver(name: string, pod: Pod | undefined): void {
+    const watched = this.#watched.get(this.#tokens.get(name) ?? '');
+    const ending = this.#endingOf(pod);
+    if (watched !== undefined && !watched.isStopping && ending !== undefined)
+      this.#exited(watched.machine, ending);
+  }
+
+  #exited(machine: MachineRef, { evidence, isEvicted }: Ending): void {
+    this.#tokens.delete(containerName(machine));
+    this.#watched.exited(machine, evidence, isEvicted);
+  }
+
+  #endingOf(pod: Pod | undefined) {
+    return endingOf(pod, memoryBytesOf(this.#options));
+  }
+
+  #selector(): string {
+    return `${labels.owner}=${this.#options.release}`;
+  }
+}
+
+/** Adds what to do to the API server's reason for a refusal. */
+function withAdvice(reason: string): string {
+  if (reason.includes('PodSecurity')) {
+    const label = 'pod-security.kubernetes.io/enforce=privileged';
+    return `${reason}. Kernel shaping needs NET_ADMIN. Use a namespace with the label ${label}.`;
+  }
+  if (reason.includes('quota')) return `${reason}. Raise the quota, or use fewer or smaller nodes.`;
+  return `${reason}. Check the chart's values, and run \`skep doctor kubernetes\`.`;
+}

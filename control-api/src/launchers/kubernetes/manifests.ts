@@ -1,0 +1,172 @@
+/** The pod and the secret of a machine. Without kernel shaping, the pod meets the `restricted` standard. */
+import * as z from 'zod';
+import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
+import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../docker/containers.ts';
+import { containerName, labels, machineLabels } from '../docker/naming.ts';
+import { networkHelperCommand } from '../network-helper.ts';
+
+const MEMORY = /^([\d.]+)(?:([kKMGT])(i?))?$/;
+const Amounts = z.record(z.string(), z.coerce.string());
+
+/** The user's settings for the pods of all nodes. Kubernetes checks their details. */
+export const PodSettings = z.strictObject({
+  imagePullPolicy: z.string().optional(),
+  imagePullSecrets: z.array(z.unknown()).optional(),
+  nodeSelector: z.record(z.string(), z.string()).optional(),
+  tolerations: z.array(z.unknown()).optional(),
+  resources: z.strictObject({
+    requests: Amounts.optional(),
+    limits: Amounts.refine(({ memory = '' }) => MEMORY.test(memory), 'set a memory limit such as 512Mi'),
+  }),
+});
+
+export interface PodParts {
+  /** The Helm release. Several releases can share a namespace. */
+  readonly release: string;
+  readonly image: string;
+  readonly pod: z.infer<typeof PodSettings>;
+  /** More environment variables for the agents. */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+export const BUSYBOX = `${TOOLS_DIRECTORY}/busybox`;
+const CONFIG = `${DISK_DIRECTORY}/agent.json`;
+const confined = {
+  allowPrivilegeEscalation: false,
+  readOnlyRootFilesystem: true,
+  capabilities: { drop: ['ALL'] },
+};
+/** By default, Kubernetes leaves the pods of a dead node alone for five more minutes. */
+const earlyEviction = ['unreachable', 'not-ready'].map((state) => ({
+  key: `node.kubernetes.io/${state}`,
+  operator: 'Exists',
+  effect: 'NoExecute',
+  tolerationSeconds: 0,
+}));
+
+export function memoryBytesOf({ pod }: PodParts): number {
+  const [, amount, prefix, isBinary] = MEMORY.exec(pod.resources.limits.memory!)!;
+  const power = prefix === undefined ? 0 : 'KMGT'.indexOf(prefix.toUpperCase()) + 1;
+  return Math.round(Number(amount) * (isBinary ? 1024 : 1000) ** power);
+}
+
+/** Kubernetes deletes the object together with the secret `ownerUid`, which belongs to the release. */
+export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid: string) {
+  return {
+    name: containerName(machine),
+    labels: { [labels.owner]: release, [labels.cluster]: machine.clusterUid, [labels.slot]: machine.slot },
+    // A token is too long for a label.
+    annotations: machineLabels(release, machine),
+    ownerReferences: [{ apiVersion: 'v1', kind: 'Secret', name: release, uid: ownerUid }],
+  };
+}
+
+/** The configuration's key is the UID of its pod, so a second pod of the same name could not start. */
+export function secretDataOf(parts: PodParts, { config }: LaunchRequest, podUid: string) {
+  return {
+    [podUid]: JSON.stringify({ ...config, dataDirectory: DATA_DIRECTORY, memoryBytes: memoryBytesOf(parts) }),
+  };
+}
+
+export function podOf(
+  parts: PodParts,
+  request: LaunchRequest,
+  ownerUid: string,
+  silentNodes: readonly string[],
+) {
+  const { machine, config } = request;
+  const { resources, imagePullPolicy, tolerations = [], ...placement } = parts.pod;
+  const metadata = metadataOf(parts, machine, ownerUid);
+  const common = { image: parts.image, imagePullPolicy, resources, securityContext: confined };
+  const mount = (name: string, mountPath: string) => ({ name, mountPath });
+  const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
+  const shared = config.image ? [mount('slot', DATA_DIRECTORY), mount('tools', TOOLS_DIRECTORY)] : [];
+  const agent = {
+    ...common,
+    name: 'agent',
+    // The agent writes beside its configuration, and a secret's volume is read-only.
+    args: ['sh', '-c', `cp /secret/$SKEP_POD ${CONFIG} && exec agent`],
+    env: [
+      ...Object.entries({ ...parts.environment, SKEP_CONFIG: CONFIG }).map(([name, value]) => ({
+        name,
+        value,
+      })),
+      field('SKEP_POD', 'metadata.uid'),
+      field('SKEP_ADDRESS', 'status.podIP'),
+    ],
+    volumeMounts: [
+      mount('secret', '/secret'),
+      mount('disk', DISK_DIRECTORY),
+      mount('tmp', '/tmp'),
+      ...shared,
+      // The agent's token stays out of the volume that the user's image sees.
+      ...(config.image ? [mount('token', `${DATA_DIRECTORY}/agent`)] : []),
+    ],
+  };
+  const network = {
+    ...common,
+    name: 'network',
+    command: networkHelperCommand,
+    workingDir: '/',
+    resources: { requests: { cpu: '10m', memory: '16Mi' }, limits: { cpu: '1', memory: '128Mi' } },
+    securityContext: {
+      ...confined,
+      runAsNonRoot: false,
+      runAsUser: 0,
+      capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] },
+    },
+  };
+  const tools = {
+    ...common,
+    name: 'tools',
+    command: ['cp', '-R', `${TOOLS_DIRECTORY}/.`, '/tools'],
+    volumeMounts: [mount('tools', '/tools')],
+  };
+  // As a sidecar, this container ends when the agent does.
+  const program = {
+    ...common,
+    name: 'program',
+    image: config.image,
+    restartPolicy: 'Always',
+    command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
+    securityContext: { ...confined, readOnlyRootFilesystem: false },
+    volumeMounts: shared,
+  };
+  const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };
+  return {
+    metadata: { ...metadata, labels: { ...metadata.labels, ...role, [labels.clusterName]: config.cluster } },
+    spec: {
+      ...placement,
+      ...(silentNodes.length > 0 ? avoiding(silentNodes) : config.role === 'bootstrap' && spreading(role)),
+      tolerations: [...tolerations, ...earlyEviction],
+      hostname: `${machine.slot}-${machine.generation}`,
+      restartPolicy: 'Never',
+      terminationGracePeriodSeconds: 5,
+      automountServiceAccountToken: false,
+      enableServiceLinks: false,
+      securityContext: {
+        runAsNonRoot: true,
+        runAsUser: USER_ID,
+        runAsGroup: USER_ID,
+        seccompProfile: { type: 'RuntimeDefault' },
+      },
+      initContainers: config.image ? [tools, program] : [],
+      containers: config.shapesInKernel ? [agent, network] : [agent],
+      volumes: agent.volumeMounts.map(({ name }) =>
+        name === 'secret' ? { name, secret: { secretName: metadata.name } } : { name, emptyDir: {} },
+      ),
+    },
+  };
+}
+
+function spreading(matchLabels: object) {
+  const rule = { maxSkew: 1, whenUnsatisfiable: 'ScheduleAnyway', labelSelector: { matchLabels } };
+  return { topologySpreadConstraints: [{ ...rule, topologyKey: 'kubernetes.io/hostname' }] };
+}
+
+/** Only a preference, because a pod keeps its rules even if the node returns. */
+function avoiding(nodes: readonly string[]) {
+  const matchFields = nodes.map((node) => ({ key: 'metadata.name', operator: 'NotIn', values: [node] }));
+  const preferences = [{ weight: 100, preference: { matchFields } }];
+  return { affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: preferences } } };
+}

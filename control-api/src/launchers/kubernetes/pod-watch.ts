@@ -1,0 +1,125 @@
+/** Keeps a copy of all pods of a control API, with one list and one watch. */
+import type { Clock } from '@skep/p2p-core/host';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import { Wakeups } from '../../clusters/wakeups.ts';
+import type { KubernetesApi } from './api.ts';
+import { containersOf, type Pod } from './status.ts';
+
+const retry: Backoff = { firstMs: 100, maxMs: 5_000 };
+/** Kubernetes itself finds a dead node within this time. */
+const SILENT_NODE_MS = 60_000;
+
+export class PodWatch {
+  readonly #clock: Clock;
+  readonly #api: KubernetesApi;
+  readonly #path: string;
+  readonly #onChange: (name: string, pod: Pod | undefined) => void;
+  readonly #wakeups: Wakeups;
+  readonly #pods = new Map<string, Pod>();
+  readonly #closed = new AbortController();
+  /** The time of each Kubernetes node's last status update. */
+  readonly #heardAtMs = new Map<string, number>();
+  readonly #silentUntilMs = new Map<string, number>();
+  #started: Promise<void> | undefined;
+  #version = '';
+
+  constructor(
+    components: { clock: Clock; api: KubernetesApi },
+    options: { selector: string; onChange: (name: string, pod: Pod | undefined) => void },
+  ) {
+    this.#clock = components.clock;
+    this.#api = components.api;
+    this.#path = `pods?labelSelector=${options.selector}`;
+    this.#onChange = options.onChange;
+    this.#wakeups = new Wakeups(components.clock);
+  }
+
+  /** Resolves once the copy is complete. Idempotent. */
+  start(): Promise<void> {
+    this.#started ??= this.#list().then(() => void this.#follow());
+    return this.#started;
+  }
+
+  close(): void {
+    this.#closed.abort();
+    this.#wakeups.close();
+  }
+
+  get(name: string): Pod | undefined {
+    return this.#pods.get(name);
+  }
+
+  all(): Pod[] {
+    return [...this.#pods.values()];
+  }
+
+  /** Waits until the pod meets the condition. Returns false after the timeout. */
+  async until(name: string, isMet: (pod: Pod | undefined) => unknown, timeoutMs: number): Promise<boolean> {
+    const endMs = this.#clock.now() + timeoutMs;
+    while (!isMet(this.#pods.get(name))) {
+      if (this.#clock.now() >= endMs || this.#wakeups.closed) return false;
+      await this.#wakeups.wait([name], endMs - this.#clock.now());
+    }
+    return true;
+  }
+
+  /** Call this when a Kubernetes node is late. Returns false if it has updated any pod since `sinceMs`. */
+  suspect(node: string, sinceMs: number): boolean {
+    if ((this.#heardAtMs.get(node) ?? -Infinity) > sinceMs) return false;
+    this.#silentUntilMs.set(node, this.#clock.now() + SILENT_NODE_MS);
+    return true;
+  }
+
+  /** The Kubernetes nodes that were late, and have been silent since. */
+  silentNodes(): string[] {
+    return [...this.#silentUntilMs].flatMap(([node, untilMs]) => (untilMs > this.#clock.now() ? node : []));
+  }
+
+  async #list(): Promise<void> {
+    const { items, metadata } = (await this.#api.get<{ items: Pod[]; metadata: Pod['metadata'] }>(
+      this.#path,
+    ))!;
+    const names = new Set(items.map((pod) => pod.metadata.name));
+    for (const name of this.#pods.keys()) if (!names.has(name)) this.#remove(name);
+    for (const pod of items) this.#update(pod);
+    this.#version = metadata.resourceVersion;
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#closed;
+    const onEvent = (type: string, pod: Pod) => {
+      this.#update(pod);
+      if (type === 'DELETED') this.#remove(pod.metadata.name);
+      this.#version = pod.metadata.resourceVersion;
+    };
+    for (let failures = 0; !signal.aborted; ) {
+      try {
+        if (failures > 0) await this.#list();
+        await this.#api.watch(`${this.#path}&resourceVersion=${this.#version}`, onEvent, signal);
+        failures = 0;
+      } catch {
+        await sleep(this.#clock, backoffMs(retry, failures++), signal).catch(() => undefined);
+      }
+    }
+  }
+
+  #update({ metadata, spec: { nodeName }, status }: Pod): void {
+    // The spec and the managed fields are most of a pod's size.
+    const pod = { metadata: { ...metadata, managedFields: undefined }, spec: { nodeName }, status };
+    // Only the kubelet changes the states of containers.
+    const states = (of?: Pod) => JSON.stringify(of ? containersOf(of).map(({ state }) => state) : []);
+    if (nodeName !== undefined && states(pod) !== states(this.#pods.get(metadata.name))) {
+      this.#heardAtMs.set(nodeName, this.#clock.now());
+      this.#silentUntilMs.delete(nodeName);
+    }
+    this.#pods.set(metadata.name, pod);
+    this.#wakeups.wake(metadata.name);
+    this.#onChange(metadata.name, pod);
+  }
+
+  #remove(name: string): void {
+    this.#pods.delete(name);
+    this.#wakeups.wake(name);
+    this.#onChange(name, undefined);
+  }
+}

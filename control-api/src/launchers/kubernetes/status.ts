@@ -1,0 +1,96 @@
+/** Reads the state of a machine from its pod. */
+import type { MachineExit } from '../../ports/launcher.ts';
+import { evidenceOf } from '../docker/containers.ts';
+import type { Labels } from '../docker/naming.ts';
+
+interface Explained {
+  readonly reason?: string;
+  readonly message?: string;
+}
+
+interface ContainerStatus {
+  readonly name: string;
+  readonly state: {
+    readonly waiting?: Explained;
+    readonly running?: object;
+    readonly terminated?: Explained & { readonly exitCode: number };
+  };
+}
+
+/** The fields that Skep reads. */
+export interface Pod {
+  readonly metadata: {
+    readonly name: string;
+    readonly uid: string;
+    readonly resourceVersion: string;
+    readonly annotations?: Labels;
+    readonly deletionTimestamp?: string;
+  };
+  readonly spec: { readonly nodeName?: string | undefined };
+  readonly status: Explained & {
+    readonly phase?: string;
+    readonly podIP?: string;
+    /** Set once the kubelet has accepted the pod. */
+    readonly startTime?: string;
+    readonly conditions?: readonly (Explained & { readonly type: string; readonly status: string })[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+    readonly containerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+export const containersOf = ({ status }: Pod): ContainerStatus[] => [
+  ...(status.initContainerStatuses ?? []),
+  ...(status.containerStatuses ?? []),
+];
+
+const agentOf = (pod: Pod) => containersOf(pod).find(({ name }) => name === 'agent')?.state;
+const explain = ({ reason, message }: Explained) => [reason, message].filter(Boolean).join(': ');
+
+/** Whether nothing runs in the pod, and nothing can start in it. */
+export function hasEnded(pod: Pod | undefined): boolean {
+  if (pod === undefined || pod.status.phase === 'Failed' || pod.status.phase === 'Succeeded') return true;
+  return agentOf(pod) !== undefined && containersOf(pod).every(({ state }) => state.terminated);
+}
+
+export function isRunning(pod: Pod): boolean {
+  return pod.status.podIP !== undefined && agentOf(pod)?.running !== undefined;
+}
+
+export type Ending = Omit<MachineExit, 'machine'>;
+
+const deleted: Ending = { evidence: 'its pod was deleted', isEvicted: true };
+
+/** Says why the machine is over, if it is. A deletion counts at once, because nothing can undo it. */
+export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | undefined {
+  if (pod === undefined) return deleted;
+  const { metadata, status } = pod;
+  const isDeleted = metadata.deletionTimestamp !== undefined;
+  const end = agentOf(pod)?.terminated;
+  if (!isDeleted && end === undefined && !hasEnded(pod)) return undefined;
+  const disruption = status.conditions?.find((it) => it.type === 'DisruptionTarget' && it.status === 'True');
+  const cause = status.reason === undefined ? disruption : status;
+  if (cause !== undefined)
+    return {
+      evidence: `Kubernetes evicted its pod from ${pod.spec.nodeName} (${explain(cause)})`,
+      isEvicted: true,
+    };
+  if (isDeleted) return deleted;
+  if (end === undefined) return { evidence: 'its pod failed before the agent started' };
+  if (end.reason === 'StartError') return { evidence: explain(end) };
+  return { evidence: evidenceOf({ ...end, outOfMemory: end.reason === 'OOMKilled', memoryBytes }) };
+}
+
+/** Returns Kubernetes' reason why the pod cannot start, and what to do. */
+export function obstacleOf(pod: Pod): string | undefined {
+  const unschedulable = pod.status.conditions?.find(({ reason }) => reason === 'Unschedulable');
+  if (unschedulable !== undefined)
+    return `${explain(unschedulable)} Add Kubernetes nodes, or change \`nodes\` in the chart's values.`;
+  for (const { waiting = {} } of containersOf(pod).map(({ state }) => state)) {
+    // A kubelet limits its pulls per second. Many new pods exceed that, and then succeed.
+    if (waiting.message?.includes('QPS exceeded')) continue;
+    if (waiting.reason?.includes('Image'))
+      return `${explain(waiting)}. Check the image and the pull secrets.`;
+    if (waiting.reason?.includes('Err')) return explain(waiting);
+  }
+  return undefined;
+}

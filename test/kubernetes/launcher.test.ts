@@ -1,0 +1,176 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { containerName } from '../../control-api/src/launchers/docker/naming.ts';
+import {
+  KubernetesLauncher,
+  type KubernetesLauncherOptions,
+} from '../../control-api/src/launchers/kubernetes/launcher.ts';
+import { fixtureWorld, requestFor } from '../../control-api/src/launchers/testing/fixture-machine.ts';
+import type { MachineExit, MachineRef } from '../../control-api/src/ports/launcher.ts';
+import { clusterUid, describeLauncher } from '../../control-api/src/ports/launcher-compliance.ts';
+import { fixtureImage } from '../containers/image.ts';
+import { chart, createNamespace, loadImage, type Namespace, run } from './cluster.ts';
+
+const resources = { requests: { cpu: '10m', memory: '32Mi' }, limits: { cpu: '1', memory: '256Mi' } };
+const restricted = {
+  runAsNonRoot: true,
+  allowPrivilegeEscalation: false,
+  capabilities: { drop: ['ALL'] },
+  seccompProfile: { type: 'RuntimeDefault' },
+};
+const credentials = mkdtempSync(join(tmpdir(), 'skep-account-'));
+let namespace: Namespace;
+let defaults: KubernetesLauncherOptions;
+
+/** The launcher gets only the rights of the chart's Role, in a namespace that enforces `restricted`. */
+beforeAll(async () => {
+  namespace = await createNamespace();
+  const { apply, helm, kubectl, name } = namespace;
+  await apply(await helm('template', 'skep', chart, '--show-only', 'templates/access.yaml'));
+  const { cluster } = JSON.parse(await kubectl('config', 'view', '--flatten', '--output', 'json'))
+    .clusters[0];
+  writeFileSync(join(credentials, 'ca.crt'), atob(cluster['certificate-authority-data']));
+  writeFileSync(join(credentials, 'token'), await kubectl('create', 'token', 'skep'));
+  const image = await loadImage(fixtureImage());
+  // A busy computer must not look like a dead Kubernetes node.
+  const fenceMs = 60_000;
+  defaults = {
+    server: cluster.server,
+    namespace: name,
+    credentials,
+    release: 'skep',
+    image,
+    pod: { resources },
+    fenceMs,
+  };
+}, 900_000);
+
+afterAll(async () => {
+  rmSync(credentials, { recursive: true });
+  await namespace.remove();
+});
+
+async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
+  const host = createNodeHost();
+  const make = () => new KubernetesLauncher({ host }, { ...defaults, ...options });
+  let last = make();
+  const exits: MachineExit[] = [];
+  last.watch((exit) => exits.push(exit));
+  return {
+    ...fixtureWorld,
+    launcher: last,
+    exits,
+    compute: host.compute,
+    restart() {
+      last.close();
+      last = make();
+      return last;
+    },
+    async isRunning(machine: MachineRef) {
+      const command = ['/.skep/busybox', 'ps', '-o', 'stat,args'];
+      return /^[RSD].*node/m.test(await namespace.kubectl('exec', containerName(machine), '--', ...command));
+    },
+    async close() {
+      await last.forget(clusterUid);
+      last.close();
+      await host.close();
+      expect(await namespace.kubectl('get', 'pods,secrets', '--output', 'name')).toBe('secret/skep');
+    },
+  };
+}
+
+async function worldOfTest(options?: Partial<KubernetesLauncherOptions>) {
+  const world = await createWorld(options);
+  onTestFinished(world.close);
+  return world;
+}
+
+describe('KubernetesLauncher', { timeout: 120_000 }, () => {
+  describeLauncher('KubernetesLauncher', createWorld);
+
+  it('names an eviction and a deletion, and never runs their tokens again', async () => {
+    const world = await worldOfTest();
+    const { launcher, exits } = world;
+    const requests = [await requestFor(world), await requestFor(world, { slot: 'peer-2' })];
+    const [evicted, deleted] = await Promise.all(requests.map((request) => launcher.launch(request)));
+    const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: evicted!.name } };
+    const path = `/api/v1/namespaces/${namespace.name}/pods/${evicted!.name}/eviction`;
+    await run('kubectl', ['create', '--raw', path, '--filename', '-'], JSON.stringify(eviction));
+    await namespace.kubectl('delete', 'pod', deleted!.name, '--force');
+    await world.until(() => exits.length === 2);
+    expect(exits).toMatchObject([
+      {
+        isEvicted: true,
+        evidence: expect.stringMatching(/evicted its pod from node\d \(EvictionByEvictionAPI/),
+      },
+      { isEvicted: true, evidence: 'its pod was deleted' },
+    ]);
+    await launcher.launch(requests[1]!);
+    expect(await launcher.list()).toEqual([]);
+  });
+
+  it('keeps the log of a machine that it stops', async () => {
+    const world = await worldOfTest();
+    const { machine } = await world.launcher.launch(await requestFor(world));
+    await world.until(async () => (await world.launcher.logs(machine, 100)) === 'alive\n');
+    await world.launcher.stop(machine, { graceMs: 30_000 });
+    expect(await world.launcher.logs(machine, 8)).toBe('SIGTERM\n');
+  });
+
+  it('fences the pods of a Kubernetes node that does not respond', async () => {
+    // This node has no kubelet. Its taint keeps other pods away.
+    const labels = { dead: namespace.name };
+    const capacity = { cpu: '4', memory: '4Gi', pods: '9' };
+    const spec = { taints: [{ key: 'dead', effect: 'NoSchedule' }] };
+    const metadata = { name: namespace.name, labels };
+    const node = { apiVersion: 'v1', kind: 'Node', metadata, spec, status: { capacity } };
+    await run('kubectl', ['create', '--filename', '-'], JSON.stringify(node));
+    onTestFinished(async () => void (await namespace.kubectl('delete', 'node', namespace.name)));
+    const pod = { resources, nodeSelector: labels, tolerations: [{ operator: 'Exists' }] };
+    const world = await worldOfTest({ pod, fenceMs: 2_000 });
+    const request = await requestFor(world);
+    await expect(world.launcher.launch(request)).rejects.toMatchObject({
+      code: 'no-capacity',
+      message: expect.stringContaining(`${namespace.name} did not accept the pod`),
+    });
+    expect(await namespace.kubectl('get', 'pods', '--output', 'name')).toBe('');
+
+    // Now the launcher only stops a pod, which stays `Terminating` until the deadline.
+    const second = await requestFor(world, { generation: 2 });
+    const container = { name: 'agent', image: 'none', securityContext: restricted };
+    await namespace.apply({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { name: containerName(second.machine), labels: { 'skep.control-api': 'skep' } },
+      spec: { nodeName: namespace.name, tolerations: pod.tolerations, containers: [container] },
+    });
+    await world.restart().stop(second.machine, { graceMs: 0 });
+    expect(await namespace.kubectl('get', 'pods', '--output', 'name')).toBe('');
+  });
+
+  it('refuses with the reason of Kubernetes', async () => {
+    const refusal = async (slot: string, options: Partial<KubernetesLauncherOptions>, config = {}) => {
+      const world = await worldOfTest(options);
+      const request = await requestFor(world, { slot });
+      for (;;) {
+        const launch = world.launcher.launch({ ...request, config: { ...request.config, ...config } });
+        const { code, message } = await launch.catch((error) => error);
+        if (code !== 'not-launched') return `${code}: ${message}`;
+      }
+    };
+    expect(
+      await Promise.all([
+        refusal('peer-1', { pod: { resources, nodeSelector: { gpu: 'yes' } } }),
+        refusal('peer-2', { pod: { resources, imagePullPolicy: 'Never' }, image: 'missing:1' }),
+        refusal('peer-3', {}, { shapesInKernel: true }),
+      ]),
+    ).toEqual([
+      expect.stringMatching(/^refused: Unschedulable: 0\/\d nodes are available/),
+      expect.stringMatching(/^refused: ErrImageNeverPull: .*missing:1/),
+      expect.stringMatching(/^refused: .*violates PodSecurity.*needs NET_ADMIN/),
+    ]);
+  });
+});
