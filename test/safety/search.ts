@@ -10,6 +10,8 @@ import { type Planted, plants } from './planted.ts';
 export interface SafetyOptions {
   /** A safety rule to disable, to test that the invariants notice. */
   readonly planted?: Planted;
+  /** Whether each machine gets its own address. By default, the seed decides. */
+  readonly ownAddresses?: boolean;
 }
 
 export interface SafetyResult {
@@ -36,7 +38,8 @@ const QUIET_MS = 5_000;
 const POLL_MS = 200;
 
 export async function runSafety(seed: number, options: SafetyOptions = {}): Promise<SafetyResult> {
-  const { planted } = options;
+  // The first seeds of the planted faults were chosen with addresses that slots keep.
+  const { planted, ownAddresses = planted === undefined && drawOwnAddresses(seed) } = options;
   const random = new RandomStream(seed, 'cluster');
   const [min, max] = [random.between(1, 40), random.between(1, 120)].sort((a, b) => a - b);
   const cluster = await ClusterWorld.create({
@@ -65,6 +68,7 @@ export async function runSafety(seed: number, options: SafetyOptions = {}): Prom
         : [20, 2_000],
       stopMs: random.chance(0.5) ? [0, 5_000] : [0, 0],
       clockSkewMs: 300_000,
+      ownAddresses,
     },
     rows: { failureRate: random.chance(0.4) ? 0.02 : 0 },
     control: {
@@ -95,6 +99,11 @@ export async function runSafety(seed: number, options: SafetyOptions = {}): Prom
 function drawIndex(seed: number): number {
   const random = new RandomStream(seed, 'index nodes');
   return random.chance(0.25) ? 1 + Math.floor(random.float() * 2) : 0;
+}
+
+/** Picks whether each machine gets its own address, also from a separate stream. */
+function drawOwnAddresses(seed: number): boolean {
+  return new RandomStream(seed, 'addresses').chance(0.25);
 }
 
 /** Picks the start times of self-tests, also from a separate stream. Most runs have none. */

@@ -111,9 +111,7 @@ describe('a partition', () => {
 
   it('leaves out a control API whose address is not known', () => {
     const fault = Fault.parse(partition({ nodes: ['peer-1'], from: ['control-api'] }));
-    expect(
-      faultConditions(fault, state, 'peer-1', { ...networkContext, controlApiHosts: [] }),
-    ).toBeUndefined();
+    expect(faultConditions(fault, state, 'peer-1', { ...networkContext, controlApiHosts: [] })).toEqual({});
   });
 });
 

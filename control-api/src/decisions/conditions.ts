@@ -99,7 +99,9 @@ export function faultConditions(
     known = { networkContext, commandEpoch };
     derived.set(fault, known);
   }
-  known[side] ??= sideConditions(fault, side, state, networkContext);
+  // A run expects the named nodes to confirm a network fault, even while its other end has no address.
+  const isAwaited = side !== 'other' && (fault.kind === 'partition' || fault.kind === 'degrade');
+  known[side] ??= sideConditions(fault, side, state, networkContext) ?? (isAwaited ? {} : undefined);
   const conditions = known[side];
   if (side !== 'both' || conditions?.paths === undefined) return conditions;
   return { ...conditions, paths: [...pathTowards(hostsOf([slot], state), {}), ...conditions.paths] };

@@ -1,7 +1,8 @@
 import { parseAnnounceResponse } from '@skep/p2p-core/discovery/tracker';
+import type { Address } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { expect, it } from 'vitest';
-import { Tracker } from './tracker.ts';
+import { expect, it, onTestFinished } from 'vitest';
+import { serveRelay, Tracker } from './tracker.ts';
 
 const peers = [1, 2, 3].map((number) => ({ host: `10.0.0.${number}`, passkey: `key${number}` }));
 const infoHashes = ['61', 'fe', 'ff'].map((byte) => byte.repeat(20));
@@ -44,4 +45,21 @@ it('forgets a replaced machine and keeps the others', async () => {
   tracker.allow({ peers: peers.with(1, { host: '10.0.0.2', passkey: 'next' }), infoHashes });
   await expect(announce('key2', 'a')).rejects.toThrow('unknown passkey');
   expect(await announce('key3', 'a')).toEqual([first]);
+});
+
+it('is reached through a relay wherever it is now', async () => {
+  const host = createNodeHost();
+  onTestFinished(() => host.close());
+  const local = { host: '127.0.0.1', port: 0 };
+  let current: Address | undefined;
+  const relay = await serveRelay(host, local, () => current);
+  const url = `http://127.0.0.1:${relay.local.port}/announce/key2?info_hash=${'%ff'.repeat(20)}&port=6882`;
+  expect((await host.http.fetch(url)).status).toBe(503);
+  for (const number of [1, 3]) {
+    const { tracker, announce } = start();
+    await announce(`key${number}`, '%ff');
+    current = (await host.http.serve(local, (request) => tracker.answer(request))).local;
+    const { peers } = parseAnnounceResponse(new Uint8Array(await (await host.http.fetch(url)).arrayBuffer()));
+    expect(peers).toEqual([{ host: `10.0.0.${number}`, port: 6882 }]);
+  }
 });

@@ -5,7 +5,7 @@
 import type { RunClient, ServeTracker } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import { infoHashesIn } from '@skep/p2p-core/discovery/tracker';
-import type { Host } from '@skep/p2p-core/host';
+import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { encodeBencode } from '@skep/p2p-core/wire';
 
@@ -14,10 +14,32 @@ const INTERVAL_SECONDS = 30;
 const EXPIRY_MS = 600_000;
 const MAX_RETURNED = 50;
 const POLL_MS = 100;
+const TIMEOUT_MS = 5_000;
 
 /** The path begins with `/announce`, because clients refuse any other tracker on loopback. */
 export function announceUrl({ tracker, passkey }: Pick<RunClient, 'tracker' | 'passkey'>): string {
   return `http://${tracker.host}:${tracker.port}/announce/${passkey}`;
+}
+
+/**
+ * Forwards requests to the tracker's current address. A client cannot change the announce URL of a running
+ * torrent, so it announces to this relay if the tracker can move.
+ */
+export function serveRelay(
+  host: Host,
+  local: Address,
+  current: () => Address | undefined,
+): Promise<HttpServer> {
+  return host.http.serve(local, async ({ url, signal }) => {
+    const { pathname, search } = new URL(url);
+    const tracker = current();
+    if (tracker === undefined) return new Response(null, { status: 503 });
+    const target = `http://${tracker.host}:${tracker.port}${pathname}${search}`;
+    return host.http
+      .fetch(target, { signal, timeoutMs: TIMEOUT_MS })
+      .then(async (response) => new Response(await response.arrayBuffer(), { status: response.status }))
+      .catch(() => new Response(null, { status: 503 }));
+  });
 }
 
 /** The latest announces of one torrent, by passkey. */
@@ -79,7 +101,7 @@ export async function awaitSwarm(
 ): Promise<void> {
   for (;;) {
     const peers = await host.http
-      .fetch(`${tracker}/${infoHash}`, { signal, timeoutMs: 5_000 })
+      .fetch(`${tracker}/${infoHash}`, { signal, timeoutMs: TIMEOUT_MS })
       .then((response) => response.json())
       .catch(() => undefined);
     if (typeof peers === 'number' && peers >= minPeers) return;

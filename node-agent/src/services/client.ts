@@ -1,10 +1,11 @@
 /** Runs a peer's client in a cluster with a mix of clients, and gives it the peer's torrents. */
 
 import type { Command, RunClient, RunningClient } from '@skep/contract';
+import type { HttpServer } from '@skep/p2p-core/host';
 import { ClientTorrent } from '../clients/client-torrent.ts';
 import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';
-import { announceUrl } from '../clients/tracker.ts';
+import { announceUrl, serveRelay } from '../clients/tracker.ts';
 import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 
@@ -15,6 +16,7 @@ export class ClientService implements Service {
   #starting: Promise<void> | undefined;
   #client: RunningClient | undefined;
   #torrents: Service | undefined;
+  #relay: HttpServer | undefined;
 
   constructor(context: ServiceContext) {
     this.#context = context;
@@ -39,6 +41,7 @@ export class ClientService implements Service {
   async close(options: { graceful: boolean }): Promise<void> {
     await this.#torrents?.close(options);
     this.#end.abort();
+    await this.#relay?.close();
   }
 
   async #start(command: RunClient): Promise<void> {
@@ -48,6 +51,11 @@ export class ClientService implements Service {
     // Each generation starts without saved state, so every client resumes by checking its files.
     await host.files.remove(directory);
     await warmUpDiskCheck(host, directory);
+    if (command.trackerMoves) {
+      const current = () => this.#commands.find((each) => each.kind === 'run-client')?.tracker;
+      this.#relay = await serveRelay(host, { host: config.listen.host, port: config.healthPort }, current);
+    }
+    const tracker = announceUrl({ ...command, tracker: this.#relay?.local ?? command.tracker });
     const { signal } = this.#end;
     const onFailure = (error: Error) => this.#fail(error);
     const client = await adapters[command.client]({
@@ -67,7 +75,7 @@ export class ClientService implements Service {
       async (infoHash, { metainfo, contentRoot, mode }, onComplete) => {
         const torrentPath = `${directory}/${infoHash}.torrent`;
         const job = { infoHash, metainfo: metainfo!, torrentPath, folder: contentRoot, mode };
-        return new ClientTorrent({ host, client, tracker: announceUrl(command), onComplete }, job);
+        return new ClientTorrent({ host, client, tracker, onComplete }, job);
       },
     );
     await this.#torrents.apply(this.#commands);

@@ -164,8 +164,11 @@ export class ClusterWorld {
     return node === CONTROL_API_NODE ? this.control.host : this.machineIn(node)?.host;
   }
 
-  addressOf(node: string): string {
-    return node === CONTROL_API_NODE ? CONTROL_ADDRESS : this.ledger.slots.get(node)!.addresses.listen.host!;
+  /** The addresses at which a fault hits a node. A slot has several if a stray of it is still running. */
+  addressesOf(node: string): readonly string[] {
+    const kept =
+      node === CONTROL_API_NODE ? CONTROL_ADDRESS : this.ledger.slots.get(node)?.addresses.listen.host;
+    return kept === undefined ? this.fleet.addressesOf(node) : [kept];
   }
 
   /**

@@ -7,7 +7,7 @@ import type { RandomStream, SimHost, SimWorld } from '../host/index.ts';
 import { type Distribution, drawMs } from './distribution.ts';
 import type { Fleet } from './fleet.ts';
 import type { WorldHooks } from './hooks.ts';
-import { SimLauncher } from './launcher.ts';
+import { createSimLauncher } from './launcher.ts';
 import type { DurableRows } from './store.ts';
 import type { Layer } from './wire.ts';
 
@@ -143,7 +143,7 @@ export class ControlPlane {
     const host = shape(machine);
     const durable = rows.forProcess(host);
     const store = hooks.rows?.(durable) ?? durable;
-    const launcher = new SimLauncher({ fleet, host });
+    const launcher = createSimLauncher({ fleet, host });
     const api = await createControlApi(
       { host, store, journal: store, launcher: hooks.launcher?.(launcher) ?? launcher },
       {

@@ -1,7 +1,7 @@
 /**
  * The simulated cloud provider. It stores the machine for each launch token, with its exit reason and log,
- * and survives control API crashes. Each machine runs the unmodified agent on a SimHost at its slot's
- * address.
+ * and survives control API crashes. Each machine runs the unmodified agent on a SimHost, at its slot's
+ * address or at one of its own.
  */
 import type { AgentConfig, LinkConditions } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
@@ -31,6 +31,11 @@ export interface FleetOptions {
   readonly launchFailureRate?: number;
   /** Fraction of launches that report a failure although the machine boots. */
   readonly unknownOutcomeRate?: number;
+  /**
+   * Gives each machine its own address and an empty disk, as Kubernetes does. Addresses are reused as soon as
+   * they are free. By default, a slot keeps its address and its disk.
+   */
+  readonly ownAddresses?: boolean;
   /** Max offset of a machine's wall clock, ahead or behind. @default 0 */
   readonly clockSkewMs?: number;
   /** Returns the bandwidth limits of a slot. @default no limits */
@@ -100,6 +105,11 @@ export type LauncherOutage = 'fail' | 'unknown' | 'late';
 const KEPT_LOG_LINES = 200;
 const SPARE_NETWORK = '10.200';
 
+/** Each machine has a /24 of its own, because nodes treat the addresses of one /24 as one party. */
+export function nthAddress(index: number): string {
+  return `10.${1 + (index >> 8)}.${index & 255}.1`;
+}
+
 export class Fleet {
   readonly #world: SimWorld;
   readonly #options: FleetOptions;
@@ -108,6 +118,8 @@ export class Fleet {
   readonly #byToken = new Map<string, Entry | 'called-off'>();
   /** The latest host at each address. The next machine at that address inherits its disk. */
   readonly #hosts = new Map<string, SimHost>();
+  /** The latest machine at each address, if each machine has its own. */
+  readonly #owners = new Map<string, FleetMachine>();
   readonly #listeners = new Set<FleetListener>();
   readonly #outages: { way: LauncherOutage; untilMs: number }[] = [];
   #count = 0;
@@ -160,10 +172,11 @@ export class Fleet {
     const known = this.#byToken.get(machine.token);
     if (known !== undefined) return known;
     this.#count += 1;
+    const { host } = request.config.listen;
     const entry: Entry = {
       ref: machine,
       name: `sim-${this.#count}`,
-      address: this.#addressFor(request.config.listen.host!),
+      address: host === undefined ? this.#freeAddress() : this.#addressFor(host),
       state: 'booting',
       host: undefined,
       evidence: undefined,
@@ -175,6 +188,7 @@ export class Fleet {
       agent: undefined,
     };
     this.#byToken.set(machine.token, entry);
+    if (host === undefined) this.#owners.set(entry.address, entry);
     const bootMs = drawMs(this.random, this.#options.bootMs ?? [50, 1_500]);
     this.#world.at(this.nowMs + bootMs, () => this.#boot(entry));
     this.#notify(entry, 'launched');
@@ -247,6 +261,11 @@ export class Fleet {
     return this.#hosts.get(address)?.state === 'running';
   }
 
+  /** The own addresses at which the latest machine belongs to the slot. */
+  addressesOf(slot: string): string[] {
+    return [...this.#owners.values()].filter(({ ref }) => ref.slot === slot).map(({ address }) => address);
+  }
+
   /** Gives the next machine at this address an empty disk. */
   eraseDisk(address: string): void {
     this.#hosts.get(address)?.disk.erase();
@@ -277,10 +296,19 @@ export class Fleet {
     return taken ? `${SPARE_NETWORK}.${this.#count >> 8}.${this.#count & 255}` : address;
   }
 
+  /** Draws from the addresses of exited machines and one new address. A stray keeps its address. */
+  #freeAddress(): string {
+    const free = [...this.#owners.values()]
+      .filter(({ state, host }) => state === 'exited' && (host?.state ?? 'dead') === 'dead')
+      .map(({ address }) => address);
+    return free[Math.floor(this.random.float() * (free.length + 1))] ?? nthAddress(this.#owners.size);
+  }
+
   #boot(entry: Entry): void {
     if (entry.state !== 'booting') return;
     const { machine, config, ephemeral, emptyDisk } = entry.request;
-    if (emptyDisk && entry.rebootedAtMs === undefined) this.eraseDisk(entry.address);
+    const isEmpty = emptyDisk || config.listen.host === undefined;
+    if (isEmpty && entry.rebootedAtMs === undefined) this.eraseDisk(entry.address);
     const host = this.#hosts.get(entry.address)?.restart() ?? this.#createHost(entry);
     this.#hosts.set(entry.address, host);
     // Another slot may have had this address.

@@ -67,9 +67,8 @@ export class Injection {
       case 'restart':
         for (const node of this.#targets(fault.nodes)) {
           this.#crash(node, false);
-          if (fault.disk === 'lose' && node !== CONTROL_API_NODE) {
-            cluster.fleet.eraseDisk(cluster.addressOf(node));
-          }
+          if (fault.disk !== 'lose' || node === CONTROL_API_NODE) continue;
+          for (const address of cluster.addressesOf(node)) cluster.fleet.eraseDisk(address);
         }
         break;
       case 'pause':
@@ -82,11 +81,13 @@ export class Injection {
         this.#degrade(fault);
         break;
       case 'clock':
-        this.#addConditions(this.#targets(fault.nodes), fault.forMs, { clock: { skewMs: fault.skewMs } });
+        this.#addConditions(this.#targets(fault.nodes), fault.forMs, () => ({
+          clock: { skewMs: fault.skewMs },
+        }));
         break;
       case 'disk': {
         const { kind: _kind, nodes, forMs, ...disk } = fault;
-        this.#addConditions(this.#targets(nodes), forMs, { disk });
+        this.#addConditions(this.#targets(nodes), forMs, () => ({ disk }));
         break;
       }
       case 'store-outage':
@@ -175,13 +176,13 @@ export class Injection {
     const { world } = this.#cluster;
     const inside = this.#targets(nodes);
     const outside = from === undefined ? this.#others(inside) : this.#targets(from);
-    const [here, there] = [this.#addressesOf(inside), this.#addressesOf(outside)];
-    const heals: (() => void)[] = [];
-    if (way !== 'in') heals.push(world.cutOneWay(here, there));
-    if (way !== 'out') heals.push(world.cutOneWay(there, here));
     this.#markImpaired([...inside, ...outside], forMs);
-    world.at(world.nowMs + forMs, () => {
-      for (const heal of heals) heal();
+    this.#during(forMs, () => {
+      const [here, there] = [this.#addressesOf(inside), this.#addressesOf(outside)];
+      return [
+        ...(way === 'in' ? [] : [world.cutOneWay(here, there)]),
+        ...(way === 'out' ? [] : [world.cutOneWay(there, here)]),
+      ];
     });
   }
 
@@ -192,10 +193,10 @@ export class Injection {
     const ends = [...new Set([...here, ...there])];
     for (const end of ends) {
       const remotes = [...(here.includes(end) ? there : []), ...(there.includes(end) ? here : [])];
-      this.#addConditions([end], forMs, {
+      this.#addConditions([end], forMs, () => ({
         ...(here.includes(end) && { link: { upBytesPerSecond, downBytesPerSecond } }),
         paths: [{ with: this.#addressesOf(remotes.filter((remote) => remote !== end)), ...path }],
-      });
+      }));
     }
     if (Object.keys(path).length > 0) this.#markImpaired(ends, forMs);
   }
@@ -218,17 +219,36 @@ export class Injection {
   }
 
   /** Applies `conditions` to machines for a time, on top of their other faults. */
-  #addConditions(targets: readonly string[], forMs: number, conditions: Conditions): void {
-    const { world } = this.#cluster;
-    for (const address of this.#addressesOf(targets)) {
-      const faults = this.#faults.get(address) ?? new Set();
-      this.#faults.set(address, faults.add(conditions));
-      this.#apply(address);
-      world.at(world.nowMs + forMs, () => {
-        faults.delete(conditions);
+  #addConditions(targets: readonly string[], forMs: number, conditionsOf: () => Conditions): void {
+    this.#during(forMs, () => {
+      const conditions = conditionsOf();
+      return this.#addressesOf(targets).map((address) => {
+        const faults = this.#faults.get(address) ?? new Set();
+        this.#faults.set(address, faults.add(conditions));
         this.#apply(address);
+        return () => {
+          faults.delete(conditions);
+          this.#apply(address);
+        };
       });
-    }
+    });
+  }
+
+  /** Applies a fault for a time, and again whenever an address changes hands. `apply` returns how to undo it. */
+  #during(forMs: number, apply: () => readonly (() => void)[]): void {
+    const { fleet, world } = this.#cluster;
+    let undos = apply();
+    const replace = (next: typeof undos) => {
+      for (const undo of undos) undo();
+      undos = next;
+    };
+    const unwatch = fleet.onChange((_, change) => {
+      if (change === 'launched' && fleet.options.ownAddresses) replace(apply());
+    });
+    world.at(world.nowMs + forMs, () => {
+      unwatch();
+      replace([]);
+    });
   }
 
   #apply(address: string): void {
@@ -236,7 +256,7 @@ export class Injection {
   }
 
   #addressesOf(targets: readonly string[]): string[] {
-    return targets.map((target) => this.#cluster.addressOf(target));
+    return targets.flatMap((target) => this.#cluster.addressesOf(target));
   }
 }
 

@@ -29,6 +29,7 @@ import {
   oneMachinePerSlot,
   onlyTheDeadAreCalledDead,
   onlyTheDeadAreReplaced,
+  ringAddressesAreTrue,
 } from './machine-invariants.ts';
 import type { PeerMessage } from './peer-wire.ts';
 import type { LeaderClaim } from './ring-datagrams.ts';
@@ -77,6 +78,7 @@ export function safetyInvariants(): readonly Invariant[] {
     oneCredentialPerMachine(),
     onlyTheDeadAreCalledDead(),
     onlyTheDeadAreReplaced(),
+    ringAddressesAreTrue(),
     budgetsAreKept(),
     everyMachineIsTracked(),
     effectsAreStampedAfterTheirCauses(),

@@ -1,12 +1,15 @@
 /** Runs the launcher compliance suite on SimLauncher, with real agents in virtual time. */
-import { describeLauncher } from '@skep/control-api/launcher-compliance';
+import { describeLauncher, type LauncherWorld } from '@skep/control-api/launcher-compliance';
 import { SimWorld } from '../host/index.ts';
 import { Fleet } from './fleet.ts';
-import { SimLauncher } from './launcher.ts';
+import { createSimLauncher } from './launcher.ts';
 
-describeLauncher('SimLauncher', async () => {
+describeLauncher('SimLauncher', () => makeWorld(false));
+describeLauncher('SimLauncher with an address for each machine', () => makeWorld(true));
+
+async function makeWorld(ownAddresses: boolean): Promise<LauncherWorld> {
   const world = new SimWorld({ seed: 'launcher' });
-  const fleet = new Fleet({ world, seed: 'launcher' });
+  const fleet = new Fleet({ world, seed: 'launcher' }, { ownAddresses });
   const ignoresStop = new Set<string>();
   fleet.onChange(({ ref, host }, change) => {
     if (change === 'booted' && ignoresStop.has(ref.token)) host!.pause();
@@ -14,9 +17,9 @@ describeLauncher('SimLauncher', async () => {
   const owner = world.createHost({ address: '10.0.0.1' });
   const { clock, compute } = owner;
   return {
-    launcher: new SimLauncher({ fleet, host: owner }),
+    launcher: createSimLauncher({ fleet, host: owner }),
     compute,
-    restart: () => new SimLauncher({ fleet, host: owner }),
+    restart: () => createSimLauncher({ fleet, host: owner }),
     behaving: (request, behaviour) => {
       if (behaviour === 'ignores-stop') ignoresStop.add(request.machine.token);
       // There is no control API in this test, so the agent exits after `orphanMs`.
@@ -33,4 +36,4 @@ describeLauncher('SimLauncher', async () => {
     run: (body) => world.complete(body()),
     close: async () => owner.crash(),
   };
-});
+}

@@ -12,15 +12,24 @@ import {
   type MachineExit,
   type MachineRef,
   type SlotAddresses,
+  slotPorts,
 } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { drawMs } from './distribution.ts';
-import type { Fleet, FleetMachine } from './fleet.ts';
+import { type Fleet, type FleetMachine, nthAddress } from './fleet.ts';
 
 const POLL_MS = 10;
 const SKIP_STRAY_RATE = 0.6;
-const ports = { listen: 6881, ring: 6882, health: 6883 };
+const MAX_ADDRESSES = 255 * 256;
+/** Kubernetes publishes a pod's address a little after the start, so the agent may join first. */
+const ADDRESS_DELAY_MS = [0, 1_500] as const;
+
+/** Creates a launcher for the fleet. It has no `allocate` if each machine gets its own address. */
+export function createSimLauncher(components: { fleet: Fleet; host: Host }): Launcher {
+  const launcher = new SimLauncher(components);
+  return components.fleet.options.ownAddresses ? Object.assign(launcher, { allocate: undefined }) : launcher;
+}
 
 export class SimLauncher implements Launcher {
   readonly modelsNetwork = true;
@@ -42,19 +51,13 @@ export class SimLauncher implements Launcher {
     const used = new Set(taken.map(({ listen }) => listen.host));
     const addresses: SlotAddresses[] = [];
     for (let index = 0; addresses.length < count; index++) {
-      // Each slot has a /24 of its own, because nodes treat the addresses of one /24 as one party.
-      const network = 1 + (index >> 8);
-      if (network > 255) throw new LaunchError('no-free-address', 'the simulated network is full');
-      const host = `10.${network}.${index & 255}.1`;
+      if (index >= MAX_ADDRESSES) throw new LaunchError('no-free-address', 'the simulated network is full');
+      const host = nthAddress(index);
       if (used.has(host)) continue;
       // A stray (see `Fleet.stray`) may still run at this address. Skip the address only sometimes, so that
       // reusing it is tested too.
       if (this.#fleet.isRunningAt(host) && this.#fleet.random.chance(SKIP_STRAY_RATE)) continue;
-      addresses.push({
-        listen: { host, port: ports.listen },
-        ringPort: ports.ring,
-        healthPort: ports.health,
-      });
+      addresses.push({ ...slotPorts, listen: { host, ...slotPorts.listen } });
     }
     return addresses;
   }
@@ -80,7 +83,9 @@ export class SimLauncher implements Launcher {
     if (machine.evidence === 'called off')
       throw new LaunchError('called-off', 'the launch was cancelled during boot');
     if (machine.state === 'exited') this.#reportExit(machine);
-    return { machine: ref, name: machine.name };
+    if (request.config.listen.host !== undefined) return { machine: ref, name: machine.name };
+    await sleep(this.#host.clock, drawMs(this.#fleet.random, ADDRESS_DELAY_MS));
+    return { machine: ref, name: machine.name, host: machine.address };
   }
 
   async stop(ref: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {

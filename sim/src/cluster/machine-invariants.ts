@@ -164,6 +164,22 @@ export function oneMachinePerSlot(): Invariant {
   };
 }
 
+/** A refused connection at a member's address counts as proof of its death, so the address must be its own. */
+export function ringAddressesAreTrue(): Invariant {
+  return {
+    id: 'the ring knows each machine by its own address',
+    onRequest(world, { kind, uid, machine }) {
+      if (kind !== 'report' || uid !== world.ledger.uid || !world.fleet.options.ownAddresses)
+        return undefined;
+      const name = formatMachineId(machine);
+      const listed = world.ledger.ring?.members.find((member) => formatMachineId(member) === name)?.address;
+      const real = world.fleet.living().find(({ ref }) => formatMachineId(ref) === name)?.address;
+      if (listed === undefined || real === undefined || listed.host === real) return undefined;
+      return () => `${name} runs at ${real}, but the ring lists it at ${listed.host}`;
+    },
+  };
+}
+
 /** An impairment can justify a replacement for this long after it ends. */
 const IMPAIRMENT_WINDOW_MS = 60_000;
 /** A machine can seem silent for longer than it was impaired, because of lost probes and latency. */
