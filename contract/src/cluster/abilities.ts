@@ -1,4 +1,5 @@
 /** Decides whether a runner can provide a cluster's groups and its policy. */
+import type { Fault } from '../faults/fault.ts';
 import { manyAddresses } from './attackers.ts';
 import type { ClusterSpec } from './cluster.ts';
 import { countAttackers, hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
@@ -15,6 +16,8 @@ export interface Abilities {
   /** Whether the runner can find an image's own command, for a group without `command`. */
   readonly readsImages?: boolean;
   readonly hasNat?: boolean;
+  /** Whether a machine's disk always ends with it. */
+  readonly losesDisks?: boolean;
 }
 
 /** A runner that is not listed has none of the abilities. */
@@ -22,7 +25,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   sim: { runsStrategies: true, hasExtraAddresses: true, sharesMemory: true, hasNat: true },
   process: { runsStrategies: true, runsPrograms: true, hasExtraAddresses: true, hasNat: true },
   docker: { runsStrategies: true, runsPrograms: true, runsImages: true, readsImages: true, hasNat: true },
-  kubernetes: { runsStrategies: true, runsPrograms: true, runsImages: true, hasNat: true },
+  kubernetes: { losesDisks: true, runsStrategies: true, runsPrograms: true, runsImages: true, hasNat: true },
 };
 
 /** The spare addresses of a runner are enough for this many attackers. */
@@ -101,6 +104,13 @@ export function describeMissingImage(image: string): string {
     `Docker has no image ${image}, and Skep neither pulls nor builds images. ` +
     `Run \`docker pull ${image}\` or \`docker build -t ${image} FOLDER\`.`
   );
+}
+
+/** Explains why a runner cannot carry out a fault. */
+export function faultRefusal(fault: Pick<Fault, 'kind'> & { disk?: string }, abilities: Abilities = {}) {
+  return fault.disk === 'keep' && abilities.losesDisks
+    ? 'On this runner, a disk ends with its machine. Use `disk: lose`, or another runner.'
+    : undefined;
 }
 
 /** Explains which ability a runner lacks for the cluster, and names the runners that have it. */

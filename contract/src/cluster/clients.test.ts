@@ -44,6 +44,8 @@ it.each([
   [{ network: { links }, ...mix('custom', 'get $UP_LIMIT') }, denied, 'accepted with client'],
   [{ network: { links }, ...mix('custom', 'get') }, able, 'accepted with kernel'],
   [programs, able, 'accepted with kernel'],
+  [programs, { loopback: false, kernelNeedsRights: true }, 'accepted with undefined'],
+  [{ network: { links }, ...programs }, { loopback: false, kernelNeedsRights: true }, 'accepted with kernel'],
   [programs, denied, 'accepted with undefined'],
   [{ network: { links }, ...programs }, denied, 'No namespaces'],
   [{ groups: { home: { nat: 'symmetric' } } }, denied, 'NAT needs'],

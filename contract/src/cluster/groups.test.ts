@@ -77,6 +77,8 @@ it.each([
   [{ peers: 200, groups: { a: { attack: 'hog', count: 129 } } }, 'sim', 'at most 128'],
   [{ groups: { a: { attack: 'flood' } } }, 'aws', 'accepted'],
   [strategy, 'docker', 'accepted'],
+  [{ groups: { a: { image: 'etcd' } } }, 'kubernetes', 'the group needs `command`'],
+  [{ groups: { a: { image: 'etcd', command: 'etcd' } } }, 'kubernetes', 'accepted'],
   [strategy, 'aws', 'cannot run strategies'],
 ])('judges %j on %s', (fields, runner, message) => {
   const spec = specOf(fields);

@@ -90,7 +90,11 @@ export class Faults {
     const knowsControlApi = this.networkContext.controlApiHosts.length > 0;
     return clusters.transact(record, (state, now) => {
       const reportedTerm = healing.reportedTerm(record);
-      return decideInjectFault(state, { fault, canPause, knowsControlApi, reportedTerm }, now);
+      return decideInjectFault(
+        state,
+        { fault, canPause, abilities: launcher.abilities, knowsControlApi, reportedTerm },
+        now,
+      );
     });
   }
 

@@ -49,6 +49,13 @@ describe('a fault is rejected', () => {
       {},
       'fault-not-possible',
     ],
+    [
+      'if it keeps a disk that the runner loses',
+      { kind: 'restart', nodes: ['peer-1'], disk: 'keep' },
+      {},
+      { abilities: { losesDisks: true } },
+      'fault-not-possible',
+    ],
     ['if it is a pause and the launcher cannot pause', pause, {}, { canPause: false }, 'fault-not-possible'],
     [
       'if it names a control API whose address is unknown',

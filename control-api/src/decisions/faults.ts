@@ -4,7 +4,15 @@
  * the control API restarts.
  */
 
-import { CONTROL_API_NODE, clientFaultRefusal, type Fault, type FaultNode, MAX_FAULTS } from '@skep/contract';
+import {
+  type Abilities,
+  CONTROL_API_NODE,
+  clientFaultRefusal,
+  type Fault,
+  type FaultNode,
+  faultRefusal,
+  MAX_FAULTS,
+} from '@skep/contract';
 import { isKept } from './addresses.ts';
 import {
   type Change,
@@ -25,6 +33,7 @@ export interface FaultInput {
   readonly fault: Fault;
   /** Whether the launcher supports pause and resume. */
   readonly canPause: boolean;
+  readonly abilities?: Abilities | undefined;
   readonly knowsControlApi: boolean;
   /** See `RedeploymentInput.reportedTerm`. */
   readonly reportedTerm: number;
@@ -148,6 +157,8 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       `${about.name} already has ${active} active faults. Cancel one or wait for one to expire.`,
     );
   }
+  const unable = faultRefusal(fault, input.abilities);
+  if (unable !== undefined) return impossible(unable);
   const namesControlApi = named.includes(CONTROL_API_NODE);
   switch (fault.kind) {
     case 'crash':

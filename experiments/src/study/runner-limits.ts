@@ -1,6 +1,7 @@
 import {
   abilityRefusal,
   clientRefusal,
+  faultRefusal,
   fileField,
   runnerAbilities,
   type ScenarioIssue,
@@ -17,7 +18,12 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
   const unmet = abilityRefusal(plan.cluster, runnerAbilities[runner]);
   if (unmet !== undefined)
     return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
-  if (runner !== 'sim' && runner !== 'aws') return [];
+  if (runner !== 'sim' && runner !== 'aws') {
+    return plan.timeline.flatMap(({ fault }, index) => {
+      const message = fault && faultRefusal(fault, runnerAbilities[runner]);
+      return message ? [{ path: ['timeline', index, 'fault'], message }] : [];
+    });
+  }
   const refusal = clientRefusal(plan.cluster, undefined);
   if (refusal !== undefined) return [{ path: ['cluster', 'groups'], message: refusal }];
   if (runner === 'sim') {

@@ -320,6 +320,20 @@ describe('a sabotaged run', slow, () => {
       })),
       /before it could report/,
     ],
+    [
+      'the platform evicts a node',
+      withApi((api) => ({
+        listEvents: async (input) =>
+          (await api.listEvents(input)).map((event) => ({
+            ...event,
+            kind: 'node-dead',
+            slot: 'peer-1',
+            generation: 1,
+            data: { evidence: 'its pod was deleted', isEvicted: true },
+          })),
+      })),
+      /peer-1 was taken away: its pod was deleted/,
+    ],
     ['a fault is refused', withApi(() => ({ injectFault: refuse })), /could not be injected/],
     ['a fault has no effect', dropFaults, /did not take effect on peer-1/],
     ['samples cannot be stored', { onSample: fullDisk }, /stored: disk full/],

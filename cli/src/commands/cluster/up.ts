@@ -238,8 +238,13 @@ async function awaitServing(
           .map((node) => `${node.slot} (${node.state})`);
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
-        for (const event of hasPrograms(cluster.spec) ? await api.listEvents(request) : []) {
+        const mayFail = hasPrograms(cluster.spec) || cluster.nodes.some(({ state }) => state === 'failed');
+        for (const event of mayFail ? await api.listEvents(request) : []) {
           after = event.sequence;
+          if (event.kind === 'node-launch-failed' && event.data.isRefused && event.atMs >= startedAtMs) {
+            const message = `${event.slot} cannot start. ${event.data.reason} Skep keeps trying until \`skep down ${name}\`.`;
+            throw new CliError('launch-refused', exitCodes.machine, message);
+          }
           if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
           board.settle();
           for (const line of event.data.message.split('\n')) output.note(printable(line));

@@ -49,8 +49,8 @@ interface Watched {
 const DEFAULT_FENCE_MS = 10_000;
 /** A quota or a Kubernetes node can be full for a moment, while the previous pods go away. */
 const OBSTACLE_MS = 3_000;
-/** After this time, a launch says that it is slow. The next call continues it. */
-const START_MS = 20_000;
+/** This long after the fence deadline, a launch says that it is slow. The next call continues it. */
+const START_MS = 10_000;
 const CHECK_MS = 1_000;
 /** Kubernetes deletes a log with its pod, so the launcher keeps the ends of the latest ones. */
 const keptLogs = { count: 200, lines: 500, characters: 64_000 };
@@ -134,7 +134,7 @@ export class KubernetesLauncher implements Launcher {
     const pod = created ?? (await this.#api.get<Pod>(`pods/${name}`));
     if (pod !== undefined) {
       if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod.metadata.uid));
-      if (!(await this.#pods.until(name, Boolean, this.#fenceMs)))
+      if (!(await this.#pods.until(name, Boolean, START_MS + this.#fenceMs)))
         throw new KubernetesError(
           `Kubernetes does not report the pod ${name}. Check the right to watch pods.`,
         );
@@ -162,7 +162,7 @@ export class KubernetesLauncher implements Launcher {
         await this.#stop(machine, 0);
         throw new LaunchError('no-capacity', `The Kubernetes node ${node} did not accept the pod ${name}.`);
       }
-      if (clock.now() - startMs > START_MS)
+      if (clock.now() - startMs > START_MS + this.#fenceMs)
         throw new KubernetesError(`The pod is still starting. See \`kubectl describe pod ${name}\`.`);
     }
   }
@@ -275,7 +275,7 @@ export class KubernetesLauncher implements Launcher {
   /** Without `stringData`, creates a tombstone. Does nothing if the secret exists. */
   async #createSecret(machine: MachineRef, stringData?: object): Promise<void> {
     const metadata = metadataOf(this.#options, machine, this.#ownerUid!);
-    await this.#api.create('secrets', { metadata, immutable: true, stringData });
+    await this.#api.create('secrets', { metadata, stringData });
   }
 
   #readLog(name: string, lines: number, follow = false): Promise<string> {
