@@ -7,6 +7,10 @@ imagePullSecrets: []
 # Blocks public addresses, in the control API and in all nodes.
 offline: false
 
+# Lets the skep command uninstall the release when no cluster or unfinished study remains. The command sets this
+# when it installs the chart itself.
+uninstallWhenIdle: false
+
 # The pods of Skep's nodes. A node takes its memory limit as its memory budget.
 nodes:
   nodeSelector: {}
@@ -22,7 +26,7 @@ controlApi:
     requests: { cpu: 250m, memory: 256Mi }
     limits: { cpu: "2", memory: 2Gi }
 
-# The volume for the state of the clusters and the results of studies. `helm uninstall` deletes it.
+# The volume for the state of the clusters and the results of studies. `helm uninstall` keeps it.
 storage:
   size: 10Gi
   # Default: the default storage class of the Kubernetes cluster.

@@ -21,8 +21,8 @@ Exit status:
   1   failed: the operation or one of its checks failed
   2   usage: invalid argument or option
   3   not found: no such file, cluster, node, host name or DHT item
-  4   unreachable: the control API, AWS or the DHT does not respond
-  5   refused: the control API or AWS rejected the request
+  4   unreachable: the control API, Kubernetes, AWS or the DHT does not respond
+  5   refused: the control API, Kubernetes or AWS rejected the request
   6   bad torrent: the .torrent file or magnet link is damaged, unsafe or unsupported
   7   local error: for example disk full, port in use or permission denied
   8   timed out

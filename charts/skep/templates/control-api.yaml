@@ -4,6 +4,8 @@
 apiVersion: v1
 kind: PersistentVolumeClaim
 {{ include "skep.metadata" . }}
+  # The volume may hold the only copy of a study's results. The next installation uses it again.
+  annotations: { helm.sh/resource-policy: keep }
 spec:
   accessModes: [ReadWriteOnce]
   resources: { requests: { storage: {{ .Values.storage.size | quote }} } }

@@ -4,14 +4,14 @@ import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
-import { runnersFor } from '../runners/registry.ts';
+import { runnersFor, withKubernetesOptions } from '../runners/registry.ts';
 import { aptInstall, type Finding, type Requirement, succeeds } from '../runners/requirement.ts';
+import type { RunnerFlags } from '../runners/runner.ts';
 import { formatTable } from '../terminal/format.ts';
 import { within } from '../timing.ts';
 
-interface DoctorFlags {
+interface DoctorFlags extends RunnerFlags {
   readonly json?: boolean;
-  readonly image?: string;
   readonly timeout: number;
 }
 
@@ -23,7 +23,7 @@ const subjects = [...runnersFor('run'), { name: 'clients', requirements: () => c
 const basicRunners = ['sim', 'process'];
 
 export function doctorCommand(perform: Perform): Command {
-  return new Command('doctor')
+  return withKubernetesOptions(new Command('doctor'))
     .description('Check what each runner needs, and print the commands that install the missing parts')
     .addArgument(
       new Argument('[name...]', 'check only these runners, or the other BitTorrent clients').choices(
@@ -43,7 +43,8 @@ export function doctorCommand(perform: Perform): Command {
         const chosen = subjects.filter(({ name }) => names.length === 0 || names.includes(name));
         const results = await Promise.all(
           chosen.map(async ({ name, requirements }) => {
-            const checks = await Promise.all(requirements(flags).map((each) => check(context, each, flags)));
+            const wanted = requirements({ ...flags, runner: names.includes(name) ? name : undefined });
+            const checks = await Promise.all(wanted.map((each) => check(context, each, flags)));
             const ready = checks.every(({ state, onlyFor }) => state === 'ok' || onlyFor !== undefined);
             return { name, ready, checks };
           }),

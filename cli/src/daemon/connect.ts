@@ -9,7 +9,7 @@ import type { Context } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
-import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
+import { isWanted, readDaemonRecord, readRunner, restartDaemon, usableDaemon } from './daemon.ts';
 import { readSharedApis } from './shared-apis.ts';
 
 export interface ApiFlags {
@@ -58,9 +58,12 @@ export function clusterCommand(name: string, help = ''): Command {
 export async function connect(context: Context, flags: ApiFlags): Promise<Connection> {
   const { host, env, interrupts, output } = context;
   const directory = stateDirectory(env);
-  let own = readDaemonRecord(directory);
+  let own = await usableDaemon(directory, host.clock);
   if (own === undefined && isWanted(directory) && flags.api === undefined) {
-    output.note('skep: The control API is not running. Restarting it.');
+    const isTunnel = readRunner(directory)?.kubernetes !== undefined;
+    output.note(
+      `skep: The ${isTunnel ? 'tunnel to Kubernetes' : 'control API'} is not running. Restarting it.`,
+    );
     own = await restartDaemon(directory, host.clock, interrupts.signal);
   }
   const known = [...(own === undefined ? [] : [own]), ...readSharedApis(directory)];
@@ -96,9 +99,8 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
 /** Whether the control API is one that this user started on this computer, so that it can read the user's files. */
 export function isOwnApi({ env }: Context, url: string): boolean {
   const directory = stateDirectory(env);
-  return [readDaemonRecord(directory), ...readSharedApis(directory, ['demo'])].some(
-    (api) => api?.url === url,
-  );
+  const daemon = readRunner(directory)?.kubernetes ? undefined : readDaemonRecord(directory);
+  return [daemon, ...readSharedApis(directory, ['demo'])].some((api) => api?.url === url);
 }
 
 /**

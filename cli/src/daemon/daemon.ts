@@ -1,6 +1,7 @@
 /**
  * The daemon is the user's local control API. `skep up` starts it, and `skep down` stops it after the last
  * cluster. Its URL and token are in the state directory, where only the user can read them.
+ * On Kubernetes, the control API runs in a pod, and the daemon is the tunnel to it.
  */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -29,6 +30,8 @@ import {
 import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import { type CliError, usageError } from '../failure.ts';
+import { describeTarget } from '../kubernetes/target.ts';
+import { openTunnel, responds } from '../kubernetes/tunnel.ts';
 import { builtFile } from '../programs.ts';
 import { RunnerChoice, runnerEnvironment } from '../runners/choice.ts';
 import { startControlApi, stopControlApi } from './control-api-process.ts';
@@ -59,13 +62,14 @@ export function readRunningApi(addressPath: string, tokenPath: string): DaemonRe
 
 /**
  * Returns the running daemon, or starts one with the saved state and runner. Rejects with `CliError` if the
- * requested runner settings differ from the saved ones.
+ * requested runner settings differ from the saved ones. Otherwise, it first calls `prepare`.
  */
 export async function ensureDaemon(
   directory: string,
   requested: RunnerChoice | undefined,
   clock: Clock,
   signal: AbortSignal,
+  prepare?: () => Promise<void>,
 ): Promise<DaemonRecord> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   return locked(directory, clock, signal, async () => {
@@ -73,8 +77,19 @@ export async function ensureDaemon(
     const saved = requested?.seedbox && !isWanted(directory) ? undefined : readRunner(directory);
     if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
       throw otherRunner(saved);
-    return readDaemonRecord(directory) ?? startDaemon(directory, saved ?? requested ?? { name: 'process' });
+    await prepare?.();
+    const runner = saved ?? requested ?? { name: 'process' };
+    return (await usableDaemon(directory, clock)) ?? startDaemon(directory, runner, clock, signal);
   });
+}
+
+/** Like `readDaemonRecord`, but first ends a tunnel that no longer reaches its pod. */
+export async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
+  const record = readDaemonRecord(directory);
+  if (record === undefined || !readRunner(directory)?.kubernetes || (await responds(record.url)))
+    return record;
+  await stopControlApi(record.process, clock, AbortSignal.abort());
+  return undefined;
 }
 
 /** Whether the daemon was started and has not been stopped on purpose. */
@@ -92,13 +107,39 @@ export async function restartDaemon(
   if (!isWanted(directory)) return undefined;
   return locked(directory, clock, signal, async () => {
     if (!isWanted(directory)) return undefined;
-    return (
-      readDaemonRecord(directory) ?? startDaemon(directory, readRunner(directory) ?? { name: 'process' })
-    );
+    const runner = readRunner(directory) ?? { name: 'process' };
+    return readDaemonRecord(directory) ?? startDaemon(directory, runner, clock, signal);
   });
 }
 
-async function startDaemon(directory: string, runner: RunnerChoice): Promise<DaemonRecord> {
+async function startDaemon(
+  directory: string,
+  runner: RunnerChoice,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<DaemonRecord> {
+  const { url, token, process } = runner.kubernetes
+    ? await startTunnel(directory, runner, clock, signal)
+    : await startLocally(directory, runner);
+  writePrivately(addressFile(directory), JSON.stringify({ url, ...process }));
+  ensureSupervisor(directory);
+  return { url, token, process };
+}
+
+async function startTunnel(directory: string, runner: RunnerChoice, clock: Clock, signal: AbortSignal) {
+  const { url } = readRecord(addressFile(directory), Address) ?? {};
+  const options = { url, logFile: logFile(directory), exitWithParent: false };
+  const tunnel = await openTunnel(runner.kubernetes!, options, clock, signal).catch((error) => {
+    // After `helm uninstall`, the saved settings would only block other runners.
+    if (error.code === 'not-installed') forgetDaemon(directory);
+    throw error;
+  });
+  writePrivately(runnerFile(directory), JSON.stringify(runner));
+  writePrivately(tokenFile(directory), tunnel.token);
+  return tunnel;
+}
+
+async function startLocally(directory: string, runner: RunnerChoice): Promise<DaemonRecord> {
   writePrivately(runnerFile(directory), JSON.stringify(runner));
   const token = ensureToken(directory);
   const api = await startControlApi({
@@ -110,8 +151,6 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
     exitWithParent: false,
     runner: runnerEnvironment(runner),
   });
-  writePrivately(addressFile(directory), JSON.stringify({ url: api.url, ...api.process }));
-  ensureSupervisor(directory);
   return { url: api.url, token, process: api.process };
 }
 
@@ -152,34 +191,44 @@ function readSupervisor(directory: string): ProcessIdentity | undefined {
   return known !== undefined && isAlive(known) ? known : undefined;
 }
 
-/** Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. */
+/**
+ * Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. On
+ * Kubernetes, it resolves with a sentence that says what happened to the control API.
+ */
 export async function stopDaemon(
   directory: string,
   known: DaemonRecord | undefined,
   clock: Clock,
   hurry: AbortSignal,
-): Promise<void> {
-  await locked(directory, clock, hurry, async () => {
+): Promise<string | undefined> {
+  return locked(directory, clock, hurry, async () => {
+    const target = readRunner(directory)?.kubernetes;
     const record = known ?? readDaemonRecord(directory);
     if (record !== undefined) await stopControlApi(record.process, clock, hurry);
-    for (const file of [addressFile, runnerFile]) rmSync(file(directory), { force: true });
-    const supervisor = readSupervisor(directory);
-    if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
+    forgetDaemon(directory);
+    return target && (await import('../kubernetes/release.ts')).retireRelease(target, hurry);
   });
 }
 
+function forgetDaemon(directory: string): void {
+  for (const file of [addressFile, runnerFile]) rmSync(file(directory), { force: true });
+  const supervisor = readSupervisor(directory);
+  if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
+}
+
 /** Returns the saved runner settings. `stopDaemon` deletes them. */
-function readRunner(directory: string): RunnerChoice | undefined {
+export function readRunner(directory: string): RunnerChoice | undefined {
   return readRecord(runnerFile(directory), RunnerChoice);
 }
 
-function otherRunner({ name, image, content = [], seedbox }: RunnerChoice): CliError {
+function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerChoice): CliError {
   if (seedbox !== undefined) {
     const message = 'The seedbox is running with other network options. Run `skep ui --stop` first.';
     return usageError(message);
   }
   const paths = content.map((path) => ` with ${path}`).join('');
-  const how = image === undefined ? `on the ${name} runner` : `as containers of ${image}${paths}`;
+  const place = kubernetes ? `in ${describeTarget(kubernetes)}` : `on the ${name} runner`;
+  const how = image === undefined ? place : `as containers of ${image}${paths}`;
   return usageError(
     `Your existing clusters run ${how}. Omit --runner, --image and --content, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
   );

@@ -1,5 +1,6 @@
-import { type ApiClient, ApiError } from '@skep/contract';
+import { type ApiClient, ApiError, hasEnded } from '@skep/contract';
 import { until, type WaitOptions } from '../timing.ts';
+import { readRunner } from './daemon.ts';
 
 /** Deletes a cluster and waits for its nodes to stop. Rejects with `CliError` on a timeout. */
 export async function deleteCluster(
@@ -21,4 +22,15 @@ export async function deleteCluster(
       throw error;
     }
   });
+}
+
+export async function listUnfinishedStudies(api: ApiClient, cursor = 0): Promise<string[]> {
+  const { items, next } = await api.listStudies({ query: { cursor } });
+  const ids = items.filter((study) => !hasEnded(study)).map(({ id }) => id);
+  return next === undefined ? ids : [...ids, ...(await listUnfinishedStudies(api, next))];
+}
+
+/** Whether the daemon leads to unfinished studies on Kubernetes. They must keep their control API. */
+export async function hasRemoteStudies(api: ApiClient, directory: string): Promise<boolean> {
+  return readRunner(directory)?.kubernetes !== undefined && (await listUnfinishedStudies(api)).length > 0;
 }

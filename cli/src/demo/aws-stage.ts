@@ -20,7 +20,7 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
     flags,
     cluster,
     ownStack: `SkepDemo-${tail}`,
-    context: flags.context ?? {},
+    context: flags.appContext ?? {},
     note,
   });
   if (flags.stack === undefined) await agreeToCost(context, flags);
@@ -43,7 +43,7 @@ async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const { region } = await resolveDeployment(context, { ...flags, stack: '' });
   printCost(
     context.output,
-    deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(flags.context ?? {}) }),
+    deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(flags.appContext ?? {}) }),
   );
   await confirm(context, {
     text: `Deploy these resources to ${region} for the demo, and destroy them afterwards?`,

@@ -55,7 +55,10 @@ export interface DemoStage {
   offer(content: DemoContent, copies: number): Promise<OfferedContent>;
 }
 
-export type OfferedContent = { readonly contentRoot: string } | { readonly contentUrl: string };
+export type OfferedContent =
+  | { readonly contentRoot: string }
+  | { readonly contentUrl: string }
+  | { readonly kind: 'upload'; readonly upload: string };
 
 /** The control API and the temporary cluster that the demo uses. */
 export interface DemoSession {
@@ -224,13 +227,16 @@ export class Demo {
   async #spread(): Promise<void> {
     const { session, cluster } = this.#stage;
     const { metainfo } = this.#content;
+    const offered = this.#offered;
     await this.#retry('the control API to add the torrent', async () => {
+      if ('upload' in offered)
+        return session.api.importTorrent({ params: { cluster }, body: offered, timeoutMs: Infinity });
       try {
         await session.api.addTorrent({
           params: { cluster },
           body: {
             metainfo: Buffer.from(encodeMetainfo(metainfo)).toString('base64'),
-            seeds: [{ slot: SEED_SLOT, ...this.#offered }],
+            seeds: [{ slot: SEED_SLOT, ...offered }],
             leeches: 'all',
           },
         });
@@ -242,7 +248,11 @@ export class Demo {
     const leeches = this.#nodes
       .filter((node) => node.role === 'peer' && node.slot !== SEED_SLOT)
       .map((node) => node.slot);
-    this.#print(`Seeding from ${SEED_SLOT}; the leeches start with only the magnet link`);
+    this.#print(
+      'upload' in offered
+        ? 'The control API sends the file to two peers, and they pass it on'
+        : `Seeding from ${SEED_SLOT}; the leeches start with only the magnet link`,
+    );
     await this.#awaitDownloads(leeches);
   }
 

@@ -4,6 +4,7 @@ import type { AppContext } from '../aws/app-context.ts';
 import type { AwsFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
+import type { RunnerFlags } from '../runners/runner.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { requireReadable, requireSpace } from './content.ts';
 import type { DemoSession, DemoStage } from './demo.ts';
@@ -22,15 +23,14 @@ export interface Staged extends DemoStage {
   readonly session: StagedSession;
 }
 
-export interface StageFlags extends AwsFlags {
+export interface StageFlags extends AwsFlags, RunnerFlags {
   readonly bootstrap: number;
   readonly index: number;
   readonly peers: number;
   readonly keep?: boolean;
-  readonly image?: string;
   /** The AWS deployment to use. Without it, the demo deploys its own and destroys it at the end. */
   readonly stack?: string;
-  readonly context?: AppContext;
+  readonly appContext?: AppContext;
   readonly yes?: boolean;
 }
 

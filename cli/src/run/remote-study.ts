@@ -72,6 +72,8 @@ export class RemoteStudy {
           interrupts.hurry.throwIfAborted(),
         );
         if (isCancelled || !interrupts.signal.aborted) continue;
+        // A terminal that closes is a lost connection.
+        if (interrupts.signal.reason.signalName === 'SIGHUP') throw interrupts.signal.reason;
         await this.#call((api) => api.cancelStudy({ params: { study } }));
         isCancelled = true;
         note('Cancelled. The control API is deleting the machines. Press Ctrl-C again to stop waiting.');

@@ -3,13 +3,14 @@ import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
 import type { SavedRun } from '@skep/experiments/node';
 import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
+import type { RunnerFlags } from '../runners/runner.ts';
 
 /** The options that `skep run` passes to a runner. */
 export interface RunOptions {
   readonly seed: string;
   /** The text of a scenario file that gives the plan. */
   readonly scenario: string;
-  readonly flags: { readonly image?: string } & Partial<StackFlags>;
+  readonly flags: RunnerFlags & Partial<StackFlags>;
   readonly listener: RunListener;
   /** The folder in which the bundle is being written. */
   readonly bundle?: string;

@@ -1,4 +1,7 @@
+import { DEFAULT_STACK } from '../aws/flags.ts';
+import type { Context } from '../context.ts';
 import { isInstalled } from '../programs.ts';
+import type { RunOptions } from '../run/run-options.ts';
 import { estimateOnAws, priceOnAws } from './estimates.ts';
 import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
@@ -42,7 +45,20 @@ export const awsRunner: Runner = {
   estimate: estimateOnAws,
   price: priceOnAws,
   usesStack: true,
-  run: async (context, _, options) => (await import('../aws/remote-runs.ts')).runOnAws(context, options),
-  runStudy: async (...call) => (await import('../aws/remote-runs.ts')).runStudyOnAws(...call),
+  run: async (context, _, options) =>
+    (await import('../run/remote-runs.ts')).runRemotely(context, await sessionOf(context, options), options),
+  async runStudy(context, folder, runs, options) {
+    const { runStudyRemotely } = await import('../run/remote-runs.ts');
+    return runStudyRemotely(context, await sessionOf(context, options), folder, runs, options);
+  },
   demo: async (context, options) => (await import('../demo/aws-stage.ts')).awsStage(context, options),
 };
+
+async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'flags' | 'note'>) {
+  const { AwsSession } = await import('../aws/aws-session.ts');
+  const { stack = DEFAULT_STACK } = flags;
+  const options = { flags: { ...flags, stack }, cluster: 'run', ownStack: stack, context: {}, note };
+  const session = new AwsSession(context, options);
+  note(`Connecting to the control API of ${stack}.`);
+  return session;
+}

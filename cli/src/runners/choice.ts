@@ -1,5 +1,9 @@
 import * as z from 'zod';
 
+/** A namespace of a Kubernetes cluster. `kubeconfig` is the value of KUBECONFIG, which may be empty. */
+const KubernetesTarget = z.object({ kubeconfig: z.string(), context: z.string(), namespace: z.string() });
+export type KubernetesTarget = z.infer<typeof KubernetesTarget>;
+
 /** Runner settings of a local control API. The daemon saves them and reuses them when it restarts. */
 export const RunnerChoice = z.strictObject({
   name: z.string().min(1),
@@ -10,6 +14,8 @@ export const RunnerChoice = z.strictObject({
   seedbox: z.string().optional(),
   /** The value of SKEP_FIRST_NODE. Only the daemon of a ring service has it. */
   firstNode: z.string().optional(),
+  /** If set, the control API runs there, and the daemon is only a tunnel to it. */
+  kubernetes: KubernetesTarget.optional(),
   /** A fixed loopback port for the control API. */
   apiPort: z.int().optional(),
 });

@@ -27,13 +27,15 @@ export const dockerRunner = localRunner({
       check: engineAccepts('image', 'inspect', '--', image),
     },
   ],
-  up: ({ image = DEFAULT_IMAGE }, content) => ({ name: 'docker', image, content: [...content] }),
+  choice: ({ image = DEFAULT_IMAGE }, content) => ({ name: 'docker', image, content: [...content] }),
   clientPlace: ({ image = DEFAULT_IMAGE }) => ({
     support: { loopback: false },
-    shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
-    advice: (packages) =>
-      `The image ${image} lacks ${packages}. Run ` +
-      '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
+    lookup: {
+      shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
+      advice: (packages) =>
+        `The image ${image} lacks ${packages}. Run ` +
+        '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
+    },
   }),
   lacksImage(image) {
     // The runner reports other failures itself, such as an engine that does not respond.

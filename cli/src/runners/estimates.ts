@@ -18,6 +18,8 @@ const simMs = { base: 1_500, perNodeSecond: 1.5, perMiB: 4.5, perConnection: 3.3
 const localMs = { base: 3_000, perNode: 400 };
 /** Time to boot and to terminate EC2 instances. This is an assumption, not a measurement. */
 const AWS_OVERHEAD_MS = 240_000;
+/** Time to start and to delete pods whose image is already on the Kubernetes nodes. */
+const KUBERNETES_OVERHEAD_MS = 20_000;
 
 export function estimateInSim({ nodes, peers, durationMs, transferBytes }: Workload): RunEstimate {
   const connections = transferBytes === 0 ? 0 : peers * Math.min(peers, CONNECTIONS_PER_PEER);
@@ -35,6 +37,10 @@ export function estimateLocally({ nodes, peers, durationMs, contentBytes }: Work
     memoryBytes: (200 + 80 * nodes) * MiB,
     scratchBytes: contentBytes * (peers + 1),
   };
+}
+
+export function estimateOnKubernetes(workload: Workload): RunEstimate {
+  return { ...estimateOnAws(workload), timeMs: KUBERNETES_OVERHEAD_MS + workload.durationMs };
 }
 
 export function estimateOnAws({ durationMs }: Workload): RunEstimate {

@@ -1,28 +1,31 @@
 import type { Clock } from '@skep/p2p-core/host';
+import type { RunnerChoice } from './choice.ts';
 import { estimateLocally } from './estimates.ts';
 import type { OwnMachines } from './own-machines.ts';
-import type { Runner } from './runner.ts';
+import type { Runner, RunnerFlags } from './runner.ts';
 
 interface LocalRunner
-  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up' | 'clientPlace' | 'requirements'>>,
+  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements'>>,
     Pick<Runner, 'usesImage' | 'lacksImage'> {
+  choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
 }
 
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
-export function localRunner({ ownMachines, ...shared }: LocalRunner): Runner {
-  const { nodeIs, up } = shared;
+export function localRunner({ ownMachines, choice, ...shared }: LocalRunner): Runner {
+  const { nodeIs } = shared;
   return {
     ...shared,
     estimate: estimateLocally,
+    up: async (_, flags, content) => choice(flags, content),
     async run(context, plan, options) {
       const { runOnMachines } = await import('../run/machine-runner.ts');
-      const runner = up(options.flags, []);
+      const runner = choice(options.flags, []);
       return runOnMachines(context, plan, { ...options, runner, machines: ownMachines(context.host.clock) });
     },
     async demo(context, options) {
       const { localStage } = await import('../demo/stages.ts');
-      const runner = up(options.flags, [options.contentPath]);
+      const runner = choice(options.flags, [options.contentPath]);
       return localStage(context, { ...options, nodeIs, runner, machines: ownMachines(context.host.clock) });
     },
   };

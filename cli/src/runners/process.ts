@@ -34,11 +34,13 @@ export const processRunner = localRunner({
   name: 'process',
   nodeIs: 'a process',
   requirements: () => requirements,
-  up: () => ({ name: 'process' }),
+  choice: () => ({ name: 'process' }),
   clientPlace: () => ({
     support: { loopback: true, kernelProblem: namespaceProblem },
-    shell: ['sh'],
-    advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
+    lookup: {
+      shell: ['sh'],
+      advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
+    },
   }),
   ownMachines: (clock) => new OwnProcesses(clock),
 });

@@ -11,8 +11,16 @@ it.each([
   expect(runnersFor(use).map(({ name }) => name)).not.toContain(unsupported);
 });
 
-it.each(['run', 'demo', 'up'] as const)('skep %s accepts --image only with --runner docker', (use) => {
-  expect(chosenRunner(use, { runner: 'docker', image: 'x' }).name).toBe('docker');
-  expect(() => chosenRunner(use, { image: 'x' })).toThrow('--image requires --runner docker');
-  expect(() => chosenRunner(use, { runner: 'process', image: 'x' })).toThrow('--image requires');
+it.each(['run', 'demo', 'up'] as const)(
+  'skep %s accepts --image only with a runner that has images',
+  (use) => {
+    expect(chosenRunner(use, { runner: 'docker', image: 'x' }).name).toBe('docker');
+    expect(() => chosenRunner(use, { image: 'x' })).toThrow('--image requires --runner docker');
+    expect(() => chosenRunner(use, { runner: 'process', image: 'x' })).toThrow('--image requires');
+  },
+);
+
+it.each(['context', 'namespace', 'values'])('--%s requires --runner kubernetes', (flag) => {
+  expect(chosenRunner('up', { runner: 'kubernetes', [flag]: 'x' }).name).toBe('kubernetes');
+  expect(() => chosenRunner('up', { runner: 'docker', [flag]: 'x' })).toThrow('require --runner kubernetes');
 });

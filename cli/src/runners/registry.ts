@@ -1,42 +1,57 @@
 import { type Command, Option } from 'commander';
+import { absolutePath } from '../arguments.ts';
 import { usageError } from '../failure.ts';
 import { awsRunner } from './aws.ts';
 import { DEFAULT_IMAGE, dockerRunner } from './docker.ts';
+import { kubernetesRunner } from './kubernetes.ts';
 import { processRunner } from './process.ts';
-import type { Runner } from './runner.ts';
+import type { Runner, RunnerFlags } from './runner.ts';
 import { simRunner } from './sim.ts';
 
 /** Register new runners here. A command's default is the first runner that supports it. */
-const runners: readonly Runner[] = [simRunner, processRunner, dockerRunner, awsRunner];
+const runners: readonly Runner[] = [simRunner, processRunner, dockerRunner, kubernetesRunner, awsRunner];
 
 type Use = 'run' | 'demo' | 'up';
 export type RunnerFor<U extends Use> = Runner & Required<Pick<Runner, U>>;
-
-export interface RunnerFlags {
-  readonly runner?: string;
-  readonly image?: string;
-}
 
 export function runnersFor<U extends Use>(use: U): RunnerFor<U>[] {
   return runners.filter((runner): runner is RunnerFor<U> => runner[use] !== undefined);
 }
 
-/** Adds --runner and --image. */
-export function withRunnerOptions(command: Command, use: Use): Command {
+/** Adds --runner, --image and the options for Kubernetes. */
+export function withRunnerOptions(command: Command, use: Use, context?: Option): Command {
   const offered = runnersFor(use);
   const names = offered.map(({ name }) => name);
   const kinds = offered.map(({ nodeIs }) => nodeIs);
   const help = `each node is ${kinds.slice(0, -1).join(', ')} or ${kinds.at(-1)} (default: "${names[0]}")`;
-  return command
+  command
     .addOption(new Option('--runner <name>', help).choices(names))
-    .option('--image <name>', `container image for --runner docker (default: "${DEFAULT_IMAGE}")`);
+    .option('--image <name>', `container image for docker and kubernetes (default: "${DEFAULT_IMAGE}")`);
+  return withKubernetesOptions(command, context);
 }
 
-/** Returns the runner from --runner, or the default. Throws `CliError` if it would ignore --image. */
-export function chosenRunner<U extends Use>(use: U, { runner, image }: RunnerFlags): RunnerFor<U> {
+export function withKubernetesOptions(
+  command: Command,
+  context = new Option('--context <name>', 'Kubernetes context (default: the current one)'),
+): Command {
+  return command
+    .addOption(context)
+    .option('--namespace <name>', 'Kubernetes namespace (default: that of the context)')
+    .option('--values <file>', 'YAML file with values for the Helm chart', absolutePath);
+}
+
+export const hasKubernetesFlags = ({ context, namespace, values }: RunnerFlags): boolean =>
+  (context ?? namespace ?? values) !== undefined;
+
+/** Returns the runner from --runner, or the default. Throws `CliError` if it would ignore an option. */
+export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerFor<U> {
+  const { runner, image } = flags;
   const chosen = runnersFor(use).find(({ name }) => runner === undefined || name === runner)!;
   if (image !== undefined && !chosen.usesImage) {
-    throw usageError('--image requires --runner docker.');
+    throw usageError('--image requires --runner docker or kubernetes.');
+  }
+  if (hasKubernetesFlags(flags) && !chosen.usesChart) {
+    throw usageError('--context, --namespace and --values require --runner kubernetes.');
   }
   return chosen;
 }

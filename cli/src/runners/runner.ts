@@ -10,6 +10,16 @@ import type { ClientPlace } from './client-check.ts';
 import type { RunEstimate } from './estimates.ts';
 import type { Requirement } from './requirement.ts';
 
+/** The options that choose a runner and configure it. */
+export interface RunnerFlags {
+  readonly runner?: string;
+  readonly image?: string;
+  readonly context?: string;
+  readonly namespace?: string;
+  /** The path of a file with values for the Helm chart. */
+  readonly values?: string;
+}
+
 /**
  * A place where nodes run. Each command offers the runners that have its method. Commands load all runners
  * at start, so a runner imports large modules inside its methods.
@@ -22,10 +32,12 @@ export interface Runner {
   readonly hasTrace?: boolean;
   /** Whether the runner accepts --image. */
   readonly usesImage?: boolean;
+  /** Whether the runner accepts --context, --namespace and --values. */
+  readonly usesChart?: boolean;
   /** Whether the runner accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
-  requirements(flags: { readonly image?: string }): readonly Requirement[];
+  requirements(flags: RunnerFlags): readonly Requirement[];
   /** Implemented by runners whose peers can run other BitTorrent clients. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Whether the image of a group is known to be missing. */
@@ -48,5 +60,5 @@ export interface Runner {
   /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
   demo?(context: Context, options: StageOptions): Promise<Staged>;
   /** Returns the settings of the control API that `skep up` starts. Nodes may read the paths in `content`. */
-  up?(flags: { readonly image?: string }, content: readonly string[]): RunnerChoice;
+  up?(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
 }

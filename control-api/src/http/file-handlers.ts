@@ -28,7 +28,7 @@ export interface FileComponents {
 
 const TICKET_MS = 3_600_000;
 const MAX_LISTED_FILES = 1_000;
-const NO_STORAGE = 'This control API cannot store files. Use the process, docker or aws runner.';
+const NO_STORAGE = 'This control API cannot store files. Use the process, docker, kubernetes or aws runner.';
 
 export function createFileHandlers(
   components: HandlerComponents,

@@ -7,7 +7,8 @@ import { ProblemError } from './problems.ts';
 export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, keyof typeof studyEndpoints> {
   const studies = (): Studies => {
     if (port !== undefined) return port;
-    const detail = 'This control API cannot create clusters for runs. Use the process, docker or aws runner.';
+    const detail =
+      'This control API cannot create clusters for runs. Use the process, docker, kubernetes or aws runner.';
     throw new ProblemError({ code: 'runs-not-possible', detail });
   };
   return {

@@ -1,7 +1,7 @@
 /** `skep demo`, which `npm start` also runs. The steps are in ../../demo/demo.ts. */
 
-import { Command } from 'commander';
-import { absolutePath, parseInteger } from '../../arguments.ts';
+import { Command, Option } from 'commander';
+import { absolutePath, collected, parseInteger } from '../../arguments.ts';
 import { parseContext } from '../../aws/app-context.ts';
 import { withOptionalStack } from '../../aws/flags.ts';
 import type { Context, Perform } from '../../context.ts';
@@ -12,18 +12,22 @@ import type { Staged, StageFlags } from '../../demo/stages.ts';
 import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { describeFailure } from '../../failure.ts';
 import { servePlayground } from '../../playground-server.ts';
-import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
+import { chosenRunner, withRunnerOptions } from '../../runners/registry.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { Interrupted } from '../../terminal/interrupts.ts';
 import { aborted } from '../../timing.ts';
 
-interface DemoFlags extends RunnerFlags, StageFlags {
+interface DemoFlags extends StageFlags {
   readonly content?: string;
   readonly exit?: boolean;
 }
 
 export function demoCommand(perform: Perform): Command {
-  return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo'))
+  const contextOption = new Option(
+    '--context <value>',
+    'Kubernetes context (default: the current one); on AWS, a KEY=VALUE as for skep aws deploy, repeatable',
+  ).argParser(collected(String));
+  return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo', contextOption))
     .description('Start a cluster, share a file, kill the leader and watch the cluster heal')
     .option('--content <path>', 'file or folder to share (default: the Node executable)', absolutePath)
     .option(
@@ -36,15 +40,19 @@ export function demoCommand(perform: Perform): Command {
     .option('--peers <n>', 'number of peers, including one seed', parseInteger(2, 1_000), 5)
     .option('--exit', 'stop the cluster after the demo instead of waiting for Ctrl-C')
     .option('--keep', 'keep the logs on disk')
-    .option(
-      '--context <key=value>',
-      'AWS only: CDK context value, as for skep aws deploy; repeatable',
-      parseContext,
-    )
     .option('-y, --yes', 'AWS only: accept the cost without confirmation')
     .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', AWS_HELP + EXIT_CODE_HELP)
-    .action((flags: DemoFlags) => perform(flags, (context) => demonstrate(context, flags)));
+    .action(({ context: values = [], ...flags }: Omit<DemoFlags, 'context'> & { context?: string[] }) =>
+      perform(flags, (context) =>
+        demonstrate(
+          context,
+          flags.runner === 'aws'
+            ? { ...flags, appContext: values.reduce((all, text) => parseContext(text, all), {}) }
+            : { ...flags, context: values.at(-1) },
+        ),
+      ),
+    );
 }
 
 const AWS_HELP = `

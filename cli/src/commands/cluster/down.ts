@@ -1,11 +1,10 @@
 /** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
-import { type ApiClient, hasEnded } from '@skep/contract';
 import { Command } from 'commander';
 import { parseInteger } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
 import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../daemon/connect.ts';
 import { readDaemonRecord, stopDaemon } from '../../daemon/daemon.ts';
-import { deleteCluster } from '../../daemon/delete-cluster.ts';
+import { deleteCluster, hasRemoteStudies, listUnfinishedStudies } from '../../daemon/delete-cluster.ts';
 import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { stateDirectory } from '../../state-directory.ts';
 
@@ -33,15 +32,15 @@ export function downCommand(perform: Perform): Command {
         const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout * 1000 };
         if (name !== undefined) await deleteCluster(api, name, limits);
         const clusters = await api.listClusters({});
-        const stopsDaemon = isOwn && clusters.length === 0;
         const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
-        if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.hurry);
+        const stopsDaemon = isOwn && clusters.length === 0 && !(await hasRemoteStudies(api, directory));
+        const retired = stopsDaemon && (await stopDaemon(directory, undefined, host.clock, interrupts.hurry));
         output.result({
           cluster: name,
           controlApiStopped: stopsDaemon,
           ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
         });
-        const stopped = stopsDaemon && 'Stopped the control API, because no clusters remain.';
+        const stopped = stopsDaemon && (retired ?? 'Stopped the control API, because no clusters remain.');
         output.line([name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' '));
         if (unfinishedStudies.length > 0) {
           const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
@@ -54,10 +53,4 @@ export function downCommand(perform: Perform): Command {
         }
       }),
     );
-}
-
-async function listUnfinishedStudies(api: ApiClient, cursor = 0): Promise<string[]> {
-  const { items, next } = await api.listStudies({ query: { cursor } });
-  const ids = items.filter((study) => !hasEnded(study)).map(({ id }) => id);
-  return next === undefined ? ids : [...ids, ...(await listUnfinishedStudies(api, next))];
 }

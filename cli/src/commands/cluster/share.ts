@@ -1,9 +1,7 @@
 /** `skep share`: imports content into a cluster, and waits until every peer has a verified copy. */
-import { createReadStream, existsSync, statSync } from 'node:fs';
-import { basename } from 'node:path';
+import { existsSync, statSync } from 'node:fs';
 import type { ApiClient, NodeView, TorrentHolding, TorrentSource, TorrentView } from '@skep/contract';
-import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
-import { toBase64, toHex } from '@skep/p2p-core/bytes';
+import { toBase64 } from '@skep/p2p-core/bytes';
 import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
 import type { Command } from 'commander';
@@ -16,6 +14,7 @@ import {
   connectToCluster,
   isOwnApi,
 } from '../../daemon/connect.ts';
+import { uploadFile } from '../../daemon/upload.ts';
 import { requireContent } from '../../demo/content.ts';
 import { downloadRows, holdingOf, progressSummary, torrentErrorOf } from '../../demo/downloads.ts';
 import { exitCodes } from '../../exit-codes.ts';
@@ -114,15 +113,9 @@ async function sourceOf(
       `This control API accepts only single files. Pack ${content} with \`tar\`, and share the archive.`,
     );
   if (stat.size === 0) throw usageError(`${content} is empty; there is nothing to share.`);
-  const params = { upload: toHex(host.random.bytes(8)) };
-  let offset = 0;
-  for await (const part of createReadStream(path, { highWaterMark: MAX_UPLOAD_PART_BYTES })) {
-    const body = { name: basename(path), offset, data: toBase64(part) };
-    offset = (await api.uploadPart({ params, body, timeoutMs: 300_000 })).lengthBytes;
-    board.show([{ label: 'upload', fraction: offset / stat.size, detail: formatBytes(offset) }]);
-  }
-  board.settle();
-  return { kind: 'upload', ...params };
+  return uploadFile(host, api, path, (bytes) =>
+    board.show([{ label: 'upload', fraction: bytes / stat.size, detail: formatBytes(bytes) }]),
+  ).finally(() => board.settle());
 }
 
 /** Lists the peers that will get a copy. Rejects with `CliError` if there are none. */

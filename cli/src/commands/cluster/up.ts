@@ -21,10 +21,11 @@ import {
   withApiOptions,
 } from '../../daemon/connect.ts';
 import { ensureDaemon, stopDaemon } from '../../daemon/daemon.ts';
-import { deleteCluster } from '../../daemon/delete-cluster.ts';
+import { deleteCluster, hasRemoteStudies } from '../../daemon/delete-cluster.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError, usageError } from '../../failure.ts';
-import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../../runners/registry.ts';
+import { chosenRunner, hasKubernetesFlags, withRunnerOptions } from '../../runners/registry.ts';
+import type { RunnerFlags } from '../../runners/runner.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../spec-file.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';
@@ -167,9 +168,9 @@ async function restartDeadNodes(
 async function connectOrStart(context: Context, flags: UpFlags): Promise<Target> {
   const { host, interrupts, env } = context;
   if (flags.api !== undefined || flags.tokenFile !== undefined) {
-    if (flags.runner !== undefined || flags.image !== undefined || flags.content !== undefined) {
+    if ((flags.runner ?? flags.image ?? flags.content) !== undefined || hasKubernetesFlags(flags)) {
       throw usageError(
-        '--runner, --image and --content cannot be used with --api, because that control API is already configured.',
+        '--runner and its options cannot be used with --api, because that control API is already configured.',
       );
     }
     const connection = await connect(context, flags);
@@ -177,15 +178,19 @@ async function connectOrStart(context: Context, flags: UpFlags): Promise<Target>
     return { connection, cleanupApi, abandon: async () => undefined };
   }
   const directory = stateDirectory(env);
-  const { runner, image, content = [] } = flags;
-  if (content.length > 0 && !chosenRunner('up', flags).usesImage) {
+  const { runner, content = [] } = flags;
+  const chosen = chosenRunner('up', flags);
+  if (content.length > 0 && chosen.name !== 'docker') {
     throw usageError(
       '--content mounts a path in containers, so it requires --runner docker. To put a file into a cluster, run `skep up` and then `skep share PATH`.',
     );
   }
-  const requested =
-    runner === undefined && image === undefined ? undefined : chosenRunner('up', flags).up(flags, content);
-  const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal);
+  const requested = runner === undefined ? undefined : await chosen.up(context, flags, content);
+  const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
+    if (requested?.kubernetes === undefined) return;
+    const { ensureRelease } = await import('../../kubernetes/release.ts');
+    await ensureRelease(context, requested.kubernetes, flags, (text) => context.output.note(text));
+  });
   const { url, token } = daemon;
   const cleanupApi = apiClient(host, url, token, interrupts.hurry, directory);
   return {
@@ -193,7 +198,8 @@ async function connectOrStart(context: Context, flags: UpFlags): Promise<Target>
     cleanupApi,
     async abandon() {
       const clusters = await cleanupApi.listClusters({}).catch(() => undefined);
-      if (clusters?.length === 0) await stopDaemon(directory, daemon, host.clock, interrupts.hurry);
+      if (clusters?.length === 0 && !(await hasRemoteStudies(cleanupApi, directory)))
+        await stopDaemon(directory, daemon, host.clock, interrupts.hurry);
     },
   };
 }

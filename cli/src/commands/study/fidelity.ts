@@ -13,27 +13,33 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
+import { usageError } from '../../failure.ts';
 import { loadStudy } from '../../run/scenario-file.ts';
 import { studySummaryLines } from '../../run/study-summary.ts';
-import { chosenRunner, runnersFor } from '../../runners/registry.ts';
+import {
+  chosenRunner,
+  hasKubernetesFlags,
+  runnersFor,
+  withKubernetesOptions,
+} from '../../runners/registry.ts';
+import type { RunnerFlags } from '../../runners/runner.ts';
 import { type Assignment, assign, studyName } from '../../study/assignment.ts';
 import { saving } from '../../study/conclusion.ts';
 import { performStudy } from '../../study/run-study.ts';
 import { formatTable } from '../../terminal/format.ts';
 import { save } from './report.ts';
 
-interface FidelityFlags {
+interface FidelityFlags extends RunnerFlags {
   readonly runners: readonly string[];
   readonly repeats: number;
   readonly variant?: string;
-  readonly image?: string;
   readonly out?: string;
   readonly fresh?: boolean;
   readonly json?: boolean;
 }
 
 export function fidelityCommand(perform: Perform): Command {
-  return new Command('fidelity')
+  return withKubernetesOptions(new Command('fidelity'))
     .description('Run a scenario on several runners, and show the differences side by side')
     .argument('<scenario>', 'scenario (YAML file)', absolutePath)
     .addOption(
@@ -43,7 +49,7 @@ export function fidelityCommand(perform: Perform): Command {
     )
     .option('--repeats <n>', 'runs on each runner', parseInteger(1, MAX_REPEATS), 5)
     .option('--variant <name>', 'the variant to run (default: the first)')
-    .option('--image <name>', 'container image for the docker runner')
+    .option('--image <name>', 'container image for docker and kubernetes')
     .option('--out <dir>', 'folder for the results (default: runs)', absolutePath)
     .option('--fresh', 'start in new folders, without reusing finished runs')
     .option('--json', 'print the result as JSON; progress goes to standard error')
@@ -76,12 +82,16 @@ async function fidelity(context: Context, path: string, flags: FidelityFlags): P
 /** Lets every runner refuse the scenario before the first one starts. */
 async function assignAll(context: Context, path: string, flags: FidelityFlags): Promise<Assignment[]> {
   const { runners, repeats, fresh, out = absolutePath('runs') } = flags;
+  if (hasKubernetesFlags(flags) && !runners.includes('kubernetes'))
+    throw usageError('--context, --namespace and --values require kubernetes among the --runners.');
+  const cluster = { context: flags.context, namespace: flags.namespace, values: flags.values };
   const { variants } = await loadStudy(context, path, { seed: '1', runner: runners[0]!, repeats });
   const wanted = [flags.variant ?? variants[0]!.name];
   const assignments: Assignment[] = [];
   for (const runner of runners) {
-    const image = chosenRunner('run', { runner }).usesImage ? flags.image : undefined;
-    const assignment = await assign(context, path, { runner, repeats, fresh, image, variant: wanted });
+    const { usesImage, usesChart } = chosenRunner('run', { runner });
+    const own = { ...(usesImage && { image: flags.image }), ...(usesChart && cluster) };
+    const assignment = await assign(context, path, { runner, repeats, fresh, ...own, variant: wanted });
     const { study, runs } = assignment;
     const { variant, number } = runs[0]!;
     const folder = `${study.name}-fidelity${number === 1 ? '' : `-variant-${number}`}`;

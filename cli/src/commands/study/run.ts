@@ -15,7 +15,7 @@ import { parseVary } from '../../study/vary-option.ts';
 const HELP = `
 One run leaves the bundle NAME-SEED-RUNNER. Several runs are a study, in NAME-study-RUNNER.
 Start a study again to continue it, to retry its inconclusive runs or to add repeats.
-With --runner aws, a deployment performs the runs (default stack: Skep). Ctrl-C cancels them.
+On kubernetes and aws (default stack: Skep), the control API performs the runs. Ctrl-C cancels them.
 
 Exits with 0 if all expectations are met, 1 if any is not, and 9 if a run could not be completed.`;
 

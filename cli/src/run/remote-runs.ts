@@ -1,26 +1,35 @@
-/** `skep run --runner aws`: the deployment's control API performs the runs, and this command collects them. */
+/** `skep run` on AWS and Kubernetes: the control API there performs the runs, and this command collects them. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { RunRecord } from '@skep/contract';
+import type { ApiClient, RunRecord } from '@skep/contract';
 import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
 import type { StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { RemoteStudy, type RunFollower } from '../run/remote-study.ts';
-import type { RunOptions, StudyRunOptions } from '../run/run-options.ts';
-import { AwsSession } from './aws-session.ts';
-import { DEFAULT_STACK } from './flags.ts';
+import { RemoteStudy, type RunFollower } from './remote-study.ts';
+import type { RunOptions, StudyRunOptions } from './run-options.ts';
 
-/** Holds the id of the study on AWS until all its runs are downloaded. */
+/** The connection to the control API. `end` also follows a failed `start`. */
+export interface RemoteSession {
+  readonly api: ApiClient;
+  start(): Promise<void>;
+  end(hurry: AbortSignal): Promise<void>;
+}
+
+/** Holds the id of the remote study until all its runs are downloaded. */
 const PENDING_FILE = '.pending-study';
 const newId = () => randomBytes(6).toString('hex');
 
 /** See `Runner.run`. */
-export function runOnAws(context: Context, options: RunOptions): Promise<RunRecord> {
+export function runRemotely(
+  context: Context,
+  session: RemoteSession,
+  options: RunOptions,
+): Promise<RunRecord> {
   const { scenario, seed, listener } = options;
-  return withDeployment(context, options, async (open) => {
+  return withSession(context, session, options, async (open) => {
     const remote = open(newId());
     let record: RunRecord | undefined;
     await remote.create({ scenario, seed, repeats: 1 });
@@ -36,8 +45,9 @@ export function runOnAws(context: Context, options: RunOptions): Promise<RunReco
 }
 
 /** See `Runner.runStudy`. First collects the runs that an earlier command sent but did not download. */
-export function runStudyOnAws(
+export function runStudyRemotely(
   context: Context,
+  session: RemoteSession,
   folder: StudyFolder,
   runs: readonly PlannedRun[],
   options: StudyRunOptions,
@@ -45,7 +55,7 @@ export function runStudyOnAws(
   const { scenario, seed, vary, repeats } = folder.study.manifest;
   const pending = join(folder.path, PENDING_FILE);
   const missing = new Map(runs.map((run) => [run.number, run]));
-  return withDeployment(context, options, async (open) => {
+  return withSession(context, session, options, async (open) => {
     const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
     if (earlier && (await earlier.exists()))
       await earlier.follow(collector(earlier, folder, missing, options));
@@ -92,22 +102,13 @@ function collector(
   };
 }
 
-async function withDeployment<T>(
-  context: Context,
-  { flags, note }: Pick<RunOptions, 'flags' | 'note'>,
+async function withSession<T>(
+  { host, interrupts }: Context,
+  session: RemoteSession,
+  { note }: Pick<RunOptions, 'note'>,
   work: (open: (id: string) => RemoteStudy) => Promise<T>,
 ): Promise<T> {
-  const { host, interrupts } = context;
-  const { stack = DEFAULT_STACK } = flags;
-  const session = new AwsSession(context, {
-    flags: { ...flags, stack },
-    cluster: 'run',
-    ownStack: stack,
-    context: {},
-    note,
-  });
   try {
-    note(`Connecting to the control API of ${stack}.`);
     await session.start();
     return await work((id) => new RemoteStudy({ api: session.api, clock: host.clock, interrupts, note }, id));
   } finally {

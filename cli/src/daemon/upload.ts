@@ -1,0 +1,23 @@
+import { createReadStream } from 'node:fs';
+import { basename } from 'node:path';
+import type { ApiClient } from '@skep/contract';
+import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
+import { toBase64, toHex } from '@skep/p2p-core/bytes';
+import type { Host } from '@skep/p2p-core/host';
+
+/** Sends a file to a control API. Resolves with the source for `importTorrent`. */
+export async function uploadFile(
+  host: Host,
+  api: ApiClient,
+  path: string,
+  onProgress: (bytes: number) => void,
+) {
+  const params = { upload: toHex(host.random.bytes(8)) };
+  let offset = 0;
+  for await (const part of createReadStream(path, { highWaterMark: MAX_UPLOAD_PART_BYTES })) {
+    const body = { name: basename(path), offset, data: toBase64(part) };
+    offset = (await api.uploadPart({ params, body, timeoutMs: 300_000 })).lengthBytes;
+    onProgress(offset);
+  }
+  return { kind: 'upload', ...params } as const;
+}

@@ -1,0 +1,90 @@
+/** Waits for the control API's pod, and finds Kubernetes' own reason if a pod does not start. */
+import type { Clock } from '@skep/p2p-core/host';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import type { KubernetesTarget } from '../runners/choice.ts';
+import { printable } from '../terminal/format.ts';
+import { until } from '../timing.ts';
+import { call, describeTarget, RELEASE } from './target.ts';
+
+type Reason = { readonly reason?: string; readonly message?: string };
+
+/** The fields that Skep reads from pods, volume claims, deployments and events. */
+export interface Item extends Reason {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string };
+  readonly status?: {
+    readonly phase?: string;
+    readonly conditions?: readonly (Reason & { readonly type: string; readonly status: string })[];
+    readonly containerStatuses?: readonly Record<'state' | 'lastState', Record<string, Reason | undefined>>[];
+  };
+}
+
+/** Allows time to create a volume and to pull the image. */
+const START_MS = 600_000;
+/** A new pod is unschedulable for a moment while Kubernetes binds its volume. */
+const PROBLEM_MS = 15_000;
+/** After this time, normal steps are worth a message too, such as a slow pull. */
+const QUIET_MS = 8_000;
+
+export async function list(target: KubernetesTarget, query: string[], signal?: AbortSignal): Promise<Item[]> {
+  return JSON.parse(await call(target, 'kubectl', ['get', ...query, '--output=json'], { signal })).items;
+}
+
+const conditionOf = (item: Item | undefined, type: string, status: string) =>
+  item?.status?.conditions?.find((each) => each.type === type && each.status === status);
+const describe = (found: Reason | undefined) => found && `${found.reason}: ${found.message?.trim()}`;
+
+/** Returns undefined if the pod is making progress. */
+export function problemOf(pod: Item | undefined): string | undefined {
+  const { state, lastState } = pod?.status?.containerStatuses?.[0] ?? {};
+  const waiting = state?.waiting?.reason === 'ContainerCreating' ? undefined : state?.waiting;
+  const crash = lastState?.terminated?.message ? lastState.terminated : undefined;
+  return describe(conditionOf(pod, 'PodScheduled', 'False') ?? crash ?? waiting);
+}
+
+/** Resolves with the name of the control API's pod once it is ready. Rejects with `CliError`. */
+export function awaitControlApi(
+  target: KubernetesTarget,
+  clock: Clock,
+  signal: AbortSignal,
+  note?: (text: string) => void,
+): Promise<string> {
+  const selector = `--selector=app.kubernetes.io/instance=${RELEASE},app.kubernetes.io/component=control-api`;
+  const subject = `control API in ${describeTarget(target)}`;
+  const lastEventOf = async (item: Item | undefined) => {
+    if (item?.status?.phase !== 'Pending') return undefined;
+    const fields = `--field-selector=involvedObject.uid=${item.metadata.uid}`;
+    return describe((await list(target, ['events', fields], signal)).at(-1));
+  };
+  let last: string | undefined;
+  const startMs = clock.now();
+  let fineAtMs = startMs;
+  const awaited = () => `the ${subject}. Run \`kubectl describe pods ${selector}\` there`;
+  return until({ clock, signal, timeoutMs: START_MS, everyMs: 500, awaited }, async () => {
+    const items = await list(target, ['deployments,persistentvolumeclaims,pods', selector], signal);
+    const [deployment, claim, pod] = ['Deployment', 'PersistentVolumeClaim', 'Pod'].map((kind) =>
+      items.find(
+        (item) => item.kind === kind && !item.metadata.deletionTimestamp && item.status?.phase !== 'Failed',
+      ),
+    );
+    if (deployment === undefined) {
+      const message = `There is no ${subject}. Install it with \`skep up --runner kubernetes\`.`;
+      throw new CliError('not-installed', exitCodes.unreachable, message);
+    }
+    if (conditionOf(pod, 'Ready', 'True')) return pod!.metadata.name;
+    const event = (await lastEventOf(claim)) ?? (await lastEventOf(pod));
+    const problem =
+      describe(conditionOf(deployment, 'ReplicaFailure', 'True')) ??
+      (/^\w*Failed/.test(event ?? '') ? event : problemOf(pod));
+    if (problem === undefined) fineAtMs = clock.now();
+    else if (clock.now() - fineAtMs > PROBLEM_MS) {
+      const message = `The ${subject} cannot start (${problem}). Correct that, or change --image or --values.`;
+      throw new CliError('control-api', exitCodes.failed, message);
+    }
+    const news = problem ?? (clock.now() - startMs > QUIET_MS ? event : undefined);
+    if (news !== undefined && news !== last) note?.(`Waiting for the control API (${printable(news)})`);
+    last = news;
+    return undefined;
+  });
+}

@@ -1,0 +1,92 @@
+/** Installs and removes the Helm release that runs the control API. */
+import { readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '@skep/contract/unknown-values';
+import { isOffline } from '@skep/p2p-core/host/node';
+import { parse } from 'yaml';
+import type { Context } from '../context.ts';
+import { usageError } from '../failure.ts';
+import { builtFile } from '../programs.ts';
+import type { KubernetesTarget } from '../runners/choice.ts';
+import type { RunnerFlags } from '../runners/runner.ts';
+import { awaitControlApi } from './pod-status.ts';
+import { call, describeTarget, RELEASE } from './target.ts';
+
+type Values = Record<string, unknown>;
+
+/** The chart's values that --values and --image set. Throws `CliError` if the file is not a YAML mapping. */
+export function valuesOf({ values: path, image }: RunnerFlags): Values {
+  try {
+    const values = path === undefined ? {} : parse(readFileSync(path, 'utf8'));
+    if (values?.constructor !== Object) throw new Error('it is not a mapping');
+    return { ...values, ...(image && { image }) };
+  } catch (error) {
+    throw usageError(
+      `${path} cannot be read (${messageOf(error)}). Use a file like charts/skep/values.yaml.`,
+    );
+  }
+}
+
+/** Returns the values of the release, or undefined if it is not installed. */
+export function installedValues(target: KubernetesTarget, signal: AbortSignal): Promise<Values | undefined> {
+  return call(target, 'helm', ['get', 'values', RELEASE, '--all', '--output=json'], { signal }).then(
+    JSON.parse,
+    (error) => (/release: not found/.test(error.message) ? undefined : Promise.reject(error)),
+  );
+}
+
+/** Installs the chart unless the namespace has it. Rejects with `CliError` if that one has other values. */
+export async function ensureRelease(
+  { host, env, interrupts: { signal } }: Context,
+  target: KubernetesTarget,
+  flags: RunnerFlags,
+  note: (text: string) => void,
+): Promise<void> {
+  const wanted = valuesOf(flags);
+  const installed = await installedValues(target, signal);
+  if (installed !== undefined) {
+    // An upgrade would restart the control API, which may be running other people's studies.
+    const other = Object.keys(wanted).filter((key) => !contains(installed[key], wanted[key]));
+    if (other.length === 0) return;
+    throw usageError(
+      `Skep is installed in ${describeTarget(target)} with another value of ${other.join(', ')}. ` +
+        `Omit --image and --values, choose another --namespace, or run \`helm uninstall ${RELEASE}\` there.`,
+    );
+  }
+  note(`Installing the control API in ${describeTarget(target)}.`);
+  const input = { offline: isOffline(env), uninstallWhenIdle: true, ...wanted };
+  const install = ['install', RELEASE, builtFile('charts/skep'), '--values=-'];
+  try {
+    await call(target, 'helm', install, { signal, input });
+    await awaitControlApi(target, host.clock, signal, note);
+  } catch (error) {
+    // Another command was faster, so the release is not ours to remove.
+    if (/name that is still in use|release: already exists/.test(messageOf(error))) return;
+    await uninstall(target).catch(() => undefined);
+    // The next attempt could not change the class of a claim that has no volume.
+    const claim = ['persistentvolumeclaim', RELEASE];
+    const phase = await call(target, 'kubectl', ['get', ...claim, '--output=jsonpath={..phase}']).catch(
+      String,
+    );
+    if (phase === 'Pending') await call(target, 'kubectl', ['delete', ...claim]).catch(() => undefined);
+    throw error;
+  }
+}
+
+function contains(whole: unknown, part: unknown): boolean {
+  if (typeof part !== 'object' || Array.isArray(part)) return isDeepStrictEqual(whole, part);
+  return Object.entries(part ?? {}).every(([key, value]) => contains((whole as Values)?.[key], value));
+}
+
+/** Call this when no cluster or unfinished study remains. Returns a sentence that says what happened. */
+export async function retireRelease(target: KubernetesTarget, signal: AbortSignal): Promise<string> {
+  const place = describeTarget(target);
+  if (!(await installedValues(target, signal))?.uninstallWhenIdle)
+    return `The control API stays in ${place}. Remove it with \`helm uninstall ${RELEASE}\`.`;
+  await uninstall(target, signal);
+  return `Removed the control API from ${place}. Its results stay until you run \`kubectl delete pvc ${RELEASE}\` there.`;
+}
+
+function uninstall(target: KubernetesTarget, signal?: AbortSignal): Promise<string> {
+  return call(target, 'helm', ['uninstall', RELEASE, '--cascade=foreground', '--wait'], { signal });
+}

@@ -1,0 +1,72 @@
+/** Runs `kubectl` and `helm` in one namespace. They read the user's kubeconfig, so Skep needs no login code. */
+import { execFile } from 'node:child_process';
+import { delimiter, resolve } from 'node:path';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import type { KubernetesTarget } from '../runners/choice.ts';
+import type { RunnerFlags } from '../runners/runner.ts';
+
+/** The name of the Helm release, and of each of its objects. */
+export const RELEASE = 'skep';
+
+type Program = 'kubectl' | 'helm';
+type CallOptions = { readonly signal?: AbortSignal; readonly input?: object };
+
+/** Fills in the defaults, so that a later change of the current context does not redirect Skep. */
+export async function resolveTarget(
+  env: Context['env'],
+  flags: RunnerFlags,
+  signal: AbortSignal,
+): Promise<KubernetesTarget> {
+  const paths = env.KUBECONFIG?.split(delimiter).filter(Boolean) ?? [];
+  const kubeconfig = paths.map((path) => resolve(path)).join(delimiter);
+  const given = { kubeconfig, context: flags.context ?? '', namespace: '' };
+  const view = await call(given, 'kubectl', ['config', 'view', '--minify', '--output=json'], { signal });
+  const [{ name, context }] = JSON.parse(view).contexts;
+  return { kubeconfig, context: name, namespace: flags.namespace ?? context.namespace ?? 'default' };
+}
+
+export function describeTarget({ context, namespace }: KubernetesTarget): string {
+  return `the namespace ${namespace} of ${context}`;
+}
+
+/** The arguments and the environment that direct a program to the target. */
+export function directTo({ kubeconfig, context, namespace }: KubernetesTarget, program: Program) {
+  return {
+    args: [`--${program === 'helm' ? 'kube-' : ''}context=${context}`, `--namespace=${namespace}`],
+    env: { ...process.env, KUBECONFIG: kubeconfig },
+  };
+}
+
+/** Resolves with the standard output. `input` goes to the standard input as JSON. Rejects with `CliError`. */
+export function call(
+  target: KubernetesTarget,
+  program: Program,
+  command: readonly string[],
+  { signal, input }: CallOptions = {},
+): Promise<string> {
+  const { args, env } = directTo(target, program);
+  const options = { env, signal, maxBuffer: 64_000_000 };
+  return new Promise((resolve, reject) => {
+    const child = execFile(program, [...args, ...command], options, (error, stdout, stderr) => {
+      if (error === null) resolve(stdout);
+      else reject(signal?.aborted ? signal.reason : failureOf(program, error.code, stderr));
+    });
+    child.stdin!.on('error', () => undefined).end(JSON.stringify(input));
+  });
+}
+
+function failureOf(program: Program, code: unknown, stderr: string): CliError {
+  const advice = 'Run `skep doctor kubernetes`.';
+  if (code === 'ENOENT')
+    return new CliError('missing-program', exitCodes.machine, `${program} is not on the PATH. ${advice}`);
+  // kubectl logs each retry before it prints the error.
+  const reason = stderr
+    .replace(/^[EWI]\d{4} .*/gm, '')
+    .trim()
+    .replace(/\.$/, '');
+  const isAway = /unable to connect|connection .*refused|unreachable/i.test(reason);
+  const exitCode = isAway ? exitCodes.unreachable : exitCodes.refused;
+  return new CliError('kubernetes', exitCode, `${program} failed: ${reason}. ${advice}`);
+}

@@ -1,0 +1,82 @@
+/** Makes the control API's pod reachable at a loopback port, with `kubectl port-forward`. */
+import { spawn } from 'node:child_process';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import type { Clock } from '@skep/p2p-core/host';
+import { identifyProcess, isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
+import { freePort } from '../aws/session-manager.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import type { KubernetesTarget } from '../runners/choice.ts';
+import { until } from '../timing.ts';
+import { awaitControlApi } from './pod-status.ts';
+import { call, directTo, RELEASE } from './target.ts';
+
+export interface TunnelOptions {
+  /** The URL of an earlier tunnel. The new one keeps its port, because clients and the dashboard use it. */
+  readonly url: string | undefined;
+  /** Receives the errors of kubectl. */
+  readonly logFile: string;
+  readonly exitWithParent: boolean;
+}
+
+/** The control API's loopback port in its pod. */
+const POD_PORT = 7701;
+const RESPONSE_MS = 10_000;
+const OPEN_MS = 60_000;
+/** Runs a command, and ends it when the standard input closes. This works even if the parent is killed. */
+const UNTIL_INPUT_CLOSES = 'exec 3<&0; (read _ <&3; kill $$) 2>/dev/null & exec "$@"';
+
+/** Resolves when the control API responds. Rejects with `CliError`. */
+export async function openTunnel(
+  target: KubernetesTarget,
+  { url: earlier, logFile, exitWithParent }: TunnelOptions,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<{ url: string; token: string; process: ProcessIdentity }> {
+  const pod = await awaitControlApi(target, clock, signal);
+  const secret = ['get', 'secret', RELEASE, '--output=jsonpath={.data.token}'];
+  const token = atob(await call(target, 'kubectl', secret, { signal }));
+  const port = await freePort(earlier === undefined ? 0 : Number(new URL(earlier).port)).catch(() =>
+    freePort(),
+  );
+  const url = `http://127.0.0.1:${port}`;
+  const { args, env } = directTo(target, 'kubectl');
+  const command = ['kubectl', ...args, 'port-forward', '--address=127.0.0.1', pod, `${port}:${POD_PORT}`];
+  const log = openSync(logFile, 'a', 0o600);
+  const child = spawn(
+    '/bin/sh',
+    ['-c', exitWithParent ? UNTIL_INPUT_CLOSES : 'exec "$@"', 'sh', ...command],
+    {
+      env,
+      detached: true,
+      stdio: [exitWithParent ? 'pipe' : 'ignore', 'ignore', log],
+    },
+  );
+  closeSync(log);
+  child.unref();
+  const process = identifyProcess(child.pid!);
+  const awaited = () => `the control API to respond through kubectl. See ${logFile}`;
+  try {
+    return await until({ clock, signal, timeoutMs: OPEN_MS, everyMs: 100, awaited }, async () => {
+      if (process && isAlive(process)) return (await responds(url)) ? { url, token, process } : undefined;
+      const reason = readFileSync(logFile, 'utf8').trimEnd().split('\n').at(-1);
+      throw new CliError('tunnel', exitCodes.unreachable, `kubectl port-forward failed: ${reason}`);
+    });
+  } catch (error) {
+    child.kill('SIGKILL');
+    throw error;
+  }
+}
+
+/** kubectl keeps running after its pod has gone or the laptop has slept, so only a request tests a tunnel. */
+export function responds(url: string): Promise<boolean> {
+  return fetch(`${url}/healthz`, {
+    signal: AbortSignal.timeout(RESPONSE_MS),
+    headers: { connection: 'close' },
+  })
+    .then((response) => response.text())
+    .then(
+      () => true,
+      () => false,
+    );
+}

@@ -1,0 +1,63 @@
+/** A namespace, a folder and the `skep` command for one test. */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { studyBench } from '../../cli/src/testing/study-bench.ts';
+import { currentBuild, root } from '../../tools/current-build.ts';
+import { productImage } from '../containers/image.ts';
+import { createNamespace, loadImage } from './cluster.ts';
+
+export const patiently = { timeout: 120_000, interval: 500 };
+
+let loading: Promise<string> | undefined;
+
+/** Skep's image, with the `skep` command and the etcd example. All tests share it, because an import is slow. */
+async function labImage(): Promise<string> {
+  const context = mkdtempSync(join(tmpdir(), 'skep-lab-image-'));
+  try {
+    const build = await currentBuild();
+    cpSync(build, join(context, 'skep/command'), { recursive: true });
+    cpSync(join(root, 'examples/etcd'), join(context, 'example'), { recursive: true });
+    cpSync('/usr/bin/etcd', join(context, 'usr/bin/etcd'));
+    const input = `FROM ${productImage()}\nCOPY . /\nLABEL skep.test=image`;
+    const image = `skep-test-lab:${createHash('sha256')
+      .update(input + build)
+      .digest('hex')
+      .slice(0, 16)}`;
+    execFileSync('docker', ['build', '--quiet', '--file', '-', '--tag', image, context], { input });
+    return await loadImage(image);
+  } finally {
+    rmSync(context, { recursive: true });
+  }
+}
+
+/** `more` is added to the scenario of `studyBench`. */
+export async function openLab(more = '', standard?: 'privileged') {
+  loading ??= labImage();
+  const [image, namespace] = await Promise.all([loading, createNamespace(standard)]);
+  const bench = studyBench(more);
+  onTestFinished(namespace.remove);
+  return {
+    ...bench,
+    ...namespace,
+    image,
+    flags: ['--runner', 'kubernetes', '--namespace', namespace.name, '--image', image],
+    write(name: string, text: string) {
+      writeFileSync(bench.at(name), text);
+      return bench.at(name);
+    },
+    /** Runs a command that must succeed, and returns its JSON. */
+    async json(...args: string[]) {
+      const { code, stdout, stderr } = await bench.skep(...args, '--json');
+      expect(code, stderr + stdout).toBe(0);
+      return JSON.parse(stdout);
+    },
+    restartControlApi: () =>
+      namespace.kubectl('delete', 'pod', '--selector', 'app.kubernetes.io/component=control-api'),
+    expectNothingLeft: () =>
+      expect.poll(() => namespace.kubectl('get', 'pods,secrets', '--output=name'), patiently).toBe(''),
+  };
+}
