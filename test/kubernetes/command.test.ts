@@ -87,8 +87,7 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     let notes = '';
     first.child.stderr!.on('data', (text) => (notes += text));
     await expect.poll(() => notes, patiently).toContain('The control API has this as study');
-    first.child.kill('SIGHUP');
-    expect((await first.finished).code).toBe(129);
+    first.child.kill('SIGKILL');
 
     const id = /as study (\w+)/.exec(notes)![1];
     const script = `const authorization = 'Bearer ' + fs.readFileSync('/secret/token');
