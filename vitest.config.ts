@@ -32,12 +32,7 @@ export default defineConfig({
       ...Object.entries(projects).map(([name, include], index) => ({
         extends: true as const,
         // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
-        test: {
-          name,
-          include,
-          maxWorkers: name === 'kubernetes' ? 1 : 2,
-          sequence: { groupOrder: index + 1 },
-        },
+        test: { name, include, maxWorkers: 2, sequence: { groupOrder: index + 1 } },
       })),
     ],
     exclude: notSources,

@@ -21,7 +21,12 @@ export async function run(program: string, args: readonly string[], input = ''):
 export async function loadImage(image: string): Promise<string> {
   const script = `on-node $1 ctr -n k8s.io images list -q | grep -q "/$0$" ||
     docker save "$0" | on-node $1 ctr -n k8s.io images import -`;
-  await Promise.all(['1', '2'].map((node) => run('bash', ['-c', script, image, node])));
+  await Promise.all(
+    ['1', '2'].map((node) =>
+      // The lock keeps two test files from importing the same image.
+      run('flock', [join(directory, `import-${node}.lock`), 'bash', '-c', script, image, node]),
+    ),
+  );
   return image;
 }
 

@@ -1,16 +1,12 @@
 /** The chart and the `skep` command, on a real cluster. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync, cpSync, existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
 import { runCli } from 'skep/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { root } from '../../tools/current-build.ts';
 import { chart } from './cluster.ts';
-import { openLab, patiently } from './lab.ts';
+import { openLab } from './lab.ts';
 
-const readProject = (path: string) => readFileSync(join(root, path), 'utf8');
-
-describe('on Kubernetes', { timeout: 300_000 }, () => {
+describe('on Kubernetes', { timeout: 400_000 }, () => {
   it('the doctor and the installation say why a pod cannot start', async () => {
     const lab = await openLab();
     const doctor = (...args: string[]) =>
@@ -77,64 +73,5 @@ describe('on Kubernetes', { timeout: 300_000 }, () => {
     await lab.expectNothingLeft();
     expect((await lab.skep('status')).stderr).toContain('There is no control API');
     expect(existsSync(lab.at('state/runner.json'))).toBe(false);
-  });
-
-  it('a study with a partition continues without the command, and its results survive a restart', async () => {
-    const lab = await openLab(`repeats: 2
-timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
-    const command = ['run', lab.file, ...lab.flags, '--out', lab.at('runs')];
-    const first = lab.start(...command);
-    let notes = '';
-    first.child.stderr!.on('data', (text) => (notes += text));
-    await expect.poll(() => notes, patiently).toContain('The control API has this as study');
-    first.child.kill('SIGKILL');
-
-    const id = /as study (\w+)/.exec(notes)![1];
-    const script = `const authorization = 'Bearer ' + fs.readFileSync('/secret/token');
-      const get = () => fetch('http://127.0.0.1:7701/v1/studies/${id}', { headers: { authorization } });
-      while ((await (await get()).json()).state !== 'finished') await new Promise((go) => setTimeout(go, 500));`;
-    await lab.kubectl('exec', 'deployment/skep', '--', 'node', '-e', script);
-    await lab.restartControlApi();
-
-    const second = await lab.skep(...command);
-    expect(second.code, second.stderr + second.stdout).toBe(0);
-    expect(second.stderr.match(/(?<=as study )\w+/g)).toEqual([id]);
-    expect(lab.read('runs/tiny-study-kubernetes/runs.csv').match(/passed/g)).toHaveLength(2);
-    await lab.expectNothingLeft();
-  });
-
-  it('the etcd example measures an outage', async () => {
-    const lab = await openLab('', 'privileged');
-    const scenario = readProject('examples/etcd/scenario.yaml')
-      .replace('[process]', '[kubernetes]')
-      .replace('client.js', '/example/client.js');
-    const run = await lab.json(
-      'run',
-      lab.write('etcd.yaml', scenario),
-      ...lab.flags,
-      '--out',
-      lab.at('runs'),
-    );
-    expect(run).toMatchObject({ verdict: 'passed', runner: 'kubernetes' });
-    await lab.expectNothingLeft();
-  });
-
-  it('the documented Indexed Job gives the same results as one computer', async () => {
-    const lab = await openLab('repeats: 2\nvary: { content.0.seeders: [1, 2] }', 'privileged');
-    const results = await lab.addVolume('results', ['node1', 'node2']);
-    const resources = { requests: { storage: '1Gi' } };
-    const spec = { accessModes: ['ReadWriteMany'], resources };
-    await lab.apply({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'results' }, spec });
-    cpSync(lab.file, join(results, 'study.yaml'));
-    chmodSync(results, 0o777);
-    // The lab's image stands in for the documented one, whose build downloads many packages.
-    const command = 'command: [node, /skep/command/skep.mjs]\n          workingDir: /results';
-    const job = /apiVersion: batch[^`]*/.exec(readProject('docs/how-to/split-a-study.md'))![0];
-    await lab.apply(job.replace('REGISTRY/skep-study', lab.image).replace(/resources: .*/, command));
-    await lab.json('run', lab.file, '--jobs', '1', '--out', lab.at('alone'));
-    await lab.kubectl('wait', 'job/skep-study', '--for=condition=Complete', '--timeout=200s');
-
-    await lab.json('study', 'merge', join(results, 'tiny-study-sim'), '--out', lab.at('runs'));
-    expect(lab.read('runs/tiny-study-sim/runs.csv')).toBe(lab.read('alone/tiny-study-sim/runs.csv'));
   });
 });

@@ -1,5 +1,4 @@
 /** A namespace, a folder and the `skep` command for one test. */
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +7,7 @@ import { expect, onTestFinished } from 'vitest';
 import { studyBench } from '../../cli/src/testing/study-bench.ts';
 import { currentBuild, root } from '../../tools/current-build.ts';
 import { productImage } from '../containers/image.ts';
-import { createNamespace, loadImage } from './cluster.ts';
+import { createNamespace, loadImage, run } from './cluster.ts';
 
 export const patiently = { timeout: 120_000, interval: 500 };
 
@@ -27,7 +26,9 @@ async function labImage(): Promise<string> {
       .update(input + build)
       .digest('hex')
       .slice(0, 16)}`;
-    execFileSync('docker', ['build', '--quiet', '--file', '-', '--tag', image, context], { input });
+    const script = 'docker image inspect "$0" || docker build --quiet --file - --tag "$0" "$1"';
+    // The lock keeps two test files from building the same image.
+    await run('flock', [join(tmpdir(), 'skep-test-lab.lock'), 'sh', '-c', script, image, context], input);
     return await loadImage(image);
   } finally {
     rmSync(context, { recursive: true });
