@@ -71,9 +71,11 @@ export function decideReport(
     const current = state.slots.get(slot)?.generation;
     return refuse('generation-over', `${slot}@${generation} has been replaced and must stop`, current);
   }
+  // A delayed report from before a reboot uses the same sequence numbers for other, older events.
+  const isOutdated = report.lamport < (machine.eventLamport ?? 0);
   const fresh = fitting(
     report.events
-      .filter((event) => event.sequence > machine.eventsTaken)
+      .filter((event) => !isOutdated && event.sequence > machine.eventsTaken)
       .sort((one, other) => one.sequence - other.sequence),
     Math.min(MAX_EVENT_CHARACTERS, allowedCharacters),
   );
@@ -88,7 +90,15 @@ export function decideReport(
   // This also counts the events that the agent dropped because its outbox was full.
   const lost = eventsTaken - machine.eventsTaken - events.length;
   if (lost > 0) events.push({ kind: 'events-lost', slot, generation, data: { count: lost } });
-  const changes: Change[] = [put.machine({ ...machine, state: becomes, eventsTaken })];
+  const last = fresh.at(-1);
+  const changes: Change[] = [
+    put.machine({
+      ...machine,
+      state: becomes,
+      eventsTaken,
+      ...(last && { eventLamport: Math.min(last.lamport, report.lamport) }),
+    }),
+  ];
   if (becomes === 'serving' && machine.state !== 'serving') {
     events.push({ kind: 'node-serving', slot, generation, data: {} });
     const progress = reached(state, slot, generation, { servingMs: now }, now);

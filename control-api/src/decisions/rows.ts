@@ -77,6 +77,8 @@ export interface MachineRow {
   readonly sinceMs: number;
   /** Sequence number of the last event accepted from this machine. */
   readonly eventsTaken: number;
+  /** Lamport time of that event. */
+  readonly eventLamport?: number;
   /** The launcher has confirmed that no attempt of this machine is running or can still start. */
   readonly gone: boolean;
   /** The machine starts with an empty disk instead of its predecessor's data. */

@@ -23,7 +23,7 @@ const POLL_MS = 10;
 const SKIP_STRAY_RATE = 0.6;
 const MAX_ADDRESSES = 255 * 256;
 /** Kubernetes publishes a pod's address a little after the start, so the agent may join first. */
-const ADDRESS_DELAY_MS = [0, 1_500] as const;
+const addressDelayMs = [0, 1_500] as const;
 
 /** Creates a launcher for the fleet. It has no `allocate` if each machine gets its own address. */
 export function createSimLauncher(components: { fleet: Fleet; host: Host }): Launcher {
@@ -84,7 +84,7 @@ export class SimLauncher implements Launcher {
       throw new LaunchError('called-off', 'the launch was cancelled during boot');
     if (machine.state === 'exited') this.#reportExit(machine);
     if (request.config.listen.host !== undefined) return { machine: ref, name: machine.name };
-    await sleep(this.#host.clock, drawMs(this.#fleet.random, ADDRESS_DELAY_MS));
+    await sleep(this.#host.clock, drawMs(this.#fleet.random, addressDelayMs));
     return { machine: ref, name: machine.name, host: machine.address };
   }
 
