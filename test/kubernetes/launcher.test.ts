@@ -112,6 +112,26 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     expect(await launcher.list()).toEqual([]);
   });
 
+  it("runs a group's image beside the agent, and ends it with the agent", async () => {
+    const world = await worldOfTest();
+    const request = await requestFor(world);
+    const { name } = await world.launcher.launch({
+      ...request,
+      config: { ...request.config, image: 'localhost/busybox:1' },
+    });
+    const inside = (container: string, script: string) =>
+      namespace.kubectl('exec', name, '-c', container, '--', 'sh', '-c', script);
+    const secrets = 'find /data /secret /var/run/secrets -type f -path "*agent*" -o -name token 2>&-; true';
+    await inside('agent', 'touch /data/slot/agent/token /data/slot/shared');
+    expect(await inside('program', `test -p /.skep/jobs && ls /data/slot/shared; ${secrets}`)).toBe(
+      '/data/slot/shared',
+    );
+    await world.launcher.kill(request.machine);
+    await namespace.kubectl('wait', `pod/${name}`, '--for=jsonpath={.status.phase}=Failed', '--timeout=60s');
+    await world.until(() => world.exits.length > 0);
+    expect(world.exits).toEqual([{ machine: request.machine, evidence: 'killed by SIGKILL' }]);
+  });
+
   it('keeps the log of a machine that it stops', async () => {
     const world = await worldOfTest();
     const { machine } = await world.launcher.launch(await requestFor(world));

@@ -244,10 +244,14 @@ async function awaitServing(
           .map((node) => `${node.slot} (${node.state})`);
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
-        const mayFail = hasPrograms(cluster.spec) || cluster.nodes.some(({ state }) => state === 'failed');
-        for (const event of mayFail ? await api.listEvents(request) : []) {
+        const failed = cluster.nodes.filter(({ state }) => state === 'failed');
+        for (const event of hasPrograms(cluster.spec) || failed.length > 0
+          ? await api.listEvents(request)
+          : []) {
           after = event.sequence;
-          if (event.kind === 'node-launch-failed' && event.data.isRefused && event.atMs >= startedAtMs) {
+          const isRefusal = event.kind === 'node-launch-failed' && event.data.isRefused;
+          // The journal also has earlier refusals, whose causes may be gone.
+          if (isRefusal && failed.some(({ reason }) => reason === event.data.reason)) {
             const message = `${event.slot} cannot start. ${event.data.reason} Skep keeps trying until \`skep down ${name}\`.`;
             throw new CliError('launch-refused', exitCodes.machine, message);
           }

@@ -240,10 +240,10 @@ export class KubernetesLauncher implements Launcher {
   /** Kubernetes has no kill or pause. This signals all processes of the agent and of the user's image. */
   async #signal(name: string, signal: string): Promise<void> {
     const pod = this.#pods.get(name);
-    // The program comes first, because its container ends with the agent.
-    for (const container of pod ? containersOf(pod) : []) {
-      if (container.state.running !== undefined && container.name !== 'network')
-        await this.#api.exec(name, container.name, [BUSYBOX, 'kill', `-${signal}`, '-1']);
+    // The agent comes first, or it would report a killed program as failed.
+    for (const container of ['agent', 'program']) {
+      if (pod && containersOf(pod).some((each) => each.name === container && each.state.running))
+        await this.#api.exec(name, container, [BUSYBOX, 'kill', `-${signal}`, '-1']);
     }
   }
 
