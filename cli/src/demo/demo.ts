@@ -18,6 +18,7 @@ import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { pageAddress } from '../daemon/connect.ts';
 import { followEvents } from '../daemon/event-stream.ts';
+import { refusalCheck } from '../daemon/refusals.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, isTransient } from '../failure.ts';
 import type { Board } from '../terminal/board.ts';
@@ -207,8 +208,10 @@ export class Demo {
         .filter((node) => node.state !== 'serving')
         .map((node) => `${node.slot} (${node.state})`)
         .join(', ') || 'the ring to elect its first leader';
+    const checkRefusals = refusalCheck(this.#stage.session.api, this.#stage.cluster);
     await this.#poll(this.#stage.servingMs, waiting, async () => {
       const nodes = await this.#refreshNodes();
+      await checkRefusals(nodes);
       const serving = nodes.filter((node) => node.state === 'serving').length;
       this.#parts.board.show([
         {

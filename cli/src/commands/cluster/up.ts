@@ -22,6 +22,7 @@ import {
 } from '../../daemon/connect.ts';
 import { ensureDaemon, stopDaemon } from '../../daemon/daemon.ts';
 import { deleteCluster, hasRemoteStudies } from '../../daemon/delete-cluster.ts';
+import { refusalCheck } from '../../daemon/refusals.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError, usageError } from '../../failure.ts';
 import { chosenRunner, hasKubernetesFlags, withRunnerOptions } from '../../runners/registry.ts';
@@ -227,6 +228,7 @@ async function awaitServing(
   let waiting: string[] = [];
   const startedAtMs = host.clock.wallTime();
   let after = 0;
+  const checkRefusals = refusalCheck(api, name, ` Skep keeps trying until \`skep down ${name}\`.`);
   try {
     return await until(
       {
@@ -244,17 +246,9 @@ async function awaitServing(
           .map((node) => `${node.slot} (${node.state})`);
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
-        const failed = cluster.nodes.filter(({ state }) => state === 'failed');
-        for (const event of hasPrograms(cluster.spec) || failed.length > 0
-          ? await api.listEvents(request)
-          : []) {
+        await checkRefusals(cluster.nodes);
+        for (const event of hasPrograms(cluster.spec) ? await api.listEvents(request) : []) {
           after = event.sequence;
-          const isRefusal = event.kind === 'node-launch-failed' && event.data.isRefused;
-          // The journal also has earlier refusals, whose causes may be gone.
-          if (isRefusal && failed.some(({ reason }) => reason === event.data.reason)) {
-            const message = `${event.slot} cannot start. ${event.data.reason} Skep keeps trying until \`skep down ${name}\`.`;
-            throw new CliError('launch-refused', exitCodes.machine, message);
-          }
           if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
           board.settle();
           for (const line of event.data.message.split('\n')) output.note(printable(line));

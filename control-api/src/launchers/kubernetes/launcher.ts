@@ -26,7 +26,16 @@ import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
 import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
 import { PodWatch } from './pod-watch.ts';
-import { containersOf, type Ending, endingOf, hasEnded, isRunning, obstacleOf, type Pod } from './status.ts';
+import {
+  containersOf,
+  type Ending,
+  endingOf,
+  hasEnded,
+  isAbandoned,
+  isRunning,
+  obstacleOf,
+  type Pod,
+} from './status.ts';
 
 export { PodSettings } from './manifests.ts';
 
@@ -192,7 +201,7 @@ export class KubernetesLauncher implements Launcher {
     const watched = this.#watched.get(machine.token);
     if (watched !== undefined) watched.isStopping = true;
     // Do not wait for a silent node again, or each round of replacements would take another deadline.
-    if (!this.#pods.silentNodes().includes(node)) {
+    if (!isAbandoned(pod) && !this.#pods.silentNodes().includes(node)) {
       const sinceMs = this.#host.clock.now();
       this.#keepLog(name);
       // A grace period of 0 would delete the pod without proof of its end.

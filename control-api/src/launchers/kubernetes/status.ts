@@ -56,6 +56,11 @@ export function isRunning(pod: Pod): boolean {
   return pod.status.podIP !== undefined && agentOf(pod)?.running !== undefined;
 }
 
+/** Whether Kubernetes has given up on the pod's node. */
+export function isAbandoned({ status }: Pod): boolean {
+  return status.conditions?.some(({ reason }) => reason === 'DeletionByTaintManager') ?? false;
+}
+
 export type Ending = Omit<MachineExit, 'machine'>;
 
 const deleted: Ending = { evidence: 'its pod was deleted', isEvicted: true };

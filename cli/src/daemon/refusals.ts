@@ -1,0 +1,25 @@
+/** Ends the wait for a cluster's start if the runner refuses a launch, for example because of a quota. */
+import type { ApiClient, NodeView } from '@skep/contract';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+
+/** Returns a check for the cluster's latest nodes, which throws `CliError`. `advice` ends its message. */
+export function refusalCheck(api: ApiClient, cluster: string, advice = '') {
+  const refusals = new Set<string | undefined>();
+  let after = 0;
+  return async (nodes: readonly NodeView[]): Promise<void> => {
+    const failed = nodes.filter(({ state }) => state === 'failed');
+    if (failed.length === 0) return;
+    for (const event of await api.listEvents({ params: { cluster }, query: { after, limit: 1_000 } })) {
+      after = event.sequence;
+      if (event.kind === 'node-launch-failed' && event.data.isRefused) refusals.add(event.data.reason);
+    }
+    const node = failed.find(({ reason }) => refusals.has(reason));
+    if (node !== undefined)
+      throw new CliError(
+        'launch-refused',
+        exitCodes.machine,
+        `${node.slot} cannot start. ${node.reason}${advice}`,
+      );
+  };
+}
