@@ -3,6 +3,7 @@ import {
   type Condition,
   formatMetric,
   formatTime,
+  isOwnMetric,
   judgesWholeRun,
   type MetricExpectation,
   metricNamed,
@@ -31,10 +32,14 @@ function ofWholeRun(plan: MetricExpectation, metric: RunMetricName): Expectation
     name: metric,
     evaluate({ isSettled, runMetrics }) {
       if (!isSettled) return { outcome: 'undecided', detail: 'the run has not finished' };
-      const value = runMetrics()[metric];
+      const metrics = runMetrics();
+      const value = metrics[metric];
+      const recorded =
+        value === undefined && isOwnMetric(metric) ? Object.keys(metrics).filter(isOwnMetric) : [];
+      const hint = recorded.length > 0 ? ` (the run has ${recorded.join(', ')})` : '';
       return {
         outcome: isMet(plan, value) ? 'passed' : 'failed',
-        detail: `${show(plan, value)}, expected ${describeCondition(plan)}`,
+        detail: `${show(plan, value)}${hint}, expected ${describeCondition(plan)}`,
       };
     },
   };

@@ -50,7 +50,7 @@ it.each([
 });
 
 it('ends a partition on a node that it has cut off from the control API', async () => {
-  await lab.inject({ kind: 'partition', forMs: 4_000 }, ['peer-1']);
+  await lab.inject({ kind: 'partition', from: ['bootstrap-1', 'control-api'], forMs: 4_000 }, ['peer-1']);
   await expect.poll(directions, patient).toEqual([true, true]);
 });
 

@@ -60,6 +60,33 @@ it('gives each node its identity, and selects, replaces and judges nodes by thei
   expect(greetings('peer-1')).not.toContain(first);
 });
 
+it('keeps measuring a program while a fault cuts its network', async () => {
+  const command =
+    'while sleep 0.2; do ticks=$((ticks + 1)); echo "{\\"metrics\\": {\\"ticks\\": $ticks}}"; done';
+  const { code, said } = await run(
+    'observed',
+    { command },
+    {
+      timeline: [
+        { at: '0s', fault: { kind: 'partition', nodes: 'app', for: '8s' } },
+        { at: '0s', fault: { kind: 'degrade', nodes: 'app', lossRate: '100%', for: '8s' } },
+      ],
+      expect: { metrics: [{ metric: 'app.ticks', atLeast: 1, holds: 'always', from: '1s', until: '7s' }] },
+    },
+  );
+  expect(code, said).toBe(0);
+});
+
+it('lists the metrics of the run when an expectation names an unknown one', async () => {
+  const command = `echo '{"metrics": {"ticks": 1}}'; sleep 60`;
+  const { said } = await run(
+    'typo',
+    { command },
+    { expect: { metrics: [{ metric: 'app.tick', atLeast: 1 }] } },
+  );
+  expect(said).toContain('no value (the run has app.ticks)');
+});
+
 it.each([
   [
     'exits',

@@ -198,6 +198,12 @@ export function isProgram(group: { client?: unknown; command?: unknown; image?: 
   return group.client === undefined && (group.command ?? group.image) !== undefined;
 }
 
+/** Whether the peer in `slot` runs a program. */
+export function runsProgram(spec: Grouping, slot: string): boolean {
+  const member = memberOf(spec, slot);
+  return member !== undefined && isProgram(member);
+}
+
 /** Whether any group runs a program. */
 export function hasPrograms({ groups = {} }: Pick<Grouping, 'groups'>): boolean {
   return Object.values(groups).some(isProgram);

@@ -128,6 +128,12 @@ export const Fault = z
   });
 export type Fault = z.infer<typeof Fault>;
 
+/** Whether a fault lists the control API on either side. Only then does it affect the reports of a program. */
+export function namesControlApi(fault: Fault): boolean {
+  const others = fault.kind === 'partition' ? fault.from : fault.kind === 'degrade' ? fault.with : undefined;
+  return [fault.nodes, others].some((nodes) => nodes?.includes(CONTROL_API_NODE));
+}
+
 export const FaultView = z
   .object({
     id: FaultId,

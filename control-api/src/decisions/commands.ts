@@ -3,7 +3,15 @@
  * misses a response gets the same commands with its next report.
  */
 
-import { type Command, hasGroupWith, isBehindNat, type MachineId } from '@skep/contract';
+import {
+  type Command,
+  type Conditions,
+  hasGroupWith,
+  isBehindNat,
+  type MachineId,
+  namesControlApi,
+  runsProgram,
+} from '@skep/contract';
 import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
@@ -150,11 +158,18 @@ function conditionsCommand(
   const { about, faults } = cluster;
   const { network } = about.spec;
   if (about.spec.shaping === 'client') return [];
-  const base = network === undefined ? {} : baseConditions(network, cluster, slot, networkContext);
+  // A program does not use the control API. Its agent's reports only measure it, so they must arrive on time.
+  const spared = runsProgram(about.spec, slot.slot) ? networkContext.controlApiHosts : [];
+  const spare = (conditions: Conditions): Conditions =>
+    conditions.paths && spared.length > 0
+      ? { ...conditions, paths: [{ with: spared }, ...conditions.paths] }
+      : conditions;
+  const base = network === undefined ? {} : spare(baseConditions(network, cluster, slot, networkContext));
   const active = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
     if (state !== 'active') return [];
-    const conditions = faultConditions(fault, cluster, slot.slot, networkContext);
-    if (conditions === undefined) return [];
+    const derived = faultConditions(fault, cluster, slot.slot, networkContext);
+    if (derived === undefined) return [];
+    const conditions = namesControlApi(fault) ? derived : spare(derived);
     return [{ id, conditions, forMs: untilMs - injectedAtMs, ageMs: Math.max(0, now - injectedAtMs) }];
   });
   if (active.length === 0 && Object.keys(base).length === 0) return [];

@@ -12,6 +12,7 @@ import {
   type FaultNode,
   faultRefusal,
   MAX_FAULTS,
+  namesControlApi,
 } from '@skep/contract';
 import { isKept } from './addresses.ts';
 import {
@@ -159,12 +160,11 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
   }
   const unable = faultRefusal(fault, input.abilities);
   if (unable !== undefined) return impossible(unable);
-  const namesControlApi = named.includes(CONTROL_API_NODE);
   switch (fault.kind) {
     case 'crash':
     case 'pause':
     case 'restart':
-      if (namesControlApi) {
+      if (namesControlApi(fault)) {
         return impossible('The control API cannot crash, pause or restart itself. Name only nodes.');
       }
       if (fault.nodes.length > MAX_TARGETS) {
@@ -184,7 +184,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
           `The nodes of ${about.name} share one IP address, so a ${fault.kind} fault cannot tell them apart. Use \`skep up\` on Linux, or the docker runner.`,
         );
       }
-      if (namesControlApi && !input.knowsControlApi) {
+      if (namesControlApi(fault) && !input.knowsControlApi) {
         return impossible('The address of the control API is not known. Use an IP address in its URL.');
       }
       return undefined;

@@ -8,6 +8,8 @@ import {
   faultDurationMs,
   formatMetric,
   type NodeView,
+  namesControlApi,
+  runsProgram,
   type ScenarioPlan,
 } from '@skep/contract';
 import { isRunning } from '../selectors.ts';
@@ -103,7 +105,7 @@ export class Audit {
     const deadlineMs = nowMs + fault.forMs + MACHINE_TIMEOUT_MS;
     for (const before of nodes.filter(isRunning)) {
       const { slot } = before;
-      if (!fault.nodes.includes(slot) && !blocksReports(fault, slot)) continue;
+      if (!fault.nodes.includes(slot) && !blocksReports(fault, slot, this.#plan)) continue;
       // A node that the fault silences or kills cannot confirm it.
       const isSeen = (node: NodeView) =>
         node.appliedFaults?.includes(id) ||
@@ -174,7 +176,7 @@ export class Audit {
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
     if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
-    return blocksReports(fault, before.slot) ? isAway : undefined;
+    return blocksReports(fault, before.slot, this.#plan) ? isAway : undefined;
   }
 
   /** True if the node's reports are overdue. */
@@ -192,8 +194,9 @@ function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
   return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(CONTROL_API_NODE));
 }
 
-function blocksReports(fault: Fault, slot: string): boolean {
+function blocksReports(fault: Fault, slot: string, { cluster }: ScenarioPlan): boolean {
   if (fault.kind !== 'partition') return fault.kind === 'pause' && fault.nodes.includes(slot);
+  if (runsProgram(cluster, slot) && !namesControlApi(fault)) return false;
   const separates = (inside: string, outside: string) =>
     fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);
   return (
