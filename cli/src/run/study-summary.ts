@@ -1,5 +1,5 @@
 /** Formats the statistics of a study for the terminal. */
-import { groupFigure, metricNamed, type RunMetricName } from '@skep/contract';
+import { groupFigure, metricNamed, parseGroupMetric, type RunMetricName } from '@skep/contract';
 import {
   comparedGroups,
   formatEstimate,
@@ -30,9 +30,12 @@ export function studySummaryLines(summary: StudySummary, table = variantTable(su
 const MAX_GROUP_COLUMNS = 4;
 
 /** A row for each group of each variant, and an empty line. The report has the figures that do not fit. */
-function groupTable({ variants, overview }: StudySummary): string[] {
+function groupTable({ variants, overview, keyMetrics }: StudySummary): string[] {
   const { groups, figures: all } = comparedGroups(overview ? [] : variants);
-  const figures = all.slice(0, MAX_GROUP_COLUMNS);
+  const wanted = all.filter((figure) =>
+    keyMetrics.some((metric) => parseGroupMetric(metric)?.figure === figure),
+  );
+  const figures = [...new Set([...wanted, ...all])].slice(0, MAX_GROUP_COLUMNS);
   const rows = variants.flatMap(({ name, metrics }) =>
     groups.flatMap((group) => {
       const medians = figures.map((figure) => metrics[`${group}${figure}` as RunMetricName]?.median);

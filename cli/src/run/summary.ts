@@ -69,7 +69,7 @@ function healingLines({ healing }: RunRecord): string[] {
       ? awaited
         ? 'no full recovery observed'
         : 'the run did not wait for the recovery'
-      : `recovered ${formatDuration(healedAfterMs)} after the last fault`;
+      : `all nodes up ${formatDuration(healedAfterMs)} after the last fault`;
   return [
     `  healing       ${countOf(faults, 'fault')}, ${countOf(redeployments, 'redeployment')}, ${healed}`,
   ];

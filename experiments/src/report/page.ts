@@ -1,4 +1,4 @@
-import { metricNamed } from '@skep/contract';
+import { hasGroupWith, metricNamed } from '@skep/contract';
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
 import { analyse } from '../statistics/analyse.ts';
@@ -104,7 +104,16 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
     { class: 'facts' },
     summary.changes && section('What happened', h('p', null, summary.changes)),
     expectations.length > 0 && section('What was expected', h('ul', null, expectations)),
-    section('Run it again', h('pre', null, command)),
+    section(
+      'Run it again',
+      hasGroupWith(results.variants[0]!.plan.cluster, 'command') &&
+        h(
+          'p',
+          null,
+          'The commands start in the folder of the scenario file, so copy that file beside your program.',
+        ),
+      h('pre', null, command),
+    ),
   );
 }
 
