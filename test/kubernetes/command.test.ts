@@ -1,6 +1,6 @@
 /** The chart and the `skep` command, on a real cluster. */
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { chmodSync, existsSync } from 'node:fs';
 import { runCli } from 'skep/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { chart } from './cluster.ts';
@@ -55,6 +55,8 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     expect(await token()).toBe(before);
 
     const content = lab.write('demo.txt', randomBytes(500_000).toString('hex'));
+    // An upload loses this flag, so the control API's torrent gets another info hash.
+    chmodSync(content, 0o755);
     const demo = await lab.json(
       'demo',
       ...lab.flags,
@@ -71,7 +73,7 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     await lab.json('up', ...lab.flags, '--bootstrap', '1', '--peers', '0');
     await lab.helm('uninstall', 'skep');
     await lab.expectNothingLeft();
-    expect((await lab.skep('status')).stderr).toContain('There is no control API');
+    expect((await lab.skep('status')).stderr).toMatch(/no control API/i);
     expect(existsSync(lab.at('state/runner.json'))).toBe(false);
   });
 });

@@ -112,12 +112,7 @@ export async function restartDaemon(
   });
 }
 
-async function startDaemon(
-  directory: string,
-  runner: RunnerChoice,
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<DaemonRecord> {
+async function startDaemon(directory: string, runner: RunnerChoice, clock: Clock, signal: AbortSignal) {
   const { url, token, process } = runner.kubernetes
     ? await startTunnel(directory, runner, clock, signal)
     : await startLocally(directory, runner);

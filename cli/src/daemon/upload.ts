@@ -6,18 +6,13 @@ import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 
 /** Sends a file to a control API. Resolves with the source for `importTorrent`. */
-export async function uploadFile(
-  host: Host,
-  api: ApiClient,
-  path: string,
-  onProgress: (bytes: number) => void,
-) {
+export async function uploadFile(host: Host, api: ApiClient, path: string, onPart: (sent: number) => void) {
   const params = { upload: toHex(host.random.bytes(8)) };
   let offset = 0;
   for await (const part of createReadStream(path, { highWaterMark: MAX_UPLOAD_PART_BYTES })) {
     const body = { name: basename(path), offset, data: toBase64(part) };
     offset = (await api.uploadPart({ params, body, timeoutMs: 300_000 })).lengthBytes;
-    onProgress(offset);
+    onPart(offset);
   }
   return { kind: 'upload', ...params } as const;
 }

@@ -232,8 +232,12 @@ export class Demo {
     const { metainfo } = this.#content;
     const offered = this.#offered;
     await this.#retry('the control API to add the torrent', async () => {
-      if ('upload' in offered)
-        return session.api.importTorrent({ params: { cluster }, body: offered, timeoutMs: Infinity });
+      if ('upload' in offered) {
+        const request = { params: { cluster }, body: offered, timeoutMs: Infinity };
+        // The control API creates its own torrent, whose info hash can differ from ours.
+        this.#infoHash = (await session.api.importTorrent(request)).infoHash;
+        return true;
+      }
       try {
         await session.api.addTorrent({
           params: { cluster },
@@ -251,11 +255,8 @@ export class Demo {
     const leeches = this.#nodes
       .filter((node) => node.role === 'peer' && node.slot !== SEED_SLOT)
       .map((node) => node.slot);
-    this.#print(
-      'upload' in offered
-        ? 'The control API sends the file to two peers, and they pass it on'
-        : `Seeding from ${SEED_SLOT}; the leeches start with only the magnet link`,
-    );
+    const seed = 'upload' in offered ? 'the control API' : SEED_SLOT;
+    this.#print(`Seeding from ${seed}; the leeches start with only the magnet link`);
     await this.#awaitDownloads(leeches);
   }
 

@@ -10,57 +10,33 @@ import { installedValues, valuesOf } from './release.ts';
 import { call, RELEASE } from './target.ts';
 
 /** Resolves with the problem, or with undefined if there is none. */
-type Check = (
-  target: KubernetesTarget,
-  flags: RunnerFlags,
-  signal: AbortSignal,
-) => Promise<string | undefined>;
+type Problem = Promise<string | undefined>;
+type Check = (target: KubernetesTarget, flags: RunnerFlags, signal: AbortSignal) => Problem;
 
 export const access: Check = async (target, _, signal) =>
   void (await call(target, 'kubectl', ['get', 'serviceaccount', 'default'], { signal }));
 
+/** The objects of the chart, and the rights that it grants. */
+const neededRights = [
+  ...['deployments', 'services', 'persistentvolumeclaims', 'serviceaccounts', 'secrets', 'roles'],
+  ...['rolebindings', 'pods', 'pods --subresource=exec', 'pods --subresource=portforward'],
+];
+
 export const rights: Check = async (target, flags, signal) => {
-  const objects = await render(target, valuesOf(flags), signal);
-  const changes = ['get', 'create', 'patch', 'delete'];
-  const rules: { apiGroups: string[]; resources: string[]; verbs: string[] }[] = [
-    ...objects.map(({ apiVersion, kind }) => ({
-      apiGroups: [apiVersion.replace(/\/?v1$/, '')],
-      resources: [`${kind.toLowerCase()}s`],
-      verbs: changes,
-    })),
-    { apiGroups: [''], resources: ['pods/portforward'], verbs: ['create'] },
-    // Kubernetes lets you grant only the rights that you have.
-    ...objects.flatMap(({ rules = [] }) => rules),
-  ];
-  const items = rules.flatMap(({ apiGroups: [group], resources, verbs }) =>
-    resources.flatMap((name) =>
-      verbs.map((verb) => {
-        const [resource, subresource] = name.split('/');
-        const resourceAttributes = { namespace: target.namespace, group, resource, subresource, verb };
-        return {
-          apiVersion: 'authorization.k8s.io/v1',
-          kind: 'SelfSubjectAccessReview',
-          spec: { resourceAttributes },
-        };
-      }),
-    ),
-  );
-  const format = '{.status.allowed} {..verb} {..resource}/{..subresource}{"\\n"}';
-  const command = ['create', '--validate=false', '--filename=-', `--output=jsonpath=${format}`];
-  const input = { apiVersion: 'v1', kind: 'List', items };
-  const answers = await call(target, 'kubectl', command, { signal, input });
-  const denied = answers.match(/(?<=^false ).*\w/gm);
-  return denied ? `You may not ${[...new Set(denied)].join(', ')}.` : undefined;
+  // Without this, a cluster that does not respond would seem to deny everything.
+  await access(target, flags, signal);
+  const denied: string[] = [];
+  const ask = (name: string) => call(target, 'kubectl', `auth can-i create ${name}`.split(' '), { signal });
+  await Promise.all(neededRights.map((name) => ask(name).catch(() => denied.push(name))));
+  return denied.length > 0 ? `You may not create ${denied.sort().join(', ')}.` : undefined;
 };
 
 /** Runs the image in a pod with the control API's pull secrets, placement and resources. */
 export const image: Check = async (target, flags, signal) => {
-  const objects = await render(
-    target,
-    { ...(await installedValues(target, signal)), ...valuesOf(flags) },
-    signal,
-  );
-  const { spec } = objects.find(({ kind }) => kind === 'Deployment').spec.template;
+  const values = { ...(await installedValues(target, signal)), ...valuesOf(flags) };
+  const render = ['template', RELEASE, builtFile('charts/skep'), '--values=-'];
+  const objects = parseAllDocuments(await call(target, 'helm', render, { signal, input: values }));
+  const { spec } = objects.find((each) => each.get('kind') === 'Deployment')!.toJS().spec.template;
   const name = `skep-doctor-${randomBytes(3).toString('hex')}`;
   const containers = [{ ...spec.containers[0], args: ['test', '-x', '/skep/agent.cjs'], volumeMounts: [] }];
   const changes = { containers, volumes: [], serviceAccountName: 'default', restartPolicy: 'Never' };
@@ -76,8 +52,3 @@ export const image: Check = async (target, flags, signal) => {
     await call(target, 'kubectl', ['delete', 'pod', name, '--ignore-not-found', '--wait=false']);
   }
 };
-
-async function render(target: KubernetesTarget, input: object, signal: AbortSignal) {
-  const command = ['template', RELEASE, builtFile('charts/skep'), '--values=-'];
-  return parseAllDocuments(await call(target, 'helm', command, { signal, input })).map((each) => each.toJS());
-}

@@ -9,7 +9,7 @@ import { usageError } from '../failure.ts';
 import { builtFile } from '../programs.ts';
 import type { KubernetesTarget } from '../runners/choice.ts';
 import type { RunnerFlags } from '../runners/runner.ts';
-import { awaitControlApi } from './pod-status.ts';
+import { awaitControlApi, list } from './pod-status.ts';
 import { call, describeTarget, RELEASE } from './target.ts';
 
 type Values = Record<string, unknown>;
@@ -21,9 +21,7 @@ export function valuesOf({ values: path, image }: RunnerFlags): Values {
     if (values?.constructor !== Object) throw new Error('it is not a mapping');
     return { ...values, ...(image && { image }) };
   } catch (error) {
-    throw usageError(
-      `${path} cannot be read (${messageOf(error)}). Use a file like charts/skep/values.yaml.`,
-    );
+    throw usageError(`${path} cannot be read (${messageOf(error)}). Check --values.`);
   }
 }
 
@@ -55,20 +53,19 @@ export async function ensureRelease(
   }
   note(`Installing the control API in ${describeTarget(target)}.`);
   const input = { offline: isOffline(env), uninstallWhenIdle: true, ...wanted };
-  const install = ['install', RELEASE, builtFile('charts/skep'), '--values=-'];
   try {
-    await call(target, 'helm', install, { signal, input });
+    await call(target, 'helm', ['install', RELEASE, builtFile('charts/skep'), '--values=-'], {
+      signal,
+      input,
+    });
     await awaitControlApi(target, host.clock, signal, note);
   } catch (error) {
     // Another command was faster, so the release is not ours to remove.
     if (/name that is still in use|release: already exists/.test(messageOf(error))) return;
     await uninstall(target).catch(() => undefined);
     // The next attempt could not change the class of a claim that has no volume.
-    const claim = ['persistentvolumeclaim', RELEASE];
-    const phase = await call(target, 'kubectl', ['get', ...claim, '--output=jsonpath={..phase}']).catch(
-      String,
-    );
-    if (phase === 'Pending') await call(target, 'kubectl', ['delete', ...claim]).catch(() => undefined);
+    const [claim] = await list(target, ['pvc', `--field-selector=metadata.name=${RELEASE}`]).catch(() => []);
+    if (claim?.status?.phase === 'Pending') await call(target, 'kubectl', ['delete', 'pvc', RELEASE]);
     throw error;
   }
 }

@@ -27,16 +27,13 @@ export async function resolveTarget(
   return { kubeconfig, context: name, namespace: flags.namespace ?? context.namespace ?? 'default' };
 }
 
-export function describeTarget({ context, namespace }: KubernetesTarget): string {
-  return `the namespace ${namespace} of ${context}`;
-}
+export const describeTarget = (target: KubernetesTarget) =>
+  `the namespace ${target.namespace} of ${target.context}`;
 
 /** The arguments and the environment that direct a program to the target. */
 export function directTo({ kubeconfig, context, namespace }: KubernetesTarget, program: Program) {
-  return {
-    args: [`--${program === 'helm' ? 'kube-' : ''}context=${context}`, `--namespace=${namespace}`],
-    env: { ...process.env, KUBECONFIG: kubeconfig },
-  };
+  const args = [`--${program === 'helm' ? 'kube-' : ''}context=${context}`, `--namespace=${namespace}`];
+  return { args, env: { ...process.env, KUBECONFIG: kubeconfig } };
 }
 
 /** Resolves with the standard output. `input` goes to the standard input as JSON. Rejects with `CliError`. */
@@ -62,10 +59,7 @@ function failureOf(program: Program, code: unknown, stderr: string): CliError {
   if (code === 'ENOENT')
     return new CliError('missing-program', exitCodes.machine, `${program} is not on the PATH. ${advice}`);
   // kubectl logs each retry before it prints the error.
-  const reason = stderr
-    .replace(/^[EWI]\d{4} .*/gm, '')
-    .trim()
-    .replace(/\.$/, '');
+  const reason = stderr.replace(/^[EWI]\d{4} .*/gm, '').replace(/^\s+|\.?\s*$/g, '');
   const isAway = /unable to connect|connection .*refused|unreachable/i.test(reason);
   const exitCode = isAway ? exitCodes.unreachable : exitCodes.refused;
   return new CliError('kubernetes', exitCode, `${program} failed: ${reason}. ${advice}`);

@@ -1,5 +1,5 @@
 /** Makes the control API's pod reachable at a loopback port, with `kubectl port-forward`. */
-import { spawn } from 'node:child_process';
+import { type StdioOptions, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { Clock } from '@skep/p2p-core/host';
 import { identifyProcess, isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
@@ -36,22 +36,14 @@ export async function openTunnel(
   const pod = await awaitControlApi(target, clock, signal);
   const secret = ['get', 'secret', RELEASE, '--output=jsonpath={.data.token}'];
   const token = atob(await call(target, 'kubectl', secret, { signal }));
-  const port = await freePort(earlier === undefined ? 0 : Number(new URL(earlier).port)).catch(() =>
-    freePort(),
-  );
+  const port = await freePort(earlier ? Number(new URL(earlier).port) : 0).catch(() => freePort());
   const url = `http://127.0.0.1:${port}`;
   const { args, env } = directTo(target, 'kubectl');
   const command = ['kubectl', ...args, 'port-forward', '--address=127.0.0.1', pod, `${port}:${POD_PORT}`];
   const log = openSync(logFile, 'a', 0o600);
-  const child = spawn(
-    '/bin/sh',
-    ['-c', exitWithParent ? UNTIL_INPUT_CLOSES : 'exec "$@"', 'sh', ...command],
-    {
-      env,
-      detached: true,
-      stdio: [exitWithParent ? 'pipe' : 'ignore', 'ignore', log],
-    },
-  );
+  const shell = ['-c', exitWithParent ? UNTIL_INPUT_CLOSES : 'exec "$@"', 'sh', ...command];
+  const stdio: StdioOptions = [exitWithParent ? 'pipe' : 'ignore', 'ignore', log];
+  const child = spawn('/bin/sh', shell, { env, detached: true, stdio });
   closeSync(log);
   child.unref();
   const process = identifyProcess(child.pid!);
@@ -69,14 +61,8 @@ export async function openTunnel(
 }
 
 /** kubectl keeps running after its pod has gone or the laptop has slept, so only a request tests a tunnel. */
-export function responds(url: string): Promise<boolean> {
-  return fetch(`${url}/healthz`, {
-    signal: AbortSignal.timeout(RESPONSE_MS),
-    headers: { connection: 'close' },
-  })
-    .then((response) => response.text())
-    .then(
-      () => true,
-      () => false,
-    );
+export async function responds(url: string): Promise<boolean> {
+  const request = { signal: AbortSignal.timeout(RESPONSE_MS), headers: { connection: 'close' } };
+  const text = fetch(`${url}/healthz`, request).then((response) => response.text());
+  return (await text.catch(() => undefined)) !== undefined;
 }

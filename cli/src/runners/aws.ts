@@ -3,6 +3,7 @@ import type { Context } from '../context.ts';
 import { isInstalled } from '../programs.ts';
 import type { RunOptions } from '../run/run-options.ts';
 import { estimateOnAws, priceOnAws } from './estimates.ts';
+import { remoteRuns } from './remote.ts';
 import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
 
@@ -45,12 +46,7 @@ export const awsRunner: Runner = {
   estimate: estimateOnAws,
   price: priceOnAws,
   usesStack: true,
-  run: async (context, _, options) =>
-    (await import('../run/remote-runs.ts')).runRemotely(context, await sessionOf(context, options), options),
-  async runStudy(context, folder, runs, options) {
-    const { runStudyRemotely } = await import('../run/remote-runs.ts');
-    return runStudyRemotely(context, await sessionOf(context, options), folder, runs, options);
-  },
+  ...remoteRuns(sessionOf),
   demo: async (context, options) => (await import('../demo/aws-stage.ts')).awsStage(context, options),
 };
 
@@ -58,7 +54,6 @@ async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'fl
   const { AwsSession } = await import('../aws/aws-session.ts');
   const { stack = DEFAULT_STACK } = flags;
   const options = { flags: { ...flags, stack }, cluster: 'run', ownStack: stack, context: {}, note };
-  const session = new AwsSession(context, options);
   note(`Connecting to the control API of ${stack}.`);
-  return session;
+  return new AwsSession(context, options);
 }

@@ -14,15 +14,10 @@ import {
 /** The place where a runner starts other clients. */
 export interface ClientPlace {
   readonly support: ClientSupport;
-  /** Absent if this computer cannot see which clients the nodes have. */
-  readonly lookup?: ClientLookup;
-}
-
-interface ClientLookup {
-  /** A command line that starts a shell like that of a node. */
-  readonly shell: readonly [string, ...string[]];
+  /** A command line that starts a shell like that of a node. Absent if the nodes are on other computers. */
+  readonly shell?: readonly [string, ...string[]];
   /** Tells the user how to get these Debian packages. */
-  advice(packages: string): string;
+  advice?(packages: string): string;
 }
 
 /** Missing packages by shell. A study checks each variant, and a container is slow to start. */
@@ -34,16 +29,16 @@ export function clientIssues(plan: ScenarioPlan, place: ClientPlace | undefined)
   const cluster = plannedCluster(plan);
   const refusal = clientRefusal(cluster, place?.support);
   if (refusal !== undefined) return [{ path, message: refusal }];
-  if (place?.lookup === undefined || !hasGroupWith(cluster, 'client')) return [];
+  if (!place?.shell || !place.advice || !hasGroupWith(cluster, 'client')) return [];
   const needed = sizedGroups(cluster).map(
     ({ client, count }) => client && count > 0 && clientPrograms[client]?.debian,
   );
-  const missing = missingPackages(place.lookup).filter((name) => needed.includes(name));
-  return missing.length === 0 ? [] : [{ path, message: place.lookup.advice(missing.join(' ')) }];
+  const missing = missingPackages(place.shell).filter((name) => needed.includes(name));
+  return missing.length === 0 ? [] : [{ path, message: place.advice(missing.join(' ')) }];
 }
 
 /** Empty if the shell does not start. The runner then reports its missing engine or image itself. */
-function missingPackages({ shell }: ClientLookup): string[] {
+function missingPackages(shell: readonly [string, ...string[]]): string[] {
   const key = shell.join(' ');
   if (!knownMissing.has(key)) {
     const lines = Object.values(clientPrograms).map(

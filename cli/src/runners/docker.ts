@@ -30,12 +30,10 @@ export const dockerRunner = localRunner({
   choice: ({ image = DEFAULT_IMAGE }, content) => ({ name: 'docker', image, content: [...content] }),
   clientPlace: ({ image = DEFAULT_IMAGE }) => ({
     support: { loopback: false },
-    lookup: {
-      shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
-      advice: (packages) =>
-        `The image ${image} lacks ${packages}. Run ` +
-        '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
-    },
+    shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
+    advice: (packages) =>
+      `The image ${image} lacks ${packages}. Run ` +
+      '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
   }),
   lacksImage(image) {
     // The runner reports other failures itself, such as an engine that does not respond.

@@ -37,10 +37,8 @@ export const processRunner = localRunner({
   choice: () => ({ name: 'process' }),
   clientPlace: () => ({
     support: { loopback: true, kernelProblem: namespaceProblem },
-    lookup: {
-      shell: ['sh'],
-      advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
-    },
+    shell: ['sh'],
+    advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
   }),
   ownMachines: (clock) => new OwnProcesses(clock),
 });

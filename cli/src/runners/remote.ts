@@ -1,0 +1,15 @@
+import type { Context } from '../context.ts';
+import type { RemoteSession } from '../run/remote-runs.ts';
+import type { RunOptions } from '../run/run-options.ts';
+import type { Runner } from './runner.ts';
+
+type Open = (context: Context, options: Pick<RunOptions, 'flags' | 'note'>) => Promise<RemoteSession>;
+const load = () => import('../run/remote-runs.ts');
+
+/** The methods of a runner whose control API performs the runs. */
+export const remoteRuns = (open: Open): Pick<Runner, 'run' | 'runStudy'> => ({
+  run: async (context, _, options) =>
+    (await load()).runRemotely(context, await open(context, options), options),
+  runStudy: async (context, folder, runs, options) =>
+    (await load()).runStudyRemotely(context, await open(context, options), folder, runs, options),
+});
