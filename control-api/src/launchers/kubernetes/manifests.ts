@@ -5,7 +5,7 @@ import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../doc
 import { containerName, labels, machineLabels } from '../docker/naming.ts';
 import { networkHelperCommand } from '../network-helper.ts';
 
-const MEMORY = /^([\d.]+)(?:([kKMGT])(i?))?$/;
+const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
 const Amounts = z.record(z.string(), z.coerce.string());
 
 /** The user's settings for the pods of all nodes. Kubernetes checks their details. */
@@ -16,7 +16,7 @@ export const PodSettings = z.strictObject({
   tolerations: z.array(z.unknown()).optional(),
   resources: z.strictObject({
     requests: Amounts.optional(),
-    limits: Amounts.refine(({ memory = '' }) => MEMORY.test(memory), 'set a memory limit such as 512Mi'),
+    limits: Amounts.refine(({ memory = '' }) => memorySize.test(memory), 'set a memory limit such as 512Mi'),
   }),
 });
 
@@ -45,7 +45,7 @@ const earlyEviction = ['unreachable', 'not-ready'].map((state) => ({
 }));
 
 export function memoryBytesOf({ pod }: PodParts): number {
-  const [, amount, prefix, isBinary] = MEMORY.exec(pod.resources.limits.memory!)!;
+  const [, amount, prefix, isBinary] = memorySize.exec(pod.resources.limits.memory!)!;
   const power = prefix === undefined ? 0 : 'KMGT'.indexOf(prefix.toUpperCase()) + 1;
   return Math.round(Number(amount) * (isBinary ? 1024 : 1000) ** power);
 }
