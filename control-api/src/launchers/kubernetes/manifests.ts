@@ -137,7 +137,7 @@ export function podOf(
     metadata: { ...metadata, labels: { ...metadata.labels, ...role, [labels.clusterName]: config.cluster } },
     spec: {
       ...placement,
-      ...(silentNodes.length > 0 ? avoiding(silentNodes) : config.role === 'bootstrap' && spreading(role)),
+      ...(silentNodes.length > 0 ? avoiding(silentNodes) : spreading(role)),
       tolerations: [...tolerations, ...earlyEviction],
       hostname: `${machine.slot}-${machine.generation}`,
       restartPolicy: 'Never',
@@ -159,6 +159,7 @@ export function podOf(
   };
 }
 
+/** Spreads the nodes of one role, so that a dead Kubernetes node takes as few of them as possible. */
 function spreading(matchLabels: object) {
   const rule = { maxSkew: 1, whenUnsatisfiable: 'ScheduleAnyway', labelSelector: { matchLabels } };
   return { topologySpreadConstraints: [{ ...rule, topologyKey: 'kubernetes.io/hostname' }] };
