@@ -197,7 +197,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         clientRefusal(body, support);
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
       for (const image of imagesOf(body)) {
-        if (!(await launcher.hasImage?.(image)))
+        if ((await launcher.hasImage?.(image)) === false)
           throw new ProblemError({ code: 'bad-request', detail: describeMissingImage(image) });
       }
       const shaping = chooseShaping(body, support);

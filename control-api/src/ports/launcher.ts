@@ -97,7 +97,7 @@ export interface Launcher {
   readonly modelsNetwork?: boolean;
   /** Implemented by launchers whose machines can run other clients and programs, and honour `shapesInKernel`. */
   clientSupport?(): ClientSupport;
-  /** Implemented by launchers that run a group's image. They never pull or build one. */
+  /** Implemented by launchers that run a group's image, but never pull or build one. */
   hasImage?(image: string): Promise<boolean>;
   /** Max number of concurrent launches and stops. @default 32 */
   readonly maxConcurrency?: number;

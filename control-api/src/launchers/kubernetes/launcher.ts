@@ -26,16 +26,7 @@ import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
 import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
 import { PodWatch } from './pod-watch.ts';
-import {
-  containersOf,
-  type Ending,
-  endingOf,
-  hasEnded,
-  isAbandoned,
-  isRunning,
-  obstacleOf,
-  type Pod,
-} from './status.ts';
+import { containersOf, endingOf, hasEnded, isAbandoned, isRunning, obstacleOf, type Pod } from './status.ts';
 
 export { PodSettings } from './manifests.ts';
 
@@ -77,8 +68,6 @@ export class KubernetesLauncher implements Launcher {
   readonly #watched = new WatchedMachines<Watched>();
   /** Serializes the launches and stops of each token. */
   readonly #queue = new KeyedQueue();
-  /** Maps the names of watched pods to their machines' tokens. */
-  readonly #tokens = new Map<string, string>();
   readonly #logs = new Map<string, Promise<string>>();
   #ownerUid: string | undefined;
 
@@ -89,7 +78,7 @@ export class KubernetesLauncher implements Launcher {
     this.#api = new KubernetesApi(options);
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.#api },
-      { selector: this.#selector(), onChange: (name, pod) => this.#reportIfOver(name, pod) },
+      { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },
     );
   }
 
@@ -110,11 +99,6 @@ export class KubernetesLauncher implements Launcher {
 
   clientSupport(): ClientSupport {
     return { loopback: false, kernelNeedsRights: true };
-  }
-
-  /** Only a launch shows whether Kubernetes can pull an image. */
-  async hasImage(): Promise<boolean> {
-    return true;
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -192,7 +176,7 @@ export class KubernetesLauncher implements Launcher {
       });
     }
     if (pod !== undefined && !hasEnded(pod)) await this.#delete(machine, pod, graceMs);
-    this.#exited(machine, { evidence: 'stopped' });
+    this.#watched.exited(machine, 'stopped');
   }
 
   async #delete(machine: MachineRef, pod: Pod, graceMs: number): Promise<void> {
@@ -242,7 +226,7 @@ export class KubernetesLauncher implements Launcher {
       if (watched !== undefined) watched.isStopping = true;
       await this.#api.delete(`pods/${name}?gracePeriodSeconds=1`);
       const evidence = `its pod was deleted, because SIG${signal} did not reach it (${error.message})`;
-      this.#exited(machine, { evidence, isEvicted: true });
+      this.#watched.exited(machine, evidence, true);
     }
   }
 
@@ -276,7 +260,7 @@ export class KubernetesLauncher implements Launcher {
   }
 
   async forget(clusterUid: string): Promise<void> {
-    const selector = `labelSelector=${this.#selector()},${labels.cluster}=${clusterUid}`;
+    const selector = `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
     await this.#api.delete(`pods?${selector}&gracePeriodSeconds=0`);
     await this.#api.delete(`secrets?${selector}`);
   }
@@ -309,31 +293,21 @@ export class KubernetesLauncher implements Launcher {
     const name = containerName(machine);
     const pod = this.#pods.get(name);
     if (!this.#watched.has(machine.token)) this.#watched.set(machine.token, { machine });
-    this.#tokens.set(name, machine.token);
     // The caller records the launch first.
-    if (this.#endingOf(pod)) this.#host.clock.setTimer(0, () => this.#reportIfOver(name, pod));
+    if (this.#endingOf(pod)) this.#host.clock.setTimer(0, () => this.#reportIfOver(machine.token, pod));
     const host = pod?.status.podIP;
     return { machine, name, ...(host && { host }) };
   }
 
-  #reportIfOver(name: string, pod: Pod | undefined): void {
-    const watched = this.#watched.get(this.#tokens.get(name) ?? '');
+  #reportIfOver(token: string, pod: Pod | undefined): void {
+    const watched = this.#watched.get(token);
     const ending = this.#endingOf(pod);
     if (watched !== undefined && !watched.isStopping && ending !== undefined)
-      this.#exited(watched.machine, ending);
-  }
-
-  #exited(machine: MachineRef, { evidence, isEvicted }: Ending): void {
-    this.#tokens.delete(containerName(machine));
-    this.#watched.exited(machine, evidence, isEvicted);
+      this.#watched.exited(watched.machine, ending.evidence, ending.isEvicted);
   }
 
   #endingOf(pod: Pod | undefined) {
     return endingOf(pod, memoryBytesOf(this.#options));
-  }
-
-  #selector(): string {
-    return `${labels.owner}=${this.#options.release}`;
   }
 }
 

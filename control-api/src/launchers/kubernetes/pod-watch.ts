@@ -2,6 +2,7 @@
 import type { Clock } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import { Wakeups } from '../../clusters/wakeups.ts';
+import { labels } from '../docker/naming.ts';
 import type { KubernetesApi } from './api.ts';
 import { containersOf, type Pod } from './status.ts';
 
@@ -13,7 +14,7 @@ export class PodWatch {
   readonly #clock: Clock;
   readonly #api: KubernetesApi;
   readonly #path: string;
-  readonly #onChange: (name: string, pod: Pod | undefined) => void;
+  readonly #onChange: (token: string, pod: Pod | undefined) => void;
   readonly #wakeups: Wakeups;
   readonly #pods = new Map<string, Pod>();
   readonly #closed = new AbortController();
@@ -25,11 +26,11 @@ export class PodWatch {
 
   constructor(
     components: { clock: Clock; api: KubernetesApi },
-    options: { selector: string; onChange: (name: string, pod: Pod | undefined) => void },
+    options: { release: string; onChange: (token: string, pod: Pod | undefined) => void },
   ) {
     this.#clock = components.clock;
     this.#api = components.api;
-    this.#path = `pods?labelSelector=${options.selector}`;
+    this.#path = `pods?labelSelector=${labels.owner}=${options.release}`;
     this.#onChange = options.onChange;
     this.#wakeups = new Wakeups(components.clock);
   }
@@ -80,7 +81,7 @@ export class PodWatch {
       this.#path,
     ))!;
     const names = new Set(items.map((pod) => pod.metadata.name));
-    for (const name of this.#pods.keys()) if (!names.has(name)) this.#remove(name);
+    for (const [name, pod] of this.#pods) if (!names.has(name)) this.#remove(pod);
     for (const pod of items) this.#update(pod);
     this.#version = metadata.resourceVersion;
   }
@@ -89,7 +90,7 @@ export class PodWatch {
     const { signal } = this.#closed;
     const onEvent = (type: string, pod: Pod) => {
       this.#update(pod);
-      if (type === 'DELETED') this.#remove(pod.metadata.name);
+      if (type === 'DELETED') this.#remove(pod);
       this.#version = pod.metadata.resourceVersion;
     };
     for (let failures = 0; !signal.aborted; ) {
@@ -114,12 +115,12 @@ export class PodWatch {
     }
     this.#pods.set(metadata.name, pod);
     this.#wakeups.wake(metadata.name);
-    this.#onChange(metadata.name, pod);
+    this.#onChange(metadata.annotations?.[labels.token] ?? '', pod);
   }
 
-  #remove(name: string): void {
+  #remove({ metadata: { name, annotations } }: Pod): void {
     this.#pods.delete(name);
     this.#wakeups.wake(name);
-    this.#onChange(name, undefined);
+    this.#onChange(annotations?.[labels.token] ?? '', undefined);
   }
 }

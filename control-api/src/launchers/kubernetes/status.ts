@@ -61,7 +61,7 @@ export function isAbandoned({ status }: Pod): boolean {
   return status.conditions?.some(({ reason }) => reason === 'DeletionByTaintManager') ?? false;
 }
 
-export type Ending = Omit<MachineExit, 'machine'>;
+type Ending = Omit<MachineExit, 'machine'>;
 
 const deleted: Ending = { evidence: 'its pod was deleted', isEvicted: true };
 
