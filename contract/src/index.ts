@@ -26,6 +26,7 @@ export * from './cluster/index-nodes.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/programs.ts';
 export * from './cluster/redeployment.ts';
+export * from './cluster/report-interval.ts';
 export * from './cluster/reputation.ts';
 export * from './cluster/ring.ts';
 export * from './cluster/samples.ts';

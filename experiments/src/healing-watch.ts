@@ -68,9 +68,9 @@ export class HealingWatch {
 
   /** Returns undefined if the cluster is healthy. */
   unhealthyReason(view: ClusterView): string | undefined {
-    const silenceMs = Math.max(this.#spec.graceMs, REPORTS_MISSED * this.#spec.reportIntervalMs);
     for (const node of view.nodes) {
-      const { slot, generation, state } = node;
+      const { slot, generation, state, reportIntervalMs = this.#spec.reportIntervalMs } = node;
+      const silenceMs = Math.max(this.#spec.graceMs, REPORTS_MISSED * reportIntervalMs);
       const isHealed = this.#spec.heal.includes(node.role) || this.#awaited.has(slot);
       if (!isHealed && (state === 'dead' || state === 'failed')) continue;
       if (!this.#hasServed.has(slot) || node.moving === 'leaving') continue;

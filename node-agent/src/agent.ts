@@ -166,6 +166,7 @@ class Machine implements Agent {
         lamport: this.#lamport,
         client: () => this.#link.client,
         controlSilentMs: () => this.#link.silentMs,
+        reportIntervalMs: () => this.#link.reportIntervalMs,
         state: () => this.#state,
         emit: (event, stamp) => this.#emit(event, stamp),
         reportNow: () => this.#link.reportNow(),

@@ -193,6 +193,13 @@ describe('the link to the control API', () => {
     expect(reports.slice(before).map(({ waitMs }) => waitMs)).toEqual([0, REPORT_INTERVAL_MS]);
   });
 
+  it('uses the interval of the last response, or else the configured one', async () => {
+    onReport = (report) => (reports.length === 1 ? answer({ reportIntervalMs: 3_000 }) : held(report));
+    link.start();
+    await world.run({ untilMs: 3_500 });
+    expect(reports.map(({ waitMs }) => waitMs)).toEqual([REPORT_INTERVAL_MS, 3_000, REPORT_INTERVAL_MS]);
+  });
+
   it('recovers from an outage shorter than orphanMs', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });

@@ -62,6 +62,7 @@ export class ControlLink {
   readonly #closing = new AbortController();
   #client: AgentClient;
   #revision = '';
+  #reportIntervalMs: number;
   /** Aborted by `reportNow` and `close`. */
   #longPoll: AbortController | undefined;
   #urgentReportTimer: Timer | undefined;
@@ -82,6 +83,7 @@ export class ControlLink {
     this.#lamport = components.lamport;
     this.#subject = components.subject;
     this.#options = options;
+    this.#reportIntervalMs = options.reportIntervalMs;
     this.#client = this.#clientWith(undefined);
     this.#startedAtMs = components.host.clock.now();
     this.#lastResponseMs = this.#startedAtMs;
@@ -95,6 +97,11 @@ export class ControlLink {
   /** Time since the last response from the control API. */
   get silentMs(): number {
     return this.#host.clock.now() - this.#lastResponseMs;
+  }
+
+  /** The control API raises the configured interval in a large cluster. */
+  get reportIntervalMs(): number {
+    return this.#reportIntervalMs;
   }
 
   start(): void {
@@ -169,7 +176,7 @@ export class ControlLink {
 
   /** Resolves without a response if `reportNow` interrupts the long poll. */
   async #reportOnce(): Promise<void> {
-    const { reportIntervalMs } = this.#options;
+    const { reportIntervalMs } = this;
     // Slow commands must not stop the reports, because the control API replaces a silent node.
     if (this.#applying !== undefined) await this.#pause(reportIntervalMs, this.#applying.done);
     if (this.#closing.signal.aborted) return;
@@ -188,6 +195,7 @@ export class ControlLink {
       this.#longPoll = undefined;
       this.#lastResponseMs = this.#host.clock.now();
       this.#failures = 0;
+      this.#reportIntervalMs = answer.reportIntervalMs ?? this.#options.reportIntervalMs;
       this.#subject.reachable(true);
       this.#subject.onResponse(answer);
       if (answer.commands !== undefined && !isApplying) this.#startApplying(answer.commands, answer.revision);

@@ -22,6 +22,8 @@ export interface TlsEndpoint {
   readonly handler: HttpHandler;
 }
 
+/** Each of up to 10,000 peers keeps a connection, and a server keeps connections only up to half of its limit. */
+const MAX_CONNECTIONS = 24_000;
 const wildcardHosts = new Set(['0.0.0.0', '::']);
 
 export class Listeners {
@@ -58,7 +60,7 @@ export class Listeners {
 
   /** Listens at a Unix domain socket. Rejects with `HostError`. */
   async listenAtFile(host: NodeHost, path: string, handler: HttpHandler): Promise<void> {
-    this.#servers.add(await host.serveSocketFile(path, handler));
+    this.#servers.add(await host.serveSocketFile(path, handler, { maxConnections: MAX_CONNECTIONS }));
   }
 
   /** Listens without TLS on the main port of another local IP address. Rejects with `HostError`. */
@@ -83,7 +85,7 @@ export class Listeners {
 
   async #serve(address: Address, endpoint?: Partial<TlsEndpoint>): Promise<HttpServer> {
     const handler = endpoint?.handler ?? this.#handler;
-    const server = await this.#host.http.serve(address, handler, { tls: endpoint?.identity });
+    const server = await this.#host.http.serve(address, handler, { tls: endpoint?.identity, maxConnections: MAX_CONNECTIONS });
     this.#servers.add(server);
     return server;
   }

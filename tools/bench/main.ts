@@ -15,6 +15,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'download times of simulated swarms, divided by the minimum that their links allow',
     options: '[SCENARIO...] [--repeats N] [--seed N] [--json] | --random N [--against FILE] [--json]',
   },
+  'control-api': {
+    description: 'processor time, memory and answer times of the control API with 10,000 synthetic agents',
+    options: '[--peers N] [--seconds N] [--profile DIR]',
+  },
   create: {
     description: 'time to create a torrent of 4 GiB, compared with mktorrent',
     options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
@@ -99,7 +103,7 @@ const isKnown = name === undefined || Object.hasOwn(benchmarks, name);
 if (!isKnown || args.includes('--help')) {
   console.log('npm run bench [-- NAME [OPTIONS]]\nWithout NAME, runs every benchmark except faults.\n');
   for (const [each, { description, options }] of Object.entries(benchmarks))
-    console.log(`  ${each.padEnd(10)} ${description}\n             ${options}`);
+    console.log(`  ${each.padEnd(11)} ${description}\n              ${options}`);
   process.exit(isKnown || name === '--help' || name === '-h' ? 0 : 2);
 }
 

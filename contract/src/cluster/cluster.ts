@@ -120,7 +120,9 @@ export const ClusterSpec = z
       .min(50)
       .max(60_000)
       .default(1_000)
-      .describe("Interval between an agent's reports to the control API."),
+      .describe(
+        "Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.",
+      ),
     orphanMs: z
       .int()
       .min(1_000)
@@ -198,6 +200,8 @@ export const NodeView = z
     role: Role,
     generation: Generation,
     attempt: z.int(),
+    /** Set if the node reports less often than the spec says, because the cluster is large. */
+    reportIntervalMs: z.int().optional(),
     state: NodeState,
     /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
     address: Address.optional(),

@@ -1,11 +1,11 @@
 /**
  * Handles agent reports as long polls: the response waits until the commands change or the poll times out.
  */
-import type { Command, MachineId, Report, ReportAnswer, SlotName } from '@skep/contract';
+import { type Command, isLargeCluster, type MachineId, type Report, type ReportAnswer, type SlotName } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { type Clusters, gone } from '../clusters/clusters.ts';
-import { machineTopic, rowsTopic, silenceTopic, viewTopic, type Wakeups } from '../clusters/wakeups.ts';
+import { machineTopic, peersTopic, rowsTopic, silenceTopic, viewTopic, type Wakeups } from '../clusters/wakeups.ts';
 import { commandsFor, type PublicCommand, revisionOf, type Silent } from '../decisions/commands.ts';
 import type { NetworkContext } from '../decisions/conditions.ts';
 import { changesAnything, decideReport, isOver, journalCharacters } from '../decisions/report.ts';
@@ -13,6 +13,7 @@ import { type MachineRow, machineKey } from '../decisions/rows.ts';
 import { Allowance } from '../http/allowance.ts';
 import { ProblemError } from '../http/problems.ts';
 import type { Liveness } from './liveness.ts';
+import { reportIntervalOf } from './reachability.ts';
 import { ReputationQuestions } from './reputation-questions.ts';
 import type { SelfTests } from './self-tests.ts';
 import type { Silence } from './silence.ts';
@@ -66,13 +67,19 @@ export class AgentReports {
   readonly #newest = new Map<string, symbol>();
   /** Cache by machine row. Without it, hashing all commands after every change would dominate CPU time. */
   readonly #revisions = new WeakMap<MachineRow, Revision>();
-
+  /** The `peerEpoch` at which each cluster's peers were last woken. */
+  readonly #wokenEpochs = new WeakMap<ClusterRecord, number>();
   readonly #commandAllowance: Allowance;
 
   constructor(components: AgentReportsComponents) {
     this.#components = components;
     this.reputation = new ReputationQuestions(components.wakeups);
     this.#commandAllowance = new Allowance(components.clock, commandAllowance);
+    components.clusters.onChange((record) => {
+      if (this.#wokenEpochs.get(record) === record.peerEpoch && !record.ended) return;
+      this.#wokenEpochs.set(record, record.peerEpoch);
+      components.wakeups.wakeInSlices(peersTopic(record.uid));
+    });
   }
 
   /**
@@ -94,8 +101,10 @@ export class AgentReports {
     if (report.reputation !== undefined) this.reputation.answer(topic, report.reputation);
     const answer = await this.#whenDue(record, report, eventsTaken, signal);
     const wantsDetail = swarmWatch.wanted(record);
+    const reportIntervalMs = reportIntervalOf(record, record.slots.get(report.machine.slot)?.role);
     return {
       ...answer,
+      ...(reportIntervalMs !== record.about.spec.reportIntervalMs && { reportIntervalMs }),
       ...(wantsDetail.length > 0 && { wantsDetail }),
       lamport: record.lamport,
       ...(this.reputation.isOpen(topic) && { wantsReputation: true }),
@@ -127,7 +136,7 @@ export class AgentReports {
     signal: AbortSignal,
   ): Promise<Omit<ReportAnswer, 'lamport'>> {
     const { clock, wakeups } = this.#components;
-    const dueMs = clock.now() + (report.events.length > 0 ? 0 : report.waitMs);
+    const dueMs = clock.now() + (report.events.length > 0 ? 0 : longPollMs(record, report, clock.now()));
     const key = machineTopic(record.uid, report.machine);
     const self = Symbol(key);
     this.#newest.set(key, self);
@@ -147,7 +156,8 @@ export class AgentReports {
         if (isReleased || this.reputation.takeUnsent(key) || leftMs <= 0)
           return { revision: report.revision, eventsTaken };
         const waitMs = isChanged ? Math.min(leftMs, POLL_MS) : leftMs;
-        await wakeups.wait([rowsTopic(record.uid), silenceTopic(record.uid), key], waitMs, signal);
+        const topics = isPeerOfLargeCluster(record, machine) ? [peersTopic] : [rowsTopic, silenceTopic];
+        await wakeups.wait([...topics.map((topicOf) => topicOf(record.uid)), key], waitMs, signal);
       }
     } finally {
       if (this.#newest.get(key) === self) this.#newest.delete(key);
@@ -178,7 +188,7 @@ export class AgentReports {
   /** Returns the revision of `#commands`, from the cache if possible. */
   #revision(record: ClusterRecord, machine: MachineRow): string {
     const basis = {
-      epoch: record.commandEpoch,
+      epoch: isPeerOfLargeCluster(record, machine) ? record.peerEpoch : record.commandEpoch,
       networkContext: this.#components.networkContext(),
       silent: this.#silent(record, machine),
     };
@@ -212,6 +222,21 @@ export class AgentReports {
       ...(current === undefined ? {} : { current }),
     });
   }
+}
+
+function isPeerOfLargeCluster({ slots }: ClusterRecord, { slot }: MachineId): boolean {
+  return isLargeCluster(slots.size) && slots.get(slot)?.role === 'peer';
+}
+
+/**
+ * In a large cluster, each peer's long polls end at its own point of the interval. Otherwise all peers would keep
+ * reporting at the same moment after a command to all of them.
+ */
+function longPollMs(record: ClusterRecord, { machine, waitMs }: Report, nowMs: number): number {
+  if (!isPeerOfLargeCluster(record, machine)) return waitMs;
+  const intervalMs = reportIntervalOf(record, 'peer');
+  const offsetMs = (intervalMs * record.slots.get(machine.slot)!.ordinal) / record.slots.size;
+  return Math.min(waitMs, intervalMs - (Math.floor(nowMs + offsetMs) % intervalMs));
 }
 
 /** Estimates the size as JSON, without copying large texts such as .torrent files and scripts. */

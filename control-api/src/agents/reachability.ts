@@ -5,6 +5,7 @@
  * silent, the control API is probably the one that is cut off. That silence counts only after `orphanMs`,
  * when agents without contact have shut themselves down.
  */
+import { peerReportIntervalMs, type Role } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { currentMachine } from '../decisions/decision.ts';
 import type { Liveness } from './liveness.ts';
@@ -13,8 +14,6 @@ import type { Liveness } from './liveness.ts';
 const STALL_MS = 1_000;
 /** Max delay before an agent retries a failed report. */
 const MAX_RETRY_MS = 1_000;
-/** A report is late after this many report intervals: one for the long poll, and one as a margin. */
-const LATE_INTERVALS = 2;
 
 interface Contact {
   /** Time of the latest report from any machine of the cluster. */
@@ -30,9 +29,16 @@ export interface ReachablePeriod {
   readonly silenceSinceMs: number;
 }
 
-/** The longest expected gap between two reports of a healthy machine. */
-export function maxReportGapMs({ about }: Pick<ClusterRecord, 'about'>): number {
-  return LATE_INTERVALS * Math.max(about.spec.reportIntervalMs, MAX_RETRY_MS);
+type Sized = Pick<ClusterRecord, 'about' | 'slots'>;
+
+export function reportIntervalOf({ about: { spec }, slots }: Sized, role: Role | undefined): number {
+  return role === 'peer' ? peerReportIntervalMs(spec, slots.size) : spec.reportIntervalMs;
+}
+
+/** The longest expected gap between two reports of a healthy machine: one long poll and a margin. */
+export function maxReportGapMs(record: Sized, role: Role): number {
+  const marginMs = Math.max(record.about.spec.reportIntervalMs, MAX_RETRY_MS);
+  return Math.max(reportIntervalOf(record, role), MAX_RETRY_MS) + marginMs;
 }
 
 export class Reachability {
@@ -63,7 +69,7 @@ export class Reachability {
     this.#detectStall(now);
     const { atMs, sinceMs } = this.#updateContact(record);
     const quietMs = now - atMs;
-    const seemsCutOff = quietMs > maxReportGapMs(record) && quietMs < record.about.spec.orphanMs;
+    const seemsCutOff = quietMs > maxReportGapMs(record, 'bootstrap') && quietMs < record.about.spec.orphanMs;
     const silenceSinceMs = seemsCutOff && hasSeveralMachines(record) ? now : sinceMs;
     // Without this limit, one peer could excuse a hung ring for ever, by leaving gaps between its reports.
     const latestMs = this.#ringHeardMs(record) + record.about.spec.orphanMs;
@@ -89,7 +95,7 @@ export class Reachability {
     const known = this.#contact.get(record);
     const before = known === undefined || known.atMs < this.#startedMs ? this.#startedMs : known.atMs;
     const newestMs = Math.max(before, this.#liveness.newestMs(record.uid));
-    const begins = newestMs - before > maxReportGapMs(record) ? newestMs : this.#startedMs;
+    const begins = newestMs - before > maxReportGapMs(record, 'bootstrap') ? newestMs : this.#startedMs;
     const contact = { atMs: newestMs, sinceMs: Math.max(begins, known?.sinceMs ?? 0) };
     this.#contact.set(record, contact);
     return contact;

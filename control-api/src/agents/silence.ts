@@ -9,7 +9,7 @@
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
-import { memberOf, strategyLimits } from '@skep/contract';
+import { memberOf, type Role, strategyLimits } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
 import type { MachineRow } from '../decisions/rows.ts';
@@ -44,7 +44,7 @@ export class Silence {
   /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
   check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
     const { graceMs, heal, orphanMs } = record.about.spec;
-    const timeoutMs = Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record);
+    const timeoutOf = (role: Role) => Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record, role);
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
@@ -59,6 +59,7 @@ export class Silence {
       if (!isProbed) unprobed += 1;
       const reportedAtMs = this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs;
       const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
+      const timeoutMs = timeoutOf(slot.role);
       if (now - sinceMs <= timeoutMs) continue;
       // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
       const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
@@ -67,7 +68,7 @@ export class Silence {
       if (!isProbed) silentUnprobed += 1;
     }
     if (unprobed >= MIN_MACHINES_FOR_OUTAGE && silentUnprobed * 2 > unprobed) {
-      silent = silent.filter(({ sinceMs }) => now - sinceMs > Math.max(orphanMs, timeoutMs));
+      silent = silent.filter(({ sinceMs }) => now - sinceMs > orphanMs);
     }
     const before = this.of(record);
     const same =

@@ -50,6 +50,8 @@ export class ClusterRecord implements ClusterState {
   /** Lamport time of the control API in this cluster. */
   lamport = 0;
   commandEpoch = 0;
+  /** The `commandEpoch` of the last change that can affect a peer's commands. */
+  peerEpoch = 0;
   /** True once the cluster has been deleted. */
   ended = false;
   readonly #maps = Object.fromEntries(tableNames.map((table) => [table, new Map()])) as unknown as Maps;
@@ -127,6 +129,7 @@ export class ClusterRecord implements ClusterState {
     this.#versions.clear();
     this.#byToken.clear();
     this.commandEpoch += 1;
+    this.peerEpoch = this.commandEpoch;
     for (const { key, version, value } of rows) {
       const [table, ...id] = key.slice(ClusterRecord.prefix(this.uid).length).split('/');
       if (!(tableNames as readonly string[]).includes(table!)) continue;
@@ -137,7 +140,10 @@ export class ClusterRecord implements ClusterState {
 
   /** Applies a committed change. */
   apply(change: Change): void {
-    if (this.#affectsCommands(change)) this.commandEpoch += 1;
+    if (this.#affectsCommands(change)) {
+      this.commandEpoch += 1;
+      if (!this.#isPeerStarting(change)) this.peerEpoch = this.commandEpoch;
+    }
     const { table, id, value } = change;
     const key = this.key(table, id);
     if (value !== undefined) {
@@ -156,6 +162,14 @@ export class ClusterRecord implements ClusterState {
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);
     return before?.state !== value?.state || before?.reason !== value?.reason || before?.host !== value?.host;
+  }
+
+  /** A peer's start concerns no other peer, unless it makes a new address known (see decisions/addresses.ts). */
+  #isPeerStarting({ table, id, value }: Change): boolean {
+    if (table !== 'machines' || value === undefined) return false;
+    const before = this.#maps.machines.get(id);
+    if (value.host !== undefined && (before?.host !== value.host || before.state !== 'joined')) return false;
+    return this.slots.get(value.slot)?.role === 'peer' && ['joined', 'serving'].includes(value.state);
   }
 
   #set(table: TableName, id: string, value: unknown): void {

@@ -3,6 +3,7 @@ import type { MachineId } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
 const BATCH_MS = 2;
+const WAITERS_PER_SLICE = 100;
 const VIEW_PREFIX = 'view/';
 
 interface Batch {
@@ -16,6 +17,9 @@ export class Wakeups {
   /** Viewers have their own batch. Otherwise they would change when agents are woken, and so a simulated run. */
   readonly #viewBatch: Batch = { topics: new Set() };
   readonly #otherBatch: Batch = { topics: new Set() };
+  /** The waiters that `wakeInSlices` has yet to wake, oldest first. */
+  readonly #queued = new Set<() => void>();
+  #sliceTimer: Timer | undefined;
   #closed = false;
 
   constructor(clock: Clock) {
@@ -28,6 +32,7 @@ export class Wakeups {
     return new Promise((resolve) => {
       const done = (): void => {
         timer?.cancel();
+        this.#queued.delete(done);
         signal?.removeEventListener('abort', done);
         for (const topic of topics) this.#leave(topic, done);
         resolve();
@@ -55,6 +60,24 @@ export class Wakeups {
     });
   }
 
+  /**
+   * Wakes the topic's waiters a few at a time. Thousands of responses at once, and the reports that follow them,
+   * would delay the ring's requests until the leader loses its lease.
+   */
+  wakeInSlices(topic: string): void {
+    for (const done of this.#waiting.get(topic) ?? []) this.#queued.add(done);
+    this.#scheduleSlice();
+  }
+
+  #scheduleSlice(): void {
+    if (this.#queued.size === 0) return;
+    this.#sliceTimer ??= this.#clock.setTimer(BATCH_MS, () => {
+      this.#sliceTimer = undefined;
+      for (const done of this.#queued.values().take(WAITERS_PER_SLICE)) done();
+      this.#scheduleSlice();
+    });
+  }
+
   get closed(): boolean {
     return this.#closed;
   }
@@ -62,6 +85,7 @@ export class Wakeups {
   /** Releases all waiters. Later calls to `wait` resolve immediately. */
   close(): void {
     this.#closed = true;
+    this.#sliceTimer?.cancel();
     for (const { timer } of [this.#viewBatch, this.#otherBatch]) timer?.cancel();
     for (const waiting of [...this.#waiting.values()]) for (const done of [...waiting]) done();
   }
@@ -75,6 +99,8 @@ export class Wakeups {
 
 /** A cluster's rows changed. */
 export const rowsTopic = (clusterUid: string): string => `rows/${clusterUid}`;
+/** The commands of a large cluster's peers may have changed. */
+export const peersTopic = (clusterUid: string): string => `peers/${clusterUid}`;
 /** The list of silent machines changed. */
 export const silenceTopic = (clusterUid: string): string => `silence/${clusterUid}`;
 /** A cluster's rows changed, or one of its nodes reported. */

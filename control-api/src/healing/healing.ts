@@ -5,7 +5,7 @@
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { Liveness } from '../agents/liveness.ts';
-import { Reachability } from '../agents/reachability.ts';
+import { Reachability, reportIntervalOf } from '../agents/reachability.ts';
 import type { Silence } from '../agents/silence.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
@@ -104,7 +104,7 @@ export class Healing {
     const reportedAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
     const heardAgoMs = reportedAtMs === undefined ? undefined : now - reportedAtMs;
     const dead = record.machines.get(machineKey(machine.slot, machine.generation))?.state === 'dead';
-    const recentMs = ALIVE_INTERVALS * record.about.spec.reportIntervalMs;
+    const recentMs = ALIVE_INTERVALS * reportIntervalOf(record, record.slots.get(machine.slot)?.role);
     return {
       heard: !dead && heardAgoMs !== undefined && heardAgoMs <= recentMs,
       ...(heardAgoMs === undefined ? {} : { heardAgoMs }),

@@ -79,7 +79,7 @@ export class RingChanges {
 
   /** Ignores members that have not reported recently. */
   #reports(record: ClusterRecord, now: number): RingReports {
-    const oldestMs = now - maxReportGapMs(record);
+    const oldestMs = now - maxReportGapMs(record, 'bootstrap');
     return (member) => {
       const latest = this.#components.liveness.of(record.uid, member);
       return latest === undefined || latest.atMs < oldestMs ? undefined : latest.report.ring;

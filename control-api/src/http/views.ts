@@ -12,7 +12,7 @@ import {
   type TorrentView,
 } from '@skep/contract';
 import type { Liveness } from '../agents/liveness.ts';
-import { maxReportGapMs } from '../agents/reachability.ts';
+import { maxReportGapMs, reportIntervalOf } from '../agents/reachability.ts';
 import { formatActor } from '../decisions/actor.ts';
 import { addressOf } from '../decisions/addresses.ts';
 import { type ClusterState, currentMachine } from '../decisions/decision.ts';
@@ -42,6 +42,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
+  const reportIntervalMs = reportIntervalOf(state, slot.role);
   return {
     slot: slot.slot,
     role: slot.role,
@@ -55,7 +56,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(slot.held ? { held: true as const } : {}),
     ...(machine.reason === undefined ? {} : { reason: machine.reason }),
     ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
-    ...(shouldReport && silentMs > maxReportGapMs(state) ? { silent: true as const } : {}),
+    ...(reportIntervalMs !== state.about.spec.reportIntervalMs && { reportIntervalMs }),
+    ...(shouldReport && silentMs > maxReportGapMs(state, slot.role) ? { silent: true as const } : {}),
     ...(slot.role === 'bootstrap' && suspicionOf(state, formatMachineId(machine), liveness)),
     ...(report === undefined ? {} : { lamport: report.lamport, dhtNodes: report.dhtNodes }),
     ...(report?.index && slot.role === 'index' && { index: report.index }),

@@ -9,6 +9,7 @@ import type {
   Sample,
   TorrentView,
 } from '@skep/contract';
+import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
 import { type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { type Line, linesOf } from './lines.ts';
 import { Readings } from './readings.ts';
@@ -79,7 +80,7 @@ export class Recording {
 
   /** The newest reports are still on their way, so rates are known only up to this long before the present. */
   get lagMs(): number {
-    return this.spec === undefined ? 0 : this.spec.reportIntervalMs + 500;
+    return this.spec === undefined ? 0 : peerReportIntervalMs(this.spec, this.nodes.size) + 500;
   }
 
   get story(): Story {

@@ -38,8 +38,6 @@ interface Effect {
 
 export class Audit {
   readonly #plan: ScenarioPlan;
-  /** A node whose last report is older than this is silent. Allows for one lost and one delayed report. */
-  readonly #silenceMs: number;
   readonly #slots = new Map<string, Watched>();
   /** The peers that the scenario told to leave. */
   readonly departed = new Set<string>();
@@ -51,7 +49,6 @@ export class Audit {
 
   constructor(plan: ScenarioPlan) {
     this.#plan = plan;
-    this.#silenceMs = 3 * plan.cluster.reportIntervalMs + 1_000;
   }
 
   /** The first certain problem. It makes the run inconclusive. */
@@ -91,7 +88,8 @@ export class Audit {
       );
     }
     const forMs = faultDurationMs(fault);
-    this.#faults.push({ fault, untilMs: nowMs + forMs + this.#plan.cluster.graceMs + this.#silenceMs });
+    const silenceMs = this.#silenceMs(nodes.find(({ role }) => role === 'peer') ?? {});
+    this.#faults.push({ fault, untilMs: nowMs + forMs + this.#plan.cluster.graceMs + silenceMs });
     for (const node of nodes) {
       const isSeen = this.#signOf(fault, node);
       const deadlineMs = nowMs + (forMs || MACHINE_TIMEOUT_MS);
@@ -145,9 +143,9 @@ export class Audit {
     if (watched.heardAtMs === undefined) {
       this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
       if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt);
-    } else if (nowMs - watched.heardAtMs > this.#silenceMs) {
+    } else if (nowMs - watched.heardAtMs > this.#silenceMs(node)) {
       this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
-      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs) + SLACK_MS;
+      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs(node)) + SLACK_MS;
       // Packet loss can delay reports for any length of time. The run then waits for the next one.
       const isLossy = (this.#plan.network?.lossRate ?? 0) > 0;
       if (nowMs - watched.heardAtMs > patienceMs && !isLossy) this.flag(this.#nodeDoubt);
@@ -175,13 +173,18 @@ export class Audit {
     const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
-    if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
+    if (fault.forMs < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
     return blocksReports(fault, before.slot, this.#plan) ? isAway : undefined;
   }
 
   /** True if the node's reports are overdue. */
-  isSilent({ heardAgoMs = Infinity }: NodeView): boolean {
-    return heardAgoMs > this.#silenceMs;
+  isSilent(node: NodeView): boolean {
+    return (node.heardAgoMs ?? Infinity) > this.#silenceMs(node);
+  }
+
+  /** A node whose last report is older than this is silent. Allows for one lost and one delayed report. */
+  #silenceMs({ reportIntervalMs = this.#plan.cluster.reportIntervalMs }: Partial<NodeView>): number {
+    return 3 * reportIntervalMs + 1_000;
   }
 }
 

@@ -1,5 +1,5 @@
 /** Explains why a run's downloads did not meet its expectations. */
-import type { ExpectationOutcome } from '@skep/contract';
+import { type ExpectationOutcome, peerReportIntervalMs } from '@skep/contract';
 import type { DownloadTracker } from '../downloads.ts';
 import { isRunning } from '../selectors.ts';
 import type { Observer } from './observer.ts';
@@ -30,7 +30,7 @@ function causeOf(tracker: DownloadTracker, observer: Observer): string | undefin
     return 'the links are too slow to deliver the file in that time';
   if (complete === leeches) return undefined;
   const nowMs = observer.now();
-  const intervalMs = Math.max(plan.cluster.reportIntervalMs, plan.sampleIntervalMs);
+  const intervalMs = Math.max(peerReportIntervalMs(plan.cluster, view.nodes.length), plan.sampleIntervalMs);
   const isStalled = nowMs - tracker.progressedAtMs > STALL_REPORTS * intervalMs;
   const hasSource = view.nodes.some(
     (node) =>

@@ -37,8 +37,8 @@ export class HeartbeatService implements Service {
   }
 
   #beat(): void {
-    const { host, config, controlSilentMs } = this.#context;
-    const dueInMs = config.reportIntervalMs + LATE_MS - controlSilentMs();
+    const { host, config, controlSilentMs, reportIntervalMs } = this.#context;
+    const dueInMs = reportIntervalMs() + LATE_MS - controlSilentMs();
     const name = new TextEncoder().encode(heartbeatOf(config.clusterUid, config));
     if (dueInMs <= 0) for (const address of this.#addresses) this.#socket!.send(name, address);
     this.#timer = host.clock.setTimer(Math.max(dueInMs, PING_INTERVAL_MS), () => this.#beat());

@@ -49,6 +49,8 @@ export interface ServiceContext {
   readonly client: () => AgentClient;
   /** Time since the last response from the control API. */
   readonly controlSilentMs: () => number;
+  /** The current report interval, which may be longer than the configured one. */
+  readonly reportIntervalMs: () => number;
   readonly state: () => Report['state'];
   /** Logs an event and queues it for the next report. The default stamp is the current time. */
   readonly emit: (event: NodeEvent, stamp?: EventStamp) => void;

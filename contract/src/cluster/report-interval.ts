@@ -1,0 +1,19 @@
+/** Peers of a large cluster report less often, because one report costs the control API about 1 ms. */
+import type { ClusterSpec } from './cluster.ts';
+
+const REPORTS_PER_SECOND = 500;
+const MAX_INTERVAL_MS = 20_000;
+/** An agent counts `orphanMs` from its last response, so a long poll must use only a small part of that time. */
+const INTERVALS_PER_ORPHAN = 3;
+
+export const isLargeCluster = (nodes: number): boolean => nodes > REPORTS_PER_SECOND;
+
+/** The peers' report interval in a cluster of this many nodes. Other roles keep the interval of the spec. */
+export function peerReportIntervalMs(
+  { reportIntervalMs, orphanMs }: Pick<ClusterSpec, 'reportIntervalMs' | 'orphanMs'>,
+  nodes: number,
+): number {
+  if (!isLargeCluster(nodes)) return reportIntervalMs;
+  const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMs / INTERVALS_PER_ORPHAN));
+  return Math.max(reportIntervalMs, Math.min(maxMs, 1_000 * Math.ceil(nodes / REPORTS_PER_SECOND)));
+}
