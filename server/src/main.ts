@@ -64,6 +64,7 @@ import { version } from '@skep/p2p-core/version';
 import { builtFile } from './built-file.ts';
 import { addressIn, stateDirectoryIn } from './environment.ts';
 import { openFiles } from './files.ts';
+import { limitHeapGrowth } from './heap.ts';
 import { openHome } from './home.ts';
 import { inProcessClient } from './in-process-client.ts';
 import { Listeners } from './listeners.ts';
@@ -108,6 +109,7 @@ async function openStudies(api: ApiClient, runner: Runner): Promise<StudyService
 }
 
 async function main(): Promise<void> {
+  limitHeapGrowth();
   const address = addressIn(env, 'SKEP_LISTEN', { host: LOOPBACK, port: DEFAULT_PORT });
   const home = await openHome(host, env, log);
   const { store, adminToken, viewerToken, masterSecret, tls } = home;

@@ -58,6 +58,8 @@ export class ClusterRecord implements ClusterState {
   readonly #versions = new Map<string, number>();
   /** Maps the hash of an agent's token to its machine key. */
   readonly #byToken = new Map<string, string>();
+  /** By slot. A new cluster has one effect per slot, so a scan for each slot would block the process for seconds. */
+  readonly #effectKeys = new Map<string, Set<string>>();
 
   constructor(uid: string) {
     this.uid = uid;
@@ -109,6 +111,12 @@ export class ClusterRecord implements ClusterState {
     return key === undefined ? undefined : this.#maps.machines.get(key);
   }
 
+  /** The slot's effect that must run next. */
+  firstEffect(slot: string): EffectRow | undefined {
+    const [first] = [...(this.#effectKeys.get(slot) ?? [])].sort();
+    return first === undefined ? undefined : this.effects.get(first);
+  }
+
   key(table: TableName, id: string): string {
     return `${ClusterRecord.prefix(this.uid)}${table}/${id}`;
   }
@@ -128,6 +136,7 @@ export class ClusterRecord implements ClusterState {
     for (const map of Object.values(this.#maps)) map.clear();
     this.#versions.clear();
     this.#byToken.clear();
+    this.#effectKeys.clear();
     this.commandEpoch += 1;
     this.peerEpoch = this.commandEpoch;
     for (const { key, version, value } of rows) {
@@ -152,6 +161,7 @@ export class ClusterRecord implements ClusterState {
       return;
     }
     if (table === 'machines') this.#forgetToken(id);
+    if (table === 'effects') this.#forgetEffect(id);
     this.#maps[table].delete(id);
     this.#versions.delete(key);
   }
@@ -175,9 +185,19 @@ export class ClusterRecord implements ClusterState {
   #set(table: TableName, id: string, value: unknown): void {
     if (table === 'machines') this.#forgetToken(id);
     (this.#maps[table] as Map<string, unknown>).set(id, value);
+    if (table === 'effects') {
+      const { slot } = value as EffectRow;
+      this.#effectKeys.set(slot, (this.#effectKeys.get(slot) ?? new Set<string>()).add(id));
+    }
     if (table !== 'machines') return;
     const { tokenSha256, slot, generation } = value as MachineRow;
     if (tokenSha256 !== undefined) this.#byToken.set(tokenSha256, machineKey(slot, generation));
+  }
+
+  #forgetEffect(id: string): void {
+    const { slot = '' } = this.effects.get(id) ?? {};
+    this.#effectKeys.get(slot)?.delete(id);
+    if (this.#effectKeys.get(slot)?.size === 0) this.#effectKeys.delete(slot);
   }
 
   #forgetToken(id: string): void {

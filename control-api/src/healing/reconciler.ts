@@ -160,7 +160,7 @@ export class Reconciler {
 
   async #runEffects(record: ClusterRecord, slot: string): Promise<void> {
     for (;;) {
-      const effect = firstEffect(record, slot);
+      const effect = record.firstEffect(slot);
       // Another process may have deleted the cluster.
       if (effect === undefined || this.#stopped || record.ended) return;
       if (effect.kind === 'launch') await this.#launch(record, effect);
@@ -344,14 +344,6 @@ export class Reconciler {
   #attemptBackOffMs(attempt: number): number {
     return backoffMs(relaunch, attempt, this.#components.random);
   }
-}
-
-function firstEffect(record: ClusterRecord, slot: string): EffectRow | undefined {
-  let first: string | undefined;
-  for (const [key, effect] of record.effects) {
-    if (effect.slot === slot && (first === undefined || key < first)) first = key;
-  }
-  return first === undefined ? undefined : record.effects.get(first);
 }
 
 /** Whether the rows track this machine, either as a live attempt or through a pending stop. */

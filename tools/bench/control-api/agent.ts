@@ -38,7 +38,9 @@ export class SyntheticAgent implements LinkSubject {
         ...config,
         machine: { slot, generation },
         tokenDirectory: '',
-        onEnd: (_, why) => console.error(`${slot}@${generation} ended: ${why}`),
+        onEnd: (_, why) => {
+ throw new Error(`${slot}@${generation} ended: ${why}`);
+},
         onError: (_, message) => SyntheticAgent.errors.push(message),
       },
     );

@@ -6,9 +6,11 @@ import { createControlApi } from '@skep/control-api';
 import { MemoryLauncher } from '@skep/control-api/testing';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { openDirectory } from '../../../server/src/directory-home.ts';
+import { limitHeapGrowth } from '../../../server/src/heap.ts';
 import { Listeners } from '../../../server/src/listeners.ts';
 
 const LOOPBACK = '127.0.0.1';
+limitHeapGrowth();
 const host = createNodeHost();
 const env = { SKEP_STATE_DIRECTORY: process.argv[2]!, SKEP_NAME: LOOPBACK };
 const { store, adminToken, masterSecret, tls } = await openDirectory(host, env);

@@ -22,6 +22,8 @@ const TIMEOUT_CHECK_MS = 5_000;
 /** Time for which a client may leave a response unread. */
 const UNREAD_TIMEOUT_MS = 30_000;
 
+/** All requests share this reason, because a new one would capture a stack trace for each. */
+const closedReason = new DOMException('The response is closed', 'AbortError');
 /** Connections with a pipelined request that waits for the previous response. */
 const pipelining = new WeakSet<Socket>();
 
@@ -108,7 +110,7 @@ async function answer(
   }
   if (socket.destroyed) return;
   const gone = new AbortController();
-  outgoing.on('close', () => gone.abort());
+  outgoing.on('close', () => gone.abort(closedReason));
   // A silent connection with nothing to send stays open, because it may be a long poll or an event stream.
   outgoing.setTimeout(UNREAD_TIMEOUT_MS, () => {
     if (outgoing.writableLength > 0) socket.destroy();
@@ -173,6 +175,10 @@ async function send(response: Response, outgoing: ServerResponse, signal: AbortS
     await body?.cancel();
     return void outgoing.end();
   }
+  // A body that is ready leaves in one write with its headers and its end, instead of in three.
+  const { socket } = outgoing;
+  socket?.cork();
+  process.nextTick(() => socket?.uncork());
   // Send the headers now, because the first chunk of a stream may take a long time.
   outgoing.flushHeaders();
   const reader = body.getReader();
