@@ -85,7 +85,10 @@ export class Listeners {
 
   async #serve(address: Address, endpoint?: Partial<TlsEndpoint>): Promise<HttpServer> {
     const handler = endpoint?.handler ?? this.#handler;
-    const server = await this.#host.http.serve(address, handler, { tls: endpoint?.identity, maxConnections: MAX_CONNECTIONS });
+    const server = await this.#host.http.serve(address, handler, {
+      tls: endpoint?.identity,
+      maxConnections: MAX_CONNECTIONS,
+    });
     this.#servers.add(server);
     return server;
   }

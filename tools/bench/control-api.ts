@@ -72,7 +72,12 @@ async function watch(infoHash: string): Promise<Record<string, number[]>> {
     await call();
     timesMs[name] = [...(timesMs[name] ?? []), performance.now() - startMs];
   };
-  const stream = await admin.streamEvents({ params, query: { samplesAfter: 0 }, timeoutMs: Infinity, signal });
+  const stream = await admin.streamEvents({
+    params,
+    query: { samplesAfter: 0 },
+    timeoutMs: Infinity,
+    signal,
+  });
   const reading = stream.body!.pipeTo(new WritableStream()).catch((error) => {
     if (!signal.aborted) throw error;
   });
@@ -109,9 +114,13 @@ try {
   const timesMs = await watch(agents.get('peer-1')!.command('hold-torrent')!.infoHash);
   const tookSeconds = (performance.now() - startMs) / 1_000;
   console.log(`reports per second: ${((SyntheticAgent.reports - reportsBefore) / tookSeconds).toFixed(0)}`);
-  console.log(`CPU: ${((100 * (cpuSeconds() - startCpu)) / tookSeconds).toFixed(0)} % of a core (budget: 70)`);
+  console.log(
+    `CPU: ${((100 * (cpuSeconds() - startCpu)) / tookSeconds).toFixed(0)} % of a core (budget: 70)`,
+  );
   for (const [name, ms] of Object.entries(timesMs))
-    console.log(`dashboard, ${name}: median ${median(ms).toFixed(0)} ms, max ${Math.max(...ms).toFixed(0)} ms`);
+    console.log(
+      `dashboard, ${name}: median ${median(ms).toFixed(0)} ms, max ${Math.max(...ms).toFixed(0)} ms`,
+    );
 
   const victim = `peer-${peers}`;
   await step(

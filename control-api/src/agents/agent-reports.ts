@@ -1,11 +1,25 @@
 /**
  * Handles agent reports as long polls: the response waits until the commands change or the poll times out.
  */
-import { type Command, isLargeCluster, type MachineId, type Report, type ReportAnswer, type SlotName } from '@skep/contract';
+import {
+  type Command,
+  isLargeCluster,
+  type MachineId,
+  type Report,
+  type ReportAnswer,
+  type SlotName,
+} from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { type Clusters, gone } from '../clusters/clusters.ts';
-import { machineTopic, peersTopic, rowsTopic, silenceTopic, viewTopic, type Wakeups } from '../clusters/wakeups.ts';
+import {
+  machineTopic,
+  peersTopic,
+  rowsTopic,
+  silenceTopic,
+  viewTopic,
+  type Wakeups,
+} from '../clusters/wakeups.ts';
 import { commandsFor, type PublicCommand, revisionOf, type Silent } from '../decisions/commands.ts';
 import type { NetworkContext } from '../decisions/conditions.ts';
 import { changesAnything, decideReport, isOver, journalCharacters } from '../decisions/report.ts';

@@ -59,7 +59,9 @@ it('sends a fault to waiting peers at once, but not to all in the same moment', 
   const polls = peers.map(poll);
   await world.advance(100);
   const nodes = peers.map(({ id }) => id.slot);
-  await world.client(ADMIN_TOKEN).injectFault({ params, body: { kind: 'clock', nodes, skewMs: 1, forMs: 9_000 } });
+  await world
+    .client(ADMIN_TOKEN)
+    .injectFault({ params, body: { kind: 'clock', nodes, skewMs: 1, forMs: 9_000 } });
   await world.advance(20);
   expect(polls.filter(({ kinds }) => kinds?.includes('set-conditions'))).toHaveLength(peers.length);
   expect(new Set(polls.map(({ atMs }) => atMs)).size).toBeGreaterThan(1);

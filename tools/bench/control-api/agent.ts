@@ -39,8 +39,8 @@ export class SyntheticAgent implements LinkSubject {
         machine: { slot, generation },
         tokenDirectory: '',
         onEnd: (_, why) => {
- throw new Error(`${slot}@${generation} ended: ${why}`);
-},
+          throw new Error(`${slot}@${generation} ended: ${why}`);
+        },
         onError: (_, message) => SyntheticAgent.errors.push(message),
       },
     );
@@ -104,7 +104,9 @@ export class SyntheticAgent implements LinkSubject {
     for (; ; await sleep(RENEW_MS)) {
       const { client } = this.#link;
       const startMs = performance.now();
-      await client.requestLease({ params, body: { action, holder: { slot, generation }, term: 1 } }).catch(onError);
+      await client
+        .requestLease({ params, body: { action, holder: { slot, generation }, term: 1 } })
+        .catch(onError);
       action = 'renew';
       SyntheticAgent.slowestLeaseMs = Math.max(SyntheticAgent.slowestLeaseMs, performance.now() - startMs);
       for (const { machine, silentMs } of this.command('apply-deaths')?.silent ?? []) {

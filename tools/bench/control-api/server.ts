@@ -22,7 +22,14 @@ launcher.launch = async ({ machine, config }) => {
 };
 const api = await createControlApi(
   { host, store, journal: store, launcher },
-  { adminToken, masterSecret, version: '0', baseUrl: () => url, joinTimeoutMs: 900_000, onError: console.error },
+  {
+    adminToken,
+    masterSecret,
+    version: '0',
+    baseUrl: () => url,
+    joinTimeoutMs: 900_000,
+    onError: console.error,
+  },
 );
 const listeners = new Listeners(host, api.handler, { identity, handler: api.closedHandler });
 const url: string = `https://${LOOPBACK}:${(await listeners.listen({ host: LOOPBACK, port: 0 })).port}`;
