@@ -50,6 +50,7 @@ export async function serveHttp(
     answer(incoming, outgoing, handler, report).catch((error: unknown) => {
       // The status may already be sent, so only a broken connection can signal the incomplete body.
       if (!outgoing.destroyed) report(error);
+      incoming.socket.uncork();
       outgoing.destroy();
     });
   };
