@@ -73,7 +73,7 @@ export class Wakeups {
     if (this.#queued.size === 0) return;
     this.#sliceTimer ??= this.#clock.setTimer(BATCH_MS, () => {
       this.#sliceTimer = undefined;
-      for (const done of this.#queued.values().take(WAITERS_PER_SLICE)) done();
+      for (const done of [...this.#queued].slice(0, WAITERS_PER_SLICE)) done();
       this.#scheduleSlice();
     });
   }
