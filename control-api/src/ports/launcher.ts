@@ -173,5 +173,5 @@ export function calledOffError({ slot, generation }: MachineRef): LaunchError {
 
 /** For a launcher with `allocate`: the configuration, typed with the slot's address that it always has. */
 export function withSlotHost(config: LaunchRequest['config']): typeof config & { readonly listen: Address } {
-  return { ...config, listen: { host: config.listen.host!, port: config.listen.port } };
+  return config as typeof config & { readonly listen: Address };
 }
