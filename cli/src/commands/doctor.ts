@@ -4,9 +4,9 @@ import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
+import type { RunnerFlags } from '../runners/choice.ts';
 import { runnersFor, withKubernetesOptions } from '../runners/registry.ts';
 import { aptInstall, type Finding, type Requirement, succeeds } from '../runners/requirement.ts';
-import type { RunnerFlags } from '../runners/runner.ts';
 import { formatTable } from '../terminal/format.ts';
 import { within } from '../timing.ts';
 

@@ -4,7 +4,7 @@ import type { AppContext } from '../aws/app-context.ts';
 import type { AwsFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
-import type { RunnerFlags } from '../runners/runner.ts';
+import type { RunnerFlags } from '../runners/choice.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { requireReadable, requireSpace } from './content.ts';
 import type { DemoSession, DemoStage } from './demo.ts';

@@ -7,8 +7,7 @@ import { parse } from 'yaml';
 import type { Context } from '../context.ts';
 import { usageError } from '../failure.ts';
 import { builtFile } from '../programs.ts';
-import type { KubernetesTarget } from '../runners/choice.ts';
-import type { RunnerFlags } from '../runners/runner.ts';
+import type { KubernetesTarget, RunnerFlags } from '../runners/choice.ts';
 import { awaitControlApi, list } from './pod-status.ts';
 import { call, describeTarget, RELEASE } from './target.ts';
 

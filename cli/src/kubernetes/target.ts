@@ -4,8 +4,7 @@ import { delimiter, resolve } from 'node:path';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import type { KubernetesTarget } from '../runners/choice.ts';
-import type { RunnerFlags } from '../runners/runner.ts';
+import type { KubernetesTarget, RunnerFlags } from '../runners/choice.ts';
 
 /** The name of the Helm release, and of each of its objects. */
 export const RELEASE = 'skep';

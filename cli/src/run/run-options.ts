@@ -3,7 +3,7 @@ import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
 import type { SavedRun } from '@skep/experiments/node';
 import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
-import type { RunnerFlags } from '../runners/runner.ts';
+import type { RunnerFlags } from '../runners/choice.ts';
 
 /** The options that `skep run` passes to a runner. */
 export interface RunOptions {

@@ -2,10 +2,11 @@ import { join } from 'node:path';
 import type { Context } from '../context.ts';
 import { CliError, usageError } from '../failure.ts';
 import type { RunOptions } from '../run/run-options.ts';
+import type { RunnerFlags } from './choice.ts';
 import { estimateOnKubernetes } from './estimates.ts';
 import { remoteRuns } from './remote.ts';
 import { type Requirement, succeeds } from './requirement.ts';
-import type { Runner, RunnerFlags } from './runner.ts';
+import type { Runner } from './runner.ts';
 
 /** Allows time for a Kubernetes node to pull the image. */
 const POD_MS = 300_000;

@@ -1,8 +1,8 @@
 import type { Clock } from '@skep/p2p-core/host';
-import type { RunnerChoice } from './choice.ts';
+import type { RunnerChoice, RunnerFlags } from './choice.ts';
 import { estimateLocally } from './estimates.ts';
 import type { OwnMachines } from './own-machines.ts';
-import type { Runner, RunnerFlags } from './runner.ts';
+import type { Runner } from './runner.ts';
 
 interface LocalRunner
   extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements'>>,

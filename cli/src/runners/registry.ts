@@ -2,10 +2,11 @@ import { type Command, Option } from 'commander';
 import { absolutePath } from '../arguments.ts';
 import { usageError } from '../failure.ts';
 import { awsRunner } from './aws.ts';
+import type { RunnerFlags } from './choice.ts';
 import { DEFAULT_IMAGE, dockerRunner } from './docker.ts';
 import { kubernetesRunner } from './kubernetes.ts';
 import { processRunner } from './process.ts';
-import type { Runner, RunnerFlags } from './runner.ts';
+import type { Runner } from './runner.ts';
 import { simRunner } from './sim.ts';
 
 /** Register new runners here. A command's default is the first runner that supports it. */

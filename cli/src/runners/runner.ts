@@ -5,20 +5,10 @@ import type { RegionFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import type { Staged, StageOptions } from '../demo/stages.ts';
 import type { RunOptions, RunWorker, StudyRunOptions } from '../run/run-options.ts';
-import type { RunnerChoice } from './choice.ts';
+import type { RunnerChoice, RunnerFlags } from './choice.ts';
 import type { ClientPlace } from './client-check.ts';
 import type { RunEstimate } from './estimates.ts';
 import type { Requirement } from './requirement.ts';
-
-/** The options that choose a runner and configure it. */
-export interface RunnerFlags {
-  readonly runner?: string;
-  readonly image?: string;
-  readonly context?: string;
-  readonly namespace?: string;
-  /** The path of a file with values for the Helm chart. */
-  readonly values?: string;
-}
 
 /**
  * A place where nodes run. Each command offers the runners that have its method. Commands load all runners

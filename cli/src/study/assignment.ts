@@ -16,9 +16,9 @@ import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { usageError } from '../failure.ts';
 import { loadStudy, runnerIssues } from '../run/scenario-file.ts';
+import type { RunnerFlags } from '../runners/choice.ts';
 import type { RunEstimate } from '../runners/estimates.ts';
 import { chosenRunner, type RunnerFor } from '../runners/registry.ts';
-import type { RunnerFlags } from '../runners/runner.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
 export interface RunFlags extends RunnerFlags, Partial<StackFlags> {

@@ -25,8 +25,8 @@ import { deleteCluster, hasRemoteStudies } from '../../daemon/delete-cluster.ts'
 import { refusalCheck } from '../../daemon/refusals.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError, usageError } from '../../failure.ts';
+import type { RunnerFlags } from '../../runners/choice.ts';
 import { chosenRunner, hasKubernetesFlags, withRunnerOptions } from '../../runners/registry.ts';
-import type { RunnerFlags } from '../../runners/runner.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../spec-file.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';

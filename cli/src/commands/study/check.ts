@@ -6,8 +6,8 @@ import { absolutePath } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { planFile, runnerIssues } from '../../run/scenario-file.ts';
+import type { RunnerFlags } from '../../runners/choice.ts';
 import { chosenRunner, runnersFor } from '../../runners/registry.ts';
-import type { RunnerFlags } from '../../runners/runner.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 
 export function checkCommand(perform: Perform): Command {

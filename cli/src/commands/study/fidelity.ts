@@ -16,13 +16,13 @@ import { exitCodes } from '../../exit-codes.ts';
 import { usageError } from '../../failure.ts';
 import { loadStudy } from '../../run/scenario-file.ts';
 import { studySummaryLines } from '../../run/study-summary.ts';
+import type { RunnerFlags } from '../../runners/choice.ts';
 import {
   chosenRunner,
   hasKubernetesFlags,
   runnersFor,
   withKubernetesOptions,
 } from '../../runners/registry.ts';
-import type { RunnerFlags } from '../../runners/runner.ts';
 import { type Assignment, assign, studyName } from '../../study/assignment.ts';
 import { saving } from '../../study/conclusion.ts';
 import { performStudy } from '../../study/run-study.ts';
