@@ -1,7 +1,6 @@
 /**
  * Measures the control API's process with 10,000 synthetic agents over TLS. Each agent is the real `ControlLink`
- * without a node behind it. The first bootstrap node leads, and asks to replace every machine that the control API
- * calls silent. A real leader would ping the machine first.
+ * without a node behind it. The first bootstrap node acts as the leader.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setDefaultCACertificates } from 'node:tls';
 import { parseArgs } from 'node:util';
-import { type AgentConfig, createApiClient } from '@skep/contract';
+import { type AgentConfig, createApiClient, peerReportIntervalMs } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { LENGTH_BYTES, PIECES, SyntheticAgent } from './control-api/agent.ts';
 import { cpuSecondsOf, median, peakMegabytesOf } from './measure.ts';
@@ -109,6 +108,8 @@ try {
     () => admin.addTorrent({ params, body: { metainfo, seeds } }),
     () => all().filter((agent) => agent.command('hold-torrent')).length === peers,
   );
+  // The reports that follow a command to all peers are not part of the steady load.
+  await sleep(peerReportIntervalMs(agents.get('peer-1')!.config, peers + 3));
 
   const [startMs, startCpu, reportsBefore] = [performance.now(), cpuSeconds(), SyntheticAgent.reports];
   const timesMs = await watch(agents.get('peer-1')!.command('hold-torrent')!.infoHash);
@@ -136,6 +137,7 @@ try {
   const nodes = await admin.listNodes({ params });
   const falseReplacements = nodes.reduce((sum, node) => sum + node.generation - 1, 0) - 1;
   console.log(`false replacements: ${falseReplacements} (budget: 0)`);
+  console.log(`running machines that were called silent: ${SyntheticAgent.wronglySilent.size}`);
   for (const [message, errors] of Map.groupBy(SyntheticAgent.errors, (message) => message))
     console.log(`failed ${errors.length} times: ${message}`);
   console.log(`slowest renewal of the lease: ${SyntheticAgent.slowestLeaseMs.toFixed(0)} ms`);

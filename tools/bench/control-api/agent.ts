@@ -1,6 +1,13 @@
 /** An agent without a node. It reports a download that makes steady progress. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type AgentConfig, type Command, encodePieceMap, type ReportAnswer } from '@skep/contract';
+import {
+  type AgentConfig,
+  type Command,
+  encodePieceMap,
+  formatMachineId,
+  type LeaseAnswer,
+  type ReportAnswer,
+} from '@skep/contract';
 import type { Files, Host } from '@skep/p2p-core/host';
 import { LamportClock } from '@skep/p2p-core/ring';
 import { ControlLink, type LinkSubject } from '../../../node-agent/src/control-link.ts';
@@ -10,6 +17,7 @@ export const PIECES = 256;
 const BYTES_PER_MS = 1_000;
 const RENEW_MS = 1_500;
 const SOURCES = 4;
+const closed = new Set<string>();
 /** The link only saves its token. */
 const tokens = new Map<string, Uint8Array>();
 const files = {
@@ -21,6 +29,7 @@ const files = {
 export class SyntheticAgent implements LinkSubject {
   static reports = 0;
   static readonly errors: string[] = [];
+  static readonly wronglySilent = new Set<string>();
   static slowestLeaseMs = 0;
   readonly config: AgentConfig;
   /** True once the control API has answered a report with the state `serving`. */
@@ -52,6 +61,7 @@ export class SyntheticAgent implements LinkSubject {
   }
 
   close(): Promise<void> {
+    closed.add(formatMachineId(this.config));
     return this.#link.close();
   }
 
@@ -96,22 +106,27 @@ export class SyntheticAgent implements LinkSubject {
 
   reachable(): void {}
 
+  /** Holds the lease, and has silent machines replaced unless they would answer a ping. */
   async #lead(): Promise<void> {
     const { cluster, slot, generation } = this.config;
     const params = { cluster };
-    const onError = (error: Error) => SyntheticAgent.errors.push(error.message);
+    const onError = (error: Error) => void SyntheticAgent.errors.push(error.message);
     let action: 'acquire' | 'renew' = 'acquire';
-    for (; ; await sleep(RENEW_MS)) {
+    for (let term = 1; ; await sleep(RENEW_MS)) {
       const { client } = this.#link;
       const startMs = performance.now();
-      await client
-        .requestLease({ params, body: { action, holder: { slot, generation }, term: 1 } })
+      const lease: LeaseAnswer | undefined = await client
+        .requestLease({ params, body: { action, holder: { slot, generation }, term } })
         .catch(onError);
-      action = 'renew';
       SyntheticAgent.slowestLeaseMs = Math.max(SyntheticAgent.slowestLeaseMs, performance.now() - startMs);
+      if (lease === undefined) continue;
+      action = lease.granted ? 'renew' : 'acquire';
+      if (!lease.granted) term = lease.term + 1;
       for (const { machine, silentMs } of this.command('apply-deaths')?.silent ?? []) {
-        const body = { ...machine, term: 1, cause: 'silence', reason: 'silent', silentMs } as const;
-        await client.requestRedeployment({ params, body }).catch(onError);
+        const name = formatMachineId(machine);
+        const body = { ...machine, term, cause: 'silence', reason: 'silent', silentMs } as const;
+        if (closed.has(name)) await client.requestRedeployment({ params, body }).catch(onError);
+        else SyntheticAgent.wronglySilent.add(name);
       }
     }
   }
