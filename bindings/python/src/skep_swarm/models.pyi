@@ -870,8 +870,9 @@ class Node(TypedDict):
     role: Role
     generation: int
     attempt: int
+    reportIntervalMs: NotRequired[int]
     state: NodeState
-    address: Address
+    address: NotRequired[Address]
     placement: NotRequired[MachinePlacement]
     moving: NotRequired[Literal['joining', 'leaving']]
     held: NotRequired[Literal[True]]
@@ -1103,7 +1104,7 @@ class ClusterSpec(TypedDict):
     """
     reportIntervalMs: int
     """
-    Interval between an agent's reports to the control API.
+    Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.
     """
     orphanMs: int
     """
@@ -1208,7 +1209,7 @@ class ClusterSpecInput(TypedDict):
     """
     reportIntervalMs: NotRequired[int]
     """
-    Interval between an agent's reports to the control API.
+    Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.
     """
     orphanMs: NotRequired[int]
     """
