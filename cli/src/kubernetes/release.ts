@@ -83,6 +83,9 @@ export async function retireRelease(target: KubernetesTarget, signal: AbortSigna
   return `Removed the control API from ${place}. Its results stay until you run \`kubectl delete pvc ${RELEASE}\` there.`;
 }
 
-function uninstall(target: KubernetesTarget, signal?: AbortSignal): Promise<string> {
-  return call(target, 'helm', ['uninstall', RELEASE, '--cascade=foreground', '--wait'], { signal });
+/** Helm's own --wait sometimes fails while the deployment is still terminating. */
+async function uninstall(target: KubernetesTarget, signal?: AbortSignal): Promise<void> {
+  await call(target, 'helm', ['uninstall', RELEASE, '--cascade=foreground'], { signal });
+  const objects = ['deployment', 'service', 'serviceaccount', 'secret'].map((kind) => `${kind}/${RELEASE}`);
+  await call(target, 'kubectl', ['wait', '--for=delete', '--timeout=5m', ...objects], { signal });
 }
