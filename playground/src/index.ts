@@ -19,7 +19,7 @@ const withoutNode: esbuild.Plugin = {
 /** Modules that no cluster in the playground calls. Leaving them out keeps the page within its size limit. */
 const unused = [
   /\/(utp\/socket|port-mapping\/index|web-seed-source|tracker\/server|local\/index)\.ts$/,
-  /^\.\/(aria2|custom|libtorrent|program|qbittorrent|transmission)\.ts$/,
+  /^(\.\/program|\.\.\/clients\/(index|client-torrent))\.ts$/,
   /^(@skep\/contract\/openapi\/document|@skep\/node-agent\/strategy|@noble\/ed25519)$/,
 ];
 

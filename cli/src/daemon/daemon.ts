@@ -225,7 +225,7 @@ function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerC
   const place = kubernetes ? `in ${describeTarget(kubernetes)}` : `on the ${name} runner`;
   const how = image === undefined ? place : `as containers of ${image}${paths}`;
   return usageError(
-    `Your existing clusters run ${how}. Omit --runner, --image and --content, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
+    `Your existing clusters run ${how}. Omit --runner and its options, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
   );
 }
 
