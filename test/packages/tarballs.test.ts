@@ -119,7 +119,7 @@ beforeAll(async () => {
     '.gitignore',
     'LICENSE',
   ];
-  for (const name of [...workspaces, 'tools', 'scenarios', ...rootFiles]) {
+  for (const name of [...workspaces, 'tools', 'scenarios', 'charts', ...rootFiles]) {
     cpSync(join(root, name), join(clone, name), {
       recursive: true,
       filter: (path) => !/\/(dist|node_modules)$/.test(path),
