@@ -48,6 +48,8 @@ export interface AgentComponents {
   /** Required if the configuration has a strategy. */
   readonly startStrategy?: StartStrategy | undefined;
   readonly programs?: Programs;
+  /** The simulator needs none, because it gives each machine a /24. */
+  readonly addressGroupOf?: NodeOptions['addressGroupOf'];
   /** Required if the configuration has `shapesInKernel`. */
   readonly kernel?: KernelTarget | undefined;
   /** See `ServiceContext.groupPrograms`. By default, `programs`. */
@@ -133,6 +135,7 @@ class Machine implements Agent {
     programs,
     groupPrograms = programs,
     kernel,
+    addressGroupOf,
   }: AgentComponents): Promise<void> {
     const host = this.#host;
     const config = this.#config;
@@ -143,6 +146,7 @@ class Machine implements Agent {
       // Other nodes cannot query a node behind a NAT, so it stays out of their routing tables (BEP 43).
       dht: { bootstrap: [], readOnly: config.nat !== undefined },
       reputation: this.#policy,
+      addressGroupOf,
       ...policies,
       dataDirectory: config.dataDirectory,
       memoryBytes: config.memoryBytes,

@@ -22,6 +22,7 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { startAgent } from './agent.ts';
 import { awaitConfig } from './await-config.ts';
+import { clusterAddressGroups } from './cluster-network.ts';
 import { createLog } from './log.ts';
 import { removeEphemeralData } from './orphan.ts';
 import { imagePrograms } from './programs/image-programs.ts';
@@ -94,7 +95,11 @@ async function main(): Promise<void> {
   const attacks = config.attack && (await import('./attacking-node.ts'));
   const startStrategy = config.strategy && (await import('./strategy/index.ts')).strategyStarter();
   const programs = { programs: nodePrograms, groupPrograms: config.image ? imagePrograms() : nodePrograms };
-  const agent = await startAgent({ host, log, kernel, ...attacks, startStrategy, ...programs }, config);
+  const addressGroupOf = clusterAddressGroups(config.listen.host);
+  const agent = await startAgent(
+    { host, log, kernel, addressGroupOf, ...attacks, startStrategy, ...programs },
+    config,
+  );
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());
   // Write the compile cache now, so that later machines start faster. Node normally writes it on exit, but
   // not if the process is killed.

@@ -87,6 +87,8 @@ export interface NodeOptions {
   readonly chokePolicy?: ChokePolicy;
   /** Gives each peer the priority that `chokePolicy` sees. Bans apply under every policy. @default 'shares' */
   readonly reputation?: ReputationPolicyName | ReputationPolicy;
+  /** Names the group of an IP address. The peers of one group count as one party. @default the /24 or /48 */
+  readonly addressGroupOf?: ((host: string) => string) | undefined;
 }
 
 export interface DhtChoice {
@@ -231,7 +233,7 @@ class TorrentNode implements Node {
     this.#port = new PeerPort(host, options.transport ?? 'tcp', this.#budget);
     this.#connector = new Connector(host, options.encryption ?? 'off', this.#port.networks);
     const policy = policyOf(options);
-    this.reputation = new Reputation({ clock: host.clock, policy });
+    this.reputation = new Reputation({ clock: host.clock, policy }, options.addressGroupOf);
     this.#extensions = [
       ...builtInExtensions,
       ...(policy.usesShares ? [skCredit(this.reputation)] : []),

@@ -238,3 +238,14 @@ describe('snapshots', () => {
     expect([...node.standings(), ...node.bans()]).toEqual([]);
   });
 });
+
+test('gives each address a whole vote if the node counts the addresses of a subnet separately', () => {
+  const clock = { now: () => 0, wallTime: () => WEEK } as Clock;
+  const creditWith = (addressGroupOf: (host: string) => string) => {
+    const node = new Reputation({ clock, policy: reputationPolicies.shares }, addressGroupOf);
+    for (const witness of hosts(10))
+      node.recordCredits(at(witness), 'film', [{ address: at(ANN), weight: 255 }]);
+    return node.priorityOf(ANN);
+  };
+  expect(creditWith((host) => host) / creditWith(subnetOf)).toBeCloseTo(10);
+});

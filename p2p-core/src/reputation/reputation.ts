@@ -47,6 +47,8 @@ export class Reputation implements ReputationView {
   readonly traffic = { sentBytes: 0, receivedBytes: 0 };
   /** Our address on the newest connection. Witnesses name us too, and `standings` leaves us out. */
   ownAddress: Address | undefined;
+  /** The address group of an IP address: its subnet, or only its machine if the policy uses no groups. */
+  readonly groupOf: (host: string) => string;
   readonly #clock: Clock;
   readonly #policy: ReputationPolicy;
   readonly #epochMs: number;
@@ -56,7 +58,8 @@ export class Reputation implements ReputationView {
   readonly #banListeners = new Set<(ban: Ban) => void>();
   readonly #witnesses = new Witnesses((witness) => this.#ledger.accountOf(witness, this.#nowMs).received);
 
-  constructor({ clock, policy }: { clock: Clock; policy: ReputationPolicy }) {
+  constructor({ clock, policy }: { clock: Clock; policy: ReputationPolicy }, addressGroupOf = subnetOf) {
+    this.groupOf = policy.usesGroups ? addressGroupOf : machineOf;
     this.#clock = clock;
     this.#policy = policy;
     this.#epochMs = clock.wallTime() - clock.now();
@@ -70,9 +73,6 @@ export class Reputation implements ReputationView {
   get policyName(): string {
     return this.#policy.name;
   }
-
-  /** The address group of an IP address: its subnet, or only its machine if the policy uses no groups. */
-  readonly groupOf = (host: string): string => (this.#policy.usesGroups ? subnetOf(host) : machineOf(host));
 
   /** Counts payload. Count received bytes only after their piece is verified. */
   recordTransfer(peer: PeerName, { received = 0, sent = 0 }: Partial<Account>): void {

@@ -44,3 +44,13 @@ it('stalled uploads leave room for other groups, and always for exempt addresses
   for (let at = 0; at < 100; at++) void isAccepted(`10.3.${at}.1`, never);
   expect([await isAccepted('10.2.0.1'), await isAccepted('10.0.0.9')]).toEqual([false, true]);
 });
+
+it('gives each exempt address of one subnet its own limit for foreign torrents', () => {
+  const quota = new Quota({ now: () => 0 } as Clock);
+  quota.exempt = new Set(['10.0.0.8', '10.0.0.9']);
+  quota.exemptTorrents = new Set();
+  const admit = (ip: string) => quota.admit(ip, new Uint8Array(20), 1);
+  for (let at = 0; at < 1_000; at++) admit('10.0.0.8');
+  expect(() => admit('10.0.0.8')).toThrow('too much today');
+  expect(() => admit('10.0.0.9')).not.toThrow();
+});

@@ -3,7 +3,7 @@ import { toHex } from '../bytes.ts';
 import { isLoopback } from '../host/address.ts';
 import type { Clock } from '../host/host.ts';
 import { memoryBudget } from '../memory-budget.ts';
-import { subnetOf } from '../reputation/peer-name.ts';
+import { isLocalhost, subnetOf } from '../reputation/peer-name.ts';
 import { IndexError } from './errors.ts';
 
 const DAY_MS = 24 * 3_600_000;
@@ -63,7 +63,8 @@ export class Quota {
         isExempt ? 'over-quota' : 'too-large',
         'The torrent is too large for this index. Add it to the cluster first.',
       );
-    if (isExempt) this.#charge(groupOf(ip), { uploads: 1, bytes });
+    // Hundreds of a cluster's nodes may share a subnet, so each has a limit of its own.
+    if (isExempt) this.#charge(isLocalhost(ip) ? groupOf(ip) : ip, { uploads: 1, bytes });
   }
 
   #hasRoomFor(group: string | undefined): boolean {
