@@ -44,9 +44,10 @@ RUN mkdir -m 700 /data && mkdir -m 777 compiled \
   && chmod -R u=rwX,go=rX compiled
 
 FROM ${BASE_IMAGE}
-# Test scripts need Python. Kernel shaping needs all of these. The base image already has bash and Node.
+# Test scripts need Python. Kernel shaping needs all of these. On AWS, ethtool reads the network's counters.
+# The base image already has bash and Node.
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
-    python3 iproute2 nftables iptables >/dev/null \
+    python3 iproute2 nftables iptables ethtool >/dev/null \
   && apt-get clean && rm -rf /var/lib/apt/lists/*
 # `--build-arg CLIENTS=1` adds the other BitTorrent clients. See docs/how-to/compare-clients.md.
 ARG CLIENTS=

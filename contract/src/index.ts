@@ -23,6 +23,7 @@ export * from './cluster/cluster.ts';
 export * from './cluster/groups.ts';
 export * from './cluster/identity.ts';
 export * from './cluster/index-nodes.ts';
+export * from './cluster/instance.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/programs.ts';
 export * from './cluster/redeployment.ts';

@@ -6,6 +6,7 @@ export {
   runExperiment,
 } from './experiment.ts';
 export { generatedContent } from './generated-content.ts';
+export { instanceWarnings } from './observe/instances.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';
 export { renderReport } from './report/page.ts';

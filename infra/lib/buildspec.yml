@@ -3,6 +3,7 @@
 # SKEP_REPOSITORY   repository URI, as registry/name
 # SKEP_IMAGE_TAG    hash of the source, which becomes the image's tag
 # SKEP_BASE_IMAGE   base image with Node 24
+# SKEP_CLIENTS      1 adds the other BitTorrent clients
 # SKEP_VERSION      value of the image's version label
 version: 0.2
 phases:
@@ -14,6 +15,7 @@ phases:
       - >-
         docker build
         --build-arg BASE_IMAGE="$SKEP_BASE_IMAGE"
+        --build-arg CLIENTS="$SKEP_CLIENTS"
         --build-arg VERSION="$SKEP_VERSION"
         --build-arg REVISION="$SKEP_IMAGE_TAG"
         --tag "$SKEP_REPOSITORY:$SKEP_IMAGE_TAG" .

@@ -4,14 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from './cluster-spec.ts';
 
 describe('ClusterSpec', () => {
-  it('has the same fields as the contract, except those for programs, other clients and strategies', () => {
-    // AWS cannot run them, so these fields must fail before the deployment.
-    const localOnly = ['sources', 'shaping', 'directory', 'seed'];
-    expect(Object.keys(ClusterSpec.shape).sort()).toEqual(
-      Object.keys(ContractSpec.shape)
-        .filter((field) => !localOnly.includes(field))
-        .sort(),
-    );
+  it('has the same fields as the contract', () => {
+    expect(Object.keys(ClusterSpec.shape).sort()).toEqual(Object.keys(ContractSpec.shape).sort());
     expect(Object.keys(ClusterSpec.shape.placement.unwrap().shape).sort()).toEqual(
       Object.keys(ContractSpec.shape.placement.unwrap().shape).sort(),
     );
@@ -21,6 +15,7 @@ describe('ClusterSpec', () => {
     {},
     { bootstrap: 1, index: 2, peers: 10_000 },
     { placement: { instanceTypes: ['t4g.small'], zones: ['eu-central-1a'] } },
+    { groups: { etcd: { image: 'etcd', nat: 'symmetric' } }, shaping: 'kernel' },
     { heal: ['bootstrap'], graceMs: 9_000, ephemeral: true },
   ])('accepts %j, as the contract does', (fields) => {
     const spec = { name: 'bees', ...fields };

@@ -2,7 +2,7 @@
  * The cluster spec, in the format that `skep up` and `skep aws cost` read.
  *
  * This schema validates only the values that the constructs need; the control API validates the rest. It
- * lists all field names so that a typo fails before deployment. A test compares the names with the contract.
+ * lists all top-level fields so that a typo fails before deployment. A test compares the names with the contract.
  */
 import * as z from 'zod';
 
@@ -28,8 +28,11 @@ export const ClusterSpec = z.strictObject({
     })
     .optional(),
   reputation: unchecked,
-  // AWS cannot run other clients or strategies, so their fields are not listed.
-  groups: z.record(z.string(), z.strictObject({ count: unchecked, attack: unchecked })).optional(),
+  groups: z.record(z.string(), z.looseObject({ strategy: z.string().optional() })).optional(),
+  sources: z.record(z.string(), z.string()).optional(),
+  directory: unchecked,
+  seed: unchecked,
+  shaping: unchecked,
   seedForMs: unchecked,
   heal: unchecked,
   graceMs: unchecked,

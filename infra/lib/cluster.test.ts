@@ -1,6 +1,7 @@
 /** Checks a complete deployment: tags, deletion, dependency order and network exposure. */
 
 import { tagKeys } from '@skep/contract';
+import { FREEZER_PORT } from '@skep/contract/aws/instance';
 import type { Stack } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -173,17 +174,18 @@ describe('ingress rules', () => {
     for (const rule of ingress(template)) {
       expect(rule).not.toHaveProperty('CidrIp');
       expect(rule).not.toHaveProperty('CidrIpv6');
-      expect(rule.FromPort).toBeGreaterThan(1024);
+      expect(rule.FromPort).toBeGreaterThan(22);
     }
   });
 
-  it('let the control API reach only the BitTorrent and index ports of the nodes', () => {
+  it('let the control API reach only the BitTorrent, index and freezer ports of the nodes', () => {
     const rules = ingress(template).filter((rule) =>
       /Control/.test(JSON.stringify(rule.SourceSecurityGroupId)),
     );
     expect(rules).toMatchObject([
       { IpProtocol: 'tcp', FromPort: 6881, ToPort: 6881 },
       { IpProtocol: 'tcp', FromPort: 6882, ToPort: 6882 },
+      { IpProtocol: 'tcp', FromPort: FREEZER_PORT, ToPort: FREEZER_PORT },
     ]);
     for (const rule of rules) expect(JSON.stringify(rule.GroupId)).toMatch(/Fleet/);
   });

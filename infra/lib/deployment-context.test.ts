@@ -114,3 +114,12 @@ describe('readDeployment', () => {
     expect(() => readDeployment({ spec: 'bees.yaml' }, files({ 'bees.yaml': text }))).toThrow(message);
   });
 });
+
+it('adds the text of each strategy to the spec', () => {
+  const files: Record<string, string> = {
+    '/lab/spec.yaml': 'groups: { a: { strategy: a.ts } }',
+    '/lab/a.ts': 'code',
+  };
+  const { props } = readDeployment({ spec: '/lab/spec.yaml' }, (path) => files[path]!);
+  expect(props.cluster).toMatchObject({ sources: { 'a.ts': 'code' } });
+});

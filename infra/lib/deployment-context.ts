@@ -2,6 +2,7 @@
  * Reads and validates deployment settings from the CDK context (`-c key=value`, or `context` in cdk.json).
  * The result does not depend on the clock or the AWS account.
  */
+import { dirname, resolve } from 'node:path';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
@@ -98,6 +99,11 @@ export function readDeployment(
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
   const fromFile = spec === undefined ? {} : checked(ClusterSpec, parseSpec(spec, readFile(spec)), spec);
+  for (const { strategy } of Object.values(fromFile.groups ?? {})) {
+    if (strategy === undefined) continue;
+    fromFile.sources ??= {};
+    fromFile.sources[strategy] ??= readFile(resolve(dirname(spec!), strategy));
+  }
   const placement = { ...fromFile.placement, ...defined({ zones, instanceTypes }) };
   const overridden = {
     ...fromFile,

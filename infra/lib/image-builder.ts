@@ -101,6 +101,7 @@ export class ImageBuilder extends Construct {
         SKEP_REPOSITORY: { value: this.repository.repositoryUri },
         SKEP_IMAGE_TAG: { value: this.sourceHash },
         SKEP_BASE_IMAGE: { value: props.baseImage ?? DEFAULT_BASE_IMAGE },
+        SKEP_CLIENTS: { value: '1' },
         SKEP_VERSION: { value: packageVersion() },
       },
       logging: { cloudWatch: { logGroup: this.logGroup } },

@@ -69,16 +69,14 @@ describe('a fleet', () => {
     all({ InstanceType: 't4g.small' });
   });
 
-  it('allows only traffic between nodes, on Skep’s ports', () => {
+  it('allows only traffic between nodes, above the ports of SSH and the freezer', () => {
     template.hasResourceProperties('AWS::EC2::SecurityGroup', { SecurityGroupIngress: Match.absent() });
     const rules = Object.values(template.findResources('AWS::EC2::SecurityGroupIngress'));
     expect(
       rules.map(({ Properties: { IpProtocol, FromPort, ToPort } }) => [IpProtocol, FromPort, ToPort]),
     ).toEqual([
-      ['tcp', 6881, 6881],
-      ['udp', 6881, 6881],
-      ['udp', 6882, 6882],
-      ['tcp', 6882, 6882],
+      ['tcp', 25, 65_535],
+      ['udp', 25, 65_535],
     ]);
     for (const { Properties: rule } of rules) {
       expect(rule.SourceSecurityGroupId).toEqual(rule.GroupId);

@@ -2,11 +2,12 @@
  * The nodes' launch templates, security group and instance role. This construct launches nothing: the
  * `deploy` function does, with the permissions from `grantLaunch`.
  */
-import { Stack } from 'aws-cdk-lib';
+import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { Construct } from 'constructs';
+import { acknowledgeWildcard } from './acknowledgements.ts';
 import { type ContainerHostProps, containerHost, rootVolume } from './container-host.ts';
 import { instanceRole } from './instance-role.ts';
 import { grantLaunch, grantTerminate } from './machine-grants.ts';
@@ -42,6 +43,8 @@ const NODE_PORT = 6881;
  * not in the ring, and serve the index at this TCP port.
  */
 const RING_PORT = 6882;
+/** The service that pauses a node. See contract/src/aws/instance.ts. */
+const FREEZER_PORT = 24;
 export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
 export class NodeFleet extends Construct {
@@ -66,17 +69,29 @@ export class NodeFleet extends Construct {
       vpc: network.vpc,
       description: 'Machines of a Skep cluster: they reach each other, nobody else reaches them',
     });
+    // Programs and other clients choose their own ports. A node must reach neither SSH nor the freezer of another.
     for (const [port, what] of [
-      [ec2.Port.tcp(NODE_PORT), 'BitTorrent'],
-      [ec2.Port.udp(NODE_PORT), 'DHT'],
-      [ec2.Port.udp(RING_PORT), 'ring'],
-      [ec2.Port.tcp(RING_PORT), 'ring liveness probe and index'],
+      [ec2.Port.tcpRange(FREEZER_PORT + 1, 65_535), 'TCP between nodes'],
+      [ec2.Port.udpRange(FREEZER_PORT + 1, 65_535), 'UDP between nodes'],
     ] as const) {
       this.securityGroup.addIngressRule(this.securityGroup, port, what);
     }
 
     this.role = instanceRole(this, 'Role', 'Lets a node pull the image and accept Session Manager sessions');
     repository.grantPull(this.role);
+    const groupImages = `arn:${Aws.PARTITION}:ecr:${Aws.REGION}:${Aws.ACCOUNT_ID}:repository/skep-groups/*`;
+    this.role.addToPolicy(
+      new iam.PolicyStatement({
+        sid: 'PullImagesOfGroups',
+        actions: ['ecr:BatchGetImage', 'ecr:GetDownloadUrlForLayer'],
+        resources: [groupImages],
+      }),
+    );
+    acknowledgeWildcard(
+      this.role,
+      groupImages,
+      'Users create these repositories for the images of their groups.',
+    );
     const instanceProfile = new iam.InstanceProfile(this, 'InstanceProfile', { role: this.role });
 
     const templateOf = (role: NodeRole) =>
@@ -117,10 +132,11 @@ export class NodeFleet extends Construct {
     return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
   }
 
-  /** Lets the members of `group` search the index nodes, and exchange files with the peers. */
+  /** Lets the members of `group` search the index nodes, exchange files with the peers, and pause nodes. */
   allowControlFrom(group: ec2.ISecurityGroup): void {
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(NODE_PORT), 'imports and copies');
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(RING_PORT), 'searches');
+    this.securityGroup.addIngressRule(group, ec2.Port.tcp(FREEZER_PORT), 'pause faults');
   }
 
   /** Allows listing instances, and launching tagged ones from this fleet's templates into its subnets. */

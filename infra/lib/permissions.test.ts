@@ -189,6 +189,10 @@ describe('a machine', () => {
       { action: 'ecr:GetAuthorizationToken' },
       { action: 'ecr:BatchGetImage', resource: repository },
       { action: 'ecr:GetDownloadUrlForLayer', resource: repository },
+      {
+        action: 'ecr:BatchGetImage',
+        resource: `arn:aws:ecr:${REGION}:${ACCOUNT}:repository/skep-groups/etcd`,
+      },
       { action: 'ssmmessages:OpenDataChannel' },
     ];
     expect(await allowed(principal, needed)).toEqual(needed.map(() => true));

@@ -1,5 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { AgentConfig } from '@skep/contract';
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+import { AgentConfig, runnerAbilities } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderNodeUserData } from './user-data.ts';
@@ -71,14 +74,37 @@ describe('user data of a node', () => {
     expect(program!.content).toMatch(/iptables .*169\.254\.169\.254 .*--uid-owner 10001 --jump REJECT/);
   });
 
-  it('continues if the kernel lacks the owner match of iptables', () => {
-    const files = filesOf(renderNodeUserData({ image: FROM_ECR, config }));
-    const [step] = /^if command -v iptables.*?^fi$/ms.exec(
-      files.get('/usr/local/lib/skep/set-up-machine')!.content,
-    )!;
-    const { status, stderr } = spawnSync('sh', ['-ec', `iptables() { return 1; }\n${step}`]);
-    expect(status).toBe(0);
-    expect(String(stderr)).toContain('kernel');
+  it.each([
+    [{}, 0],
+    [{ programGroup: 'etcd' }, 1],
+    [{ hasClients: true }, 1],
+    [{ strategy: { file: 'a.ts', source: '', params: {} } }, 1],
+  ])(
+    'without the owner match of iptables, ends the boot only for the code of a user: %j',
+    (more, expected) => {
+      const files = filesOf(renderNodeUserData({ image: FROM_ECR, config: { ...config, ...more } }));
+      const [step] = /^if ! iptables.*?^fi$/ms.exec(
+        files.get('/usr/local/lib/skep/set-up-machine')!.content,
+      )!;
+      const { status, stderr } = spawnSync('sh', ['-ec', `iptables() { return 1; }\n${step}`]);
+      expect(status).toBe(expected);
+      expect(String(stderr)).toContain('kernel');
+    },
+  );
+
+  it('has room for the largest strategy, beside a certificate and the network helper', () => {
+    const code = readFileSync(new URL('../../p2p-core/src/node.ts', import.meta.url), 'utf8');
+    const strategy = {
+      file: 'a.ts',
+      source: code.slice(0, runnerAbilities.aws!.maxStrategyLength),
+      params: {},
+    };
+    const apiCertificate = randomBytes(600).toString('base64');
+    const large = { ...config, strategy, apiCertificate, shapesInKernel: true as const };
+    const file = filesOf(renderNodeUserData({ image: FROM_ECR, config: large })).get(
+      '/var/lib/skep/machine/agent.json',
+    );
+    expect(JSON.parse(String(gunzipSync(Buffer.from(file!.content, 'base64'))))).toMatchObject(large);
   });
 
   it('uses the ECR credential helper only for ECR images', () => {
@@ -101,6 +127,8 @@ describe('user data of a node', () => {
     for (const image of ['registry.example/trial:latest', `registry.example/tri'al@${DIGEST}`, DIGEST]) {
       expect(() => renderNodeUserData({ image, config })).toThrow('registry/repository@sha256:digest');
     }
+    const unsafe = { ...config, image: "a'; reboot; '" };
+    expect(() => renderNodeUserData({ image: FROM_ECR, config: unsafe })).toThrow('not the name of an image');
   });
 
   it('rejects a document over EC2’s size limit', () => {

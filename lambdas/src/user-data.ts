@@ -11,6 +11,13 @@
  */
 import type { MachineOrder } from '@skep/contract';
 import * as boot from './instance-boot.ts';
+import {
+  companionFiles,
+  companionOptions,
+  FREEZER_UNIT,
+  packedFile,
+  startCompanions,
+} from './node-containers.ts';
 
 export interface NodeUserDataOptions {
   /** `registry/repository@sha256:…`. Images in ECR are pulled with the instance's IAM role. */
@@ -36,12 +43,16 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
   if (registry === undefined) {
     throw new Error(`the image ${image} must be named as registry/repository@sha256:digest`);
   }
+  if (/[^\w./:@-]/.test(config.image ?? '')) throw new Error(`${config.image} is not the name of an image`);
   const machine = `${config.slot}@${config.generation} of cluster ${config.cluster}`;
-  const fromEcr = ecrRegistry.test(registry);
+  const ecrRegistries = [registry, config.image?.split('/')[0] ?? ''].filter((name) =>
+    ecrRegistry.test(name),
+  );
+  const credHelpers = Object.fromEntries(ecrRegistries.map((name) => [name, 'ecr-login']));
   const userData = boot.cloudConfig(
     `${machine}, attempt ${config.attempt}`,
     [
-      boot.file(
+      (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
         `${JSON.stringify({ ...config, dataDirectory: '/data' })}\n`,
@@ -49,12 +60,17 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
       boot.file(
         `${boot.DOCKER_CONFIG_DIRECTORY}/config.json`,
         '0600',
-        `${JSON.stringify({ credHelpers: fromEcr ? { [registry]: 'ecr-login' } : {} })}\n`,
+        `${JSON.stringify({ credHelpers })}\n`,
       ),
-      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image)),
+      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config)),
+      ...companionFiles(config),
       boot.file('/etc/systemd/system/skep-agent.service', '0644', agentUnit(machine)),
     ],
-    boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, image, fromEcr)),
+    boot.file(
+      `${boot.PROGRAMS}/set-up-machine`,
+      '0700',
+      setupScript(machine, image, config, ecrRegistries.length > 0),
+    ),
   );
   const bytes = new TextEncoder().encode(userData).length;
   if (bytes > MAX_BYTES) {
@@ -64,13 +80,15 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
 }
 
 /** Script that runs the container in the foreground and exits with its status. */
-function runAgent(image: string): string {
+function runAgent(image: string, config: MachineOrder['config']): string {
   return `#!/bin/bash
-exec docker run --pull never --name skep-agent --network host \\
+set -e
+device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
+${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
   ${boot.CONTAINER_OPTIONS} \\
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
-  ${boot.MOUNT_DATA_DIRECTORY} \\
-  --env SKEP_CONFIG=/run/skep/agent.json \\
+  ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)} \\
+  --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" \\
   '${image}' agent
 `;
 }
@@ -93,7 +111,13 @@ Restart=no
 ${boot.SERVICE_END}`;
 }
 
-function setupScript(machine: string, image: string, fromEcr: boolean): string {
+function setupScript(
+  machine: string,
+  image: string,
+  config: MachineOrder['config'],
+  fromEcr: boolean,
+): string {
+  const runsUserCode = config.strategy || config.programGroup || config.hasClients;
   return `#!/bin/bash
 # Sets up ${machine}. Any failure powers the instance off.
 ${boot.start('the agent')}
@@ -103,12 +127,11 @@ ${boot.MAKE_DATA_DIRECTORY}
 
 ${boot.START_DOCKER}
 ${fromEcr ? `${boot.INSTALL_ECR_HELPER}\n` : ''}retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet '${image}'
-
+${config.image ? `retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet '${config.image}'\n` : ''}
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
-if command -v iptables >/dev/null; then
-  iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT ||
-    echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2
+if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT; then
+  echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}
 fi
 
-${boot.startUnits('skep-agent.service', `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
+${boot.startUnits(`${FREEZER_UNIT} skep-agent.service`, `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
 }

@@ -48,6 +48,8 @@ export interface AgentComponents {
   /** Required if the configuration has a strategy. */
   readonly startStrategy?: StartStrategy | undefined;
   readonly programs?: Programs;
+  /** Returns the counters of the EC2 instance. */
+  readonly instance?: (() => Report['instance']) | undefined;
   /** The simulator needs none, because it gives each machine a /24. */
   readonly addressGroupOf?: NodeOptions['addressGroupOf'];
   /** Required if the configuration has `shapesInKernel`. */
@@ -81,6 +83,7 @@ class Machine implements Agent {
   readonly #controlHost: ShapedHost;
   readonly #log: Log;
   readonly #startAttackingNode: AgentComponents['startAttackingNode'];
+  readonly #instance: AgentComponents['instance'];
   readonly #policy: ReturnType<typeof policyOf>;
   readonly #config: AgentConfig;
   readonly #lamport = new LamportClock();
@@ -105,6 +108,7 @@ class Machine implements Agent {
     this.#host = host;
     this.#controlHost = components.kernel ? new ShapedHost(host) : this.#shapedHost;
     this.#log = log;
+    this.#instance = components.instance;
     this.#startAttackingNode = startAttackingNode;
     this.#config = config;
     this.#policy = policyOf(config, eigenTrust);
@@ -225,6 +229,7 @@ class Machine implements Agent {
       state: this.#state,
       lamport: this.#lamport.time,
       ...combinedReport(this.#services.all),
+      ...(this.#instance && { instance: this.#instance() }),
       ...(this.#strategy && { strategy: this.#strategy.status() }),
       ...(this.#isReputationWanted && { reputation: reputationTable(this.#node, this.#host.clock) }),
       ...(this.#detailed.length > 0 && { details: torrentDetails(this.#node, this.#detailed) }),

@@ -5,6 +5,7 @@
  * Environment:
  * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
  * - SKEP_ADDRESS: the machine's IP address, if that file has no listen host.
+ * - SKEP_INSTANCE_DEVICE: the network device of the EC2 instance. If set, the agent reports the instance's counters.
  * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.
  *
  * Exit codes:
@@ -95,9 +96,11 @@ async function main(): Promise<void> {
   const attacks = config.attack && (await import('./attacking-node.ts'));
   const startStrategy = config.strategy && (await import('./strategy/index.ts')).strategyStarter();
   const programs = { programs: nodePrograms, groupPrograms: config.image ? imagePrograms() : nodePrograms };
+  const device = process.env.SKEP_INSTANCE_DEVICE;
+  const instance = device ? await (await import('./instance-counters.ts')).watchInstance(device) : undefined;
   const addressGroupOf = clusterAddressGroups(config.listen.host);
   const agent = await startAgent(
-    { host, log, kernel, addressGroupOf, ...attacks, startStrategy, ...programs },
+    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, ...programs },
     config,
   );
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());

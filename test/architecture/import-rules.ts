@@ -24,14 +24,15 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 export const directIo = [
   '^p2p-core/src/host/(node|sqlite)/',
   '^node-agent/src/(main|orphan|health-check|programs/node-programs|strategy/sandbox)\\.ts$',
-  '^node-agent/src/kernel/connect\\.ts$',
+  '^node-agent/src/(kernel/connect|instance-counters)\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
   '^experiments/src/node/',
-  '^control-api/src/launchers/(process/|docker/engine|kubernetes/api)',
+  '^control-api/src/launchers/(process/|aws/freezer|docker/engine|kubernetes/api)',
   '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
+  '^lambdas/src/node-containers\\.ts$',
   '^(infra|cli|server|dashboard/src|playground/src)/',
 ].join('|');
 

@@ -42,6 +42,7 @@ describe('on moto', { timeout: 120_000 }, () => {
     return {
       launcher,
       compute,
+      boots: false,
       restart() {
         launcher.close();
         launcher = make();

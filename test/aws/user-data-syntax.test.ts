@@ -47,8 +47,16 @@ function check(text: string, program: string, ...args: string[]) {
 const checkSchema = (text: string) => check(text, 'cloud-init', 'schema', '--config-file');
 
 describe.each([
-  ['a node with an image from ECR', renderNodeUserData({ image: FROM_ECR, config }), 2],
-  ['a node with another image', renderNodeUserData({ image: FROM_ELSEWHERE, config }), 2],
+  ['a node with an image from ECR', renderNodeUserData({ image: FROM_ECR, config }), 3],
+  ['a node with another image', renderNodeUserData({ image: FROM_ELSEWHERE, config }), 3],
+  [
+    'a node with companions',
+    renderNodeUserData({
+      image: FROM_ECR,
+      config: { ...config, image: 'etcd', programGroup: 'etcd', shapesInKernel: true },
+    }),
+    3,
+  ],
   ['the control API', renderControlApiUserData({ image: FROM_ECR, environment }), 3],
 ])('the user data of %s', (_, userData, scriptCount) => {
   it('matches the cloud-init schema', () => {

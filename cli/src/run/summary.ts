@@ -6,7 +6,7 @@ import {
   parseGroupMetric,
   type RunRecord,
 } from '@skep/contract';
-import { describeChanges } from '@skep/experiments';
+import { describeChanges, instanceWarnings } from '@skep/experiments';
 import { countOf, formatBytes, formatDuration } from '../terminal/format.ts';
 
 export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
@@ -27,6 +27,7 @@ export function summaryLines(record: RunRecord): string[] {
       ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
     ),
     ...(cause === undefined ? [] : [`  cause         ${cause}`]),
+    ...instanceWarnings([record]).map((warning) => `  ! ${warning}`),
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
     ...(problem === undefined ? [] : [`  ${problem}`]),
     verdict,

@@ -9,23 +9,30 @@ export interface Abilities {
   readonly hasExtraAddresses?: boolean;
   /** Whether all machines run in one process, so that they can share an object. */
   readonly sharesMemory?: boolean;
-  readonly runsStrategies?: boolean;
+  /** Max size of a strategy's file. On AWS, it must fit into the user data of an instance. */
+  readonly maxStrategyLength?: number;
   readonly runsPrograms?: boolean;
   /** Whether a group's own image can run beside the agent. */
   readonly runsImages?: boolean;
   /** Whether the runner can find an image's own command, for a group without `command`. */
   readonly readsImages?: boolean;
-  readonly hasNat?: boolean;
   /** Whether a machine's disk always ends with it. */
   readonly losesDisks?: boolean;
 }
 
 /** A runner that is not listed has none of the abilities. */
 export const runnerAbilities: Readonly<Record<string, Abilities>> = {
-  sim: { runsStrategies: true, hasExtraAddresses: true, sharesMemory: true, hasNat: true },
-  process: { runsStrategies: true, runsPrograms: true, hasExtraAddresses: true, hasNat: true },
-  docker: { runsStrategies: true, runsPrograms: true, runsImages: true, readsImages: true, hasNat: true },
-  kubernetes: { losesDisks: true, runsStrategies: true, runsPrograms: true, runsImages: true, hasNat: true },
+  sim: { hasExtraAddresses: true, sharesMemory: true },
+  process: { runsPrograms: true, hasExtraAddresses: true },
+  docker: { runsPrograms: true, runsImages: true, readsImages: true },
+  kubernetes: { losesDisks: true, runsPrograms: true, runsImages: true },
+  aws: {
+    losesDisks: true,
+    runsPrograms: true,
+    runsImages: true,
+    readsImages: true,
+    maxStrategyLength: 12_000,
+  },
 };
 
 /** The spare addresses of a runner are enough for this many attackers. */
@@ -124,6 +131,7 @@ export function abilityRefusal(spec: Spec, abilities: Abilities = {}): Refusal |
     ] as const;
   };
   const attack = attackWithAddresses(spec);
+  const { maxStrategyLength = Infinity } = abilities;
   return firstOf(
     needs(
       spec.reputation === 'eigentrust',
@@ -132,7 +140,11 @@ export function abilityRefusal(spec: Spec, abilities: Abilities = {}): Refusal |
       'The policy eigentrust needs a view of all nodes.',
     ),
     needs(attack, 'hasExtraAddresses', 'groups', `A ${attack} attacker needs extra addresses.`),
-    needs(hasGroupWith(spec, 'strategy'), 'runsStrategies', 'groups', 'This runner cannot run strategies.'),
+    [
+      Object.values(spec.sources ?? {}).some(({ length }) => length > maxStrategyLength),
+      'groups',
+      `On this runner, a strategy can have at most ${maxStrategyLength} characters. Shorten it.`,
+    ],
     needs(
       hasGroupWith(spec, 'image'),
       'runsImages',
@@ -145,7 +157,6 @@ export function abilityRefusal(spec: Spec, abilities: Abilities = {}): Refusal |
       'groups',
       'This runner cannot read the command of an image, so the group needs `command`.',
     ),
-    needs(hasGroupWith(spec, 'nat'), 'hasNat', 'groups', 'This runner cannot put peers behind a NAT.'),
     needs(hasPrograms(spec), 'runsPrograms', 'groups', 'This runner cannot run programs.'),
   );
 }

@@ -19,6 +19,7 @@ import {
   SlotName,
 } from './identity.ts';
 import { IndexStatus, ServeIndex, UseIndex } from './index-nodes.ts';
+import { InstanceCounters } from './instance.ts';
 import { commandFields, ProgramStatus, RunProgram } from './programs.ts';
 import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
@@ -147,6 +148,7 @@ export const Report = z
     index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
     kernel: KernelFacts.optional(),
+    instance: InstanceCounters.optional(),
     ring: z
       .strictObject({
         role: z.enum(['follower', 'candidate', 'leader']),

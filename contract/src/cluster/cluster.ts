@@ -7,6 +7,7 @@ import { KernelFacts, RunningClient, Shaping } from './clients.ts';
 import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
+import { InstanceCounters } from './instance.ts';
 import { ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus } from './strategy.ts';
@@ -226,6 +227,7 @@ export const NodeView = z
     index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
     kernel: KernelFacts.optional(),
+    instance: InstanceCounters.optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),
     /** The group of a peer, if the cluster has groups. */

@@ -36,7 +36,7 @@ export const commandFields = {
     .string()
     .regex(/^[\w][\w./:@-]{0,254}$/, 'Write the name of an image, such as my-etcd:dev.')
     .optional()
-    .describe('The image that runs `command`, or else its own command. Skep neither pulls nor builds it.'),
+    .describe('The image that runs `command`, or else its own command. On Docker, pull or build it first.'),
   env: z
     .record(z.string().regex(/^[A-Za-z_]\w{0,99}$/), Word)
     .optional()

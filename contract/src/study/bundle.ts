@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { KernelFacts, RunningClient, Shaping } from '../cluster/clients.ts';
 import { Generation, InfoHash, SlotName } from '../cluster/identity.ts';
+import { InstanceCounters } from '../cluster/instance.ts';
 import {
   eventFields,
   isJournalEvent,
@@ -188,6 +189,8 @@ export const RunRecord = z
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),
+    /** On AWS: how far the counters of each machine rose during the run, by a name such as `peer-2@1`. */
+    instances: z.record(z.string(), InstanceCounters).optional(),
     faults: z.array(FaultRecord),
     redeployments: z.array(RedeploymentRecord),
     /** The peers that the scenario told to leave. Absent if there are none. */

@@ -224,9 +224,12 @@ export class Reconciler {
   async #applyFault(record: ClusterRecord, effect: EffectRow): Promise<void> {
     const { launcher } = this.#components;
     const machine = this.#ref(record, effect);
+    const host =
+      record.slots.get(effect.slot)?.addresses.listen.host ??
+      record.machines.get(machineKey(effect.slot, effect.generation))?.host;
     if (effect.kind === 'kill') await launcher.kill(machine, { power: effect.power ?? false });
-    else if (effect.kind === 'pause') await launcher.pause?.(machine);
-    else await launcher.resume?.(machine);
+    else if (effect.kind === 'pause') await launcher.pause?.(machine, host);
+    else await launcher.resume?.(machine, host);
     await this.#transact(record, (state) => decideDone(state, effect));
   }
 

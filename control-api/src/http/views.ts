@@ -62,6 +62,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report === undefined ? {} : { lamport: report.lamport, dhtNodes: report.dhtNodes }),
     ...(report?.index && slot.role === 'index' && { index: report.index }),
     ...(report?.kernel && { kernel: report.kernel }),
+    ...(report?.instance && { instance: report.instance }),
     ...(report?.appliedFaults && { appliedFaults: report.appliedFaults }),
     ...(report?.ring === undefined || slot.role !== 'bootstrap'
       ? {}

@@ -29,6 +29,8 @@ export interface LauncherWorld {
    * Whether each slot can have its own IP address. Some systems have only one loopback address. @default true
    */
   readonly ownHosts?: boolean;
+  /** Whether the machines run any code. Those that do not cannot be paused. @default true */
+  readonly boots?: boolean;
   /** Runs a test body while advancing simulated time. By default, the body is called directly. */
   readonly run?: (body: () => Promise<void>) => Promise<void>;
   close(): Promise<void>;
@@ -159,7 +161,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     });
 
     test('keeps a paused machine alive, and can resume and stop it after a restart', async () => {
-      if (launcher.pause === undefined) return;
+      if (launcher.pause === undefined || world.boots === false) return;
       const launch = await request();
       await launcher.pause(launch.machine);
       const { name } = await launcher.launch(launch);

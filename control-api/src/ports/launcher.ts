@@ -136,10 +136,10 @@ export interface Launcher {
   /**
    * Freezes the machine until `resume`. It runs no code but keeps its connections, and can still be stopped
    * or killed. A launcher implements both methods or neither. Both are idempotent and ignore unknown
-   * machines.
+   * machines. `host` is the machine's IP address, if it is known.
    */
-  pause?(machine: MachineRef): Promise<void>;
-  resume?(machine: MachineRef): Promise<void>;
+  pause?(machine: MachineRef, host?: string): Promise<void>;
+  resume?(machine: MachineRef, host?: string): Promise<void>;
   /** Lists the live machines of one cluster or of all clusters, including those launched before a restart. */
   list(clusterUid?: string): Promise<readonly LaunchedMachine[]>;
   /**

@@ -21,6 +21,7 @@ export type Measurements = Pick<
   | 'groups'
   | 'shaping'
   | 'kernel'
+  | 'instances'
   | 'downloadCounts'
 >;
 
@@ -50,6 +51,7 @@ export function measurementsOf(observer: Observer): Measurements {
     downloadCounts: observer.attacks.downloadCounts(),
     shaping: observer.view.spec.shaping,
     kernel: observer.kernel,
+    instances: observer.instances.rises,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,
     left: observer.audit.departed.size === 0 ? undefined : [...observer.audit.departed],

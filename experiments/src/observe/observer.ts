@@ -25,6 +25,7 @@ import { InconclusiveRun, type Subject } from '../subject.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
 import { GroupWatch } from './groups.ts';
+import { InstanceWatch } from './instances.ts';
 import { measure } from './sampled-metrics.ts';
 import { Traffic } from './traffic.ts';
 
@@ -53,6 +54,7 @@ export class Observer {
   readonly downloads: DownloadTracker[] = [];
   readonly faults: FaultRecord[] = [];
   readonly traffic = new Traffic();
+  readonly instances = new InstanceWatch();
   readonly attacks: AttackWatch = new AttackWatch(this);
   readonly groups: GroupWatch = new GroupWatch(this);
   /** The size of the swarm at each sample. Empty in a run without churn. */
@@ -108,6 +110,7 @@ export class Observer {
       const honest = this.#honestNodes();
       for (const tracker of this.downloads) tracker.observe(honest, atMs);
       this.traffic.observe(view.nodes);
+      this.instances.observe(view.nodes);
       this.healing.observe(view, atMs);
       if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;
       else this.#indexedSinceMs = undefined;

@@ -5,6 +5,7 @@ import {
   runMetricNames,
   type ScenarioPlan,
 } from '@skep/contract';
+import { instanceWarnings } from '../observe/instances.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
@@ -45,6 +46,7 @@ export function analyse(results: StudyResults): StudySummary {
     warnings: [
       ...causeWarnings(results),
       ...gapsOf(results),
+      ...instanceWarnings(results.variants.flatMap(conclusiveRuns)),
       ...unfinishedWarning(results),
       ...unrecordedWarnings(results, measure ?? [], keyMetrics),
       ...fewRunsWarning(variants, keyMetrics),

@@ -18,7 +18,7 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
   const unmet = abilityRefusal(plan.cluster, runnerAbilities[runner]);
   if (unmet !== undefined)
     return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
-  if (runner !== 'sim' && runner !== 'aws') {
+  if (runner !== 'sim') {
     return plan.timeline.flatMap(({ fault }, index) => {
       const message = fault && faultRefusal(fault, runnerAbilities[runner]);
       return message ? [{ path: ['timeline', index, 'fault'], message }] : [];
@@ -26,14 +26,8 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
   }
   const refusal = clientRefusal(plan.cluster, undefined);
   if (refusal !== undefined) return [{ path: ['cluster', 'groups'], message: refusal }];
-  if (runner === 'sim') {
-    const message = 'The simulator cannot run scripts. Use --runner process or --runner docker.';
-    return plan.timeline.flatMap(({ script }, index) =>
-      script ? [{ path: ['timeline', index, 'script'], message }] : [],
-    );
-  }
-  const message = 'EC2 cannot pause an instance. Use a partition, or another runner.';
-  return plan.timeline.flatMap(({ fault }, index) =>
-    fault?.kind === 'pause' ? [{ path: ['timeline', index, 'fault'], message }] : [],
+  const message = 'The simulator cannot run scripts. Use --runner process or --runner docker.';
+  return plan.timeline.flatMap(({ script }, index) =>
+    script ? [{ path: ['timeline', index, 'script'], message }] : [],
   );
 }

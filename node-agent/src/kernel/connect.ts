@@ -1,9 +1,9 @@
 /** Connects the agent to the network helper in its network namespace. */
-import { lookup } from 'node:dns/promises';
+import { getServers, lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, type Socket } from 'node:net';
-import { release } from 'node:os';
+import { connect, isIPv4, type Socket } from 'node:net';
+import { networkInterfaces, release } from 'node:os';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import type { AgentConfig } from '@skep/contract';
@@ -14,15 +14,25 @@ import { type NetworkHelper, openKernelNetwork } from './kernel-network.ts';
 const RETRY_MS = 20;
 const MAX_TRIES = 2_000;
 
-export async function connectKernel({ apiUrl, nat }: AgentConfig): Promise<KernelTarget> {
+export async function connectKernel({ apiUrl, nat, listen }: AgentConfig): Promise<KernelTarget> {
   const helper = helperAt(await reachHelper());
   const api = await lookup(new URL(apiUrl).hostname, { all: true, family: 4 }).catch(() => []);
   const congestionControl = readFileSync('/proc/sys/net/ipv4/tcp_congestion_control', 'utf8').trim();
   return openKernelNetwork(helper, {
     system: { release: release(), congestionControl },
-    apiHosts: ['127.0.0.1', ...api.map(({ address }) => address)],
+    device: deviceOf(listen.host),
+    // The control link also needs the name servers.
+    apiHosts: [
+      ...new Set(['127.0.0.1', ...api.map(({ address }) => address), ...getServers().filter(isIPv4)]),
+    ],
     nat,
   });
+}
+
+/** The network device with this address. Node omits a device until it has a carrier, which a new `eth0` may lack. */
+function deviceOf(host: string): string {
+  const devices = Object.entries(networkInterfaces());
+  return devices.find(([, addresses]) => addresses?.some(({ address }) => address === host))?.[0] ?? 'eth0';
 }
 
 /** The helper starts at the same time as the agent, so it may not listen yet. */

@@ -1,7 +1,7 @@
 /** Applies network conditions to every program in the node's network namespace. */
 import type { Conditions, KernelFacts, LinkConditions, NatKind, PathConditions } from '@skep/contract';
 import type { KernelTarget } from '../services/network-conditions.ts';
-import { detour, type Lane, natRules, netemLane, pathRules, QUEUE_RULE, rateLimit } from './rules.ts';
+import { detour, type Lane, natRules, netemLane, pathRules, queueRule, rateLimit } from './rules.ts';
 
 /** The program that has NET_ADMIN. See `control-api/src/launchers/network-helper.ts`. */
 export interface NetworkHelper {
@@ -15,6 +15,8 @@ export interface NetworkHelper {
 
 export interface KernelOptions {
   readonly system: Omit<KernelFacts, 'delay'>;
+  /** The network device that has the node's address. */
+  readonly device: string;
   /** The kernel leaves the paths to these hosts alone, because the agent shapes its own control link. */
   readonly apiHosts: readonly string[];
   readonly nat?: NatKind | undefined;
@@ -25,7 +27,7 @@ export async function openKernelNetwork(
   helper: NetworkHelper,
   options: KernelOptions,
 ): Promise<KernelTarget> {
-  if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.nat)}\n` });
+  if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.device, options.nat)}\n` });
   const hasNetem = await helper
     .ask({ tool: 'tc', input: 'qdisc add dev lo root netem\nqdisc del dev lo root\n' })
     .then(
@@ -39,6 +41,7 @@ class KernelNetwork implements KernelTarget {
   readonly facts: KernelFacts;
   readonly lost: Promise<Error>;
   readonly #helper: NetworkHelper;
+  readonly #device: string;
   readonly #apiHosts: readonly string[];
   /** Lanes are never removed, so that the packets in them still arrive after a fault has ended. */
   readonly #lanes: Lane[] = [];
@@ -47,8 +50,9 @@ class KernelNetwork implements KernelTarget {
   #hasIngress = false;
   #work = Promise.resolve();
 
-  constructor(helper: NetworkHelper, { system, apiHosts }: KernelOptions, hasNetem: boolean) {
+  constructor(helper: NetworkHelper, { system, device, apiHosts }: KernelOptions, hasNetem: boolean) {
     this.#helper = helper;
+    this.#device = device;
     this.#apiHosts = apiHosts;
     this.lost = helper.lost;
     this.facts = { ...system, delay: hasNetem ? 'netem' : 'nfqueue' };
@@ -65,7 +69,7 @@ class KernelNetwork implements KernelTarget {
 
   async #setLink(link: LinkConditions): Promise<void> {
     const { upBytesPerSecond: up, downBytesPerSecond: down } = link;
-    if (up !== this.#link.upBytesPerSecond) await this.#run('tc', rateLimit('eth0', up));
+    if (up !== this.#link.upBytesPerSecond) await this.#run('tc', rateLimit(this.#device, up));
     if (down !== this.#link.downBytesPerSecond) {
       if (!this.#hasIngress) await this.#addDetour('ingress');
       this.#hasIngress = true;
@@ -80,6 +84,7 @@ class KernelNetwork implements KernelTarget {
     this.#paths = key;
     const known = this.#lanes.length;
     const rules = pathRules(
+      this.#device,
       [{ with: this.#apiHosts }, ...paths],
       this.facts.delay === 'netem',
       (lane) => this.#lanes.findIndex((each) => `${each}` === `${lane}`) + 1 || this.#lanes.push(lane),
@@ -87,14 +92,14 @@ class KernelNetwork implements KernelTarget {
     if (this.#lanes.length > known) await this.#addLanes(known);
     // The kernel passes up to 64 kB as one packet, so one drop would lose dozens of segments.
     const isLossy = paths.some(({ lossRate }) => lossRate);
-    await this.#run('ip', `link set eth0 gso_max_segs ${isLossy ? 1 : 65_535}`);
+    await this.#run('ip', `link set ${this.#device} gso_max_segs ${isLossy ? 1 : 65_535}`);
     await this.#run('nft', rules);
   }
 
   async #addLanes(known: number): Promise<void> {
     if (this.facts.delay === 'nfqueue') {
       await this.#helper.ask({ lanes: this.#lanes });
-      if (known === 0) await this.#run('iptables-restore', QUEUE_RULE);
+      if (known === 0) await this.#run('iptables-restore', queueRule(this.#device));
       return;
     }
     if (known === 0) {
@@ -107,7 +112,7 @@ class KernelNetwork implements KernelTarget {
 
   async #addDetour(direction: 'ingress' | 'egress'): Promise<void> {
     await this.#run('ip', `link add ${direction} up txqueuelen 1000 type ifb`);
-    await this.#run('tc', detour(direction));
+    await this.#run('tc', detour(this.#device, direction));
   }
 
   #run(tool: 'ip' | 'tc' | 'nft' | 'iptables-restore', input: string): Promise<void> {

@@ -1,5 +1,6 @@
-/** Turns network conditions and NAT into input for `tc` and `nft`. The node's link is `eth0`. */
+/** Turns network conditions and NAT into input for `tc` and `nft`. `link` is the node's network device. */
 import type { NatKind, PathConditions } from '@skep/contract';
+import { FREEZER_PORT } from '@skep/contract/aws/instance';
 
 /** The delay and the jitter of a class of packets, in milliseconds. */
 export type Lane = readonly [delayMs: number, jitterMs: number];
@@ -24,9 +25,9 @@ export function rateLimit(device: string, bytesPerSecond: number | undefined): s
 }
 
 /** Sends the packets of one direction through an ifb device, which gives them a queue of their own. */
-export const detour = (direction: 'ingress' | 'egress'): string =>
-  `qdisc replace dev eth0 clsact
-  filter add dev eth0 ${direction} protocol ip u32 match u32 0 0 action mirred egress redirect dev ${direction}`;
+export const detour = (link: string, direction: 'ingress' | 'egress'): string =>
+  `qdisc replace dev ${link} clsact
+  filter add dev ${link} ${direction} protocol ip u32 match u32 0 0 action mirred egress redirect dev ${direction}`;
 
 /**
  * Skep's jitter only adds delay, while netem's varies it in both directions. The rate makes netem keep the
@@ -42,6 +43,7 @@ export const netemLane = (id: number, [delayMs, jitterMs]: Lane): string =>
  * missed. `idOf` numbers the lanes from 1.
  */
 export function pathRules(
+  link: string,
   paths: readonly PathConditions[],
   hasNetem: boolean,
   idOf: (lane: Lane) => number,
@@ -71,18 +73,19 @@ export function pathRules(
   delete table ip skep
   table ip skep {
     ${chains.join('\n')}
-    ${chain('incoming', ['type filter hook prerouting priority -310', 'iifname != eth0 accept', ...choose('saddr', 'from')])}
-    ${chain('outgoing', ['type filter hook postrouting priority 200', 'oifname != eth0 accept', ...choose('daddr', 'to')])}
+    ${chain('incoming', ['type filter hook prerouting priority -310', `iifname != "${link}" accept`, ...choose('saddr', 'from')])}
+    ${chain('outgoing', ['type filter hook postrouting priority 200', `oifname != "${link}" accept`, ...choose('daddr', 'to')])}
   }`;
 }
 
-export const QUEUE_RULE = '*raw\n-A PREROUTING -i eth0 -m mark ! --mark 0 -j NFQUEUE --queue-num 1\nCOMMIT';
+export const queueRule = (link: string): string =>
+  `*raw\n-A PREROUTING -i ${link} -m mark ! --mark 0 -j NFQUEUE --queue-num 1\nCOMMIT`;
 
 /**
  * Maps and filters like a NAT router with one host behind it (RFC 4787). The node keeps its public address.
  * All kinds admit replies. The two cones also admit packets for ports from which the node has sent.
  */
-export function natRules(kind: NatKind): string {
+export function natRules(link: string, kind: NatKind): string {
   const port = (end: string) => `meta l4proto . th ${end}`;
   const admitted: Partial<Record<NatKind, string>> = {
     'full-cone': `${port('dport')} @opened accept`,
@@ -94,15 +97,17 @@ export function natRules(kind: NatKind): string {
     set contacted { type inet_proto . inet_service . ipv4_addr; ${expiring} }
     ${chain('learn', [
       'type filter hook postrouting priority 110',
-      `oifname eth0 meta l4proto { tcp, udp } update @opened { ${port('sport')} } update @contacted { ${port('sport')} . ip daddr }`,
+      `oifname "${link}" meta l4proto { tcp, udp } update @opened { ${port('sport')} } update @contacted { ${port('sport')} . ip daddr }`,
     ])}
     ${chain('admit', [
       'type filter hook input priority 0; policy drop',
-      'iifname != eth0 accept',
+      `iifname != "${link}" accept`,
+      // On AWS, the instance shares the node's address, and must still receive pause faults.
+      `tcp dport ${FREEZER_PORT} accept`,
       'ct state established, related accept',
       admitted[kind],
     ])}
-    ${kind === 'symmetric' ? chain('rewrite', ['type nat hook postrouting priority 100', 'oifname eth0 masquerade fully-random']) : ''}
+    ${kind === 'symmetric' ? chain('rewrite', ['type nat hook postrouting priority 100', `oifname "${link}" masquerade fully-random`]) : ''}
   }`;
 }
 

@@ -7,6 +7,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { parse } from 'yaml';
 
 interface CloudConfig {
@@ -14,6 +15,7 @@ interface CloudConfig {
     readonly path: string;
     readonly permissions?: string;
     readonly content?: string;
+    readonly encoding?: 'gz+b64';
   }[];
   /** Each entry is a shell command, or a list of a program and its arguments. */
   readonly runcmd?: readonly (string | readonly string[])[];
@@ -45,9 +47,9 @@ async function fetchUserData(metadata: string): Promise<string | undefined> {
 }
 
 async function apply({ write_files: files = [], runcmd: commands = [] }: CloudConfig): Promise<void> {
-  for (const { path, permissions = '0644', content = '' } of files) {
+  for (const { path, permissions = '0644', content = '', encoding } of files) {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, content);
+    writeFileSync(path, encoding ? gunzipSync(Buffer.from(content, 'base64')) : content);
     chmodSync(path, Number.parseInt(permissions, 8));
   }
   for (const command of commands) {

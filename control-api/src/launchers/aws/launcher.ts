@@ -6,6 +6,7 @@
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
 import {
+  type ClientSupport,
   ClusterUid,
   ConsoleAnswer,
   type DeployRequest,
@@ -15,6 +16,7 @@ import {
   type ListedInstance,
   type MachineOrder,
   type NodeSubnet,
+  runnerAbilities,
   TeardownAnswer,
   type TeardownRequest,
 } from '@skep/contract';
@@ -35,6 +37,7 @@ import { WatchedMachines } from '../watched-machines.ts';
 import { AwsAddresses } from './addresses.ts';
 import { Batcher } from './batcher.ts';
 import { InstanceEvents } from './events.ts';
+import { askFreezer } from './freezer.ts';
 import { AwsFunctions } from './functions.ts';
 
 export interface AwsLauncherComponents {
@@ -88,6 +91,7 @@ export class AwsLauncher implements Launcher {
    * An instance takes almost a minute to terminate, so a low limit would make large clusters slow to delete.
    */
   readonly maxConcurrency = 100;
+  readonly abilities = runnerAbilities.aws;
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
   readonly #functions: AwsFunctions;
@@ -178,6 +182,25 @@ export class AwsLauncher implements Launcher {
     if (!this.#known.has(machine.token)) await this.list(machine.clusterUid);
     if (this.#known.has(machine.token))
       await this.#tearDown({ scope: 'machines', machines: [machine], waitMs: 0 });
+  }
+
+  clientSupport(): ClientSupport {
+    return { loopback: false };
+  }
+
+  pause(machine: MachineRef, host?: string): Promise<void> {
+    return this.#freeze('pause', machine, host);
+  }
+
+  resume(machine: MachineRef, host?: string): Promise<void> {
+    return this.#freeze('resume', machine, host);
+  }
+
+  async #freeze(action: 'pause' | 'resume', machine: MachineRef, host: string | undefined): Promise<void> {
+    if (host === undefined || (await askFreezer(this.#clock, host, action, machine))) return;
+    // The slot's replacement waits for this call, so more retries on a hung instance would block healing.
+    await this.kill(machine);
+    this.#known.exited(machine, `its instance was terminated, because it did not ${action}`, true);
   }
 
   async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {

@@ -1,0 +1,86 @@
+/**
+ * The parts of a machine's user data that surround the agent: the network helper, the group's image, and the service
+ * that pauses them. As in a pod, the containers share one network, but neither processes nor secrets.
+ */
+import { gzipSync } from 'node:zlib';
+import type { MachineOrder } from '@skep/contract';
+import { FREEZER_PORT, freezerRequest } from '@skep/contract/aws/instance';
+import { networkHelperCommand } from '@skep/control-api/network-helper';
+import * as boot from './instance-boot.ts';
+
+type Config = MachineOrder['config'];
+
+export const FREEZER_UNIT = 'skep-freezer.socket';
+const HELPER_FILE = `${boot.PROGRAMS}/network-helper.py`;
+const MOUNT_TOOLS = '--mount type=volume,source=skep-tools,target=/.skep';
+
+/** Like `boot.file`, but takes less of the 16 KiB that EC2 allows. */
+export function packedFile(path: string, permissions: string, content: string) {
+  return { ...boot.file(path, permissions, gzipSync(content).toString('base64')), encoding: 'gz+b64' };
+}
+
+export function companionFiles(config: Config) {
+  return [
+    ...(config.shapesInKernel ? [packedFile(HELPER_FILE, '0600', networkHelperCommand[3])] : []),
+    boot.file(`${boot.PROGRAMS}/freezer`, '0700', freezerScript(config)),
+    boot.file(
+      `/etc/systemd/system/${FREEZER_UNIT}`,
+      '0644',
+      `[Socket]\nListenStream=0.0.0.0:${FREEZER_PORT}\nAccept=yes\n\n[Install]\nWantedBy=sockets.target\n`,
+    ),
+    boot.file(
+      '/etc/systemd/system/skep-freezer@.service',
+      '0644',
+      `[Service]\nExecStart=-${boot.PROGRAMS}/freezer\nStandardInput=socket\nStandardError=journal\n`,
+    ),
+  ];
+}
+
+/** Shell commands that start the containers beside the agent. They need the network device in `$device`. */
+export function startCompanions(image: string, config: Config): string {
+  const run = (name: string) =>
+    `docker run --pull never --detach --no-healthcheck --name skep-${name} --network host`;
+  // If the device merged the packets that it receives, one drop would lose dozens of segments.
+  const helper = `${run('network')} ${boot.CONTAINER_OPTIONS} \\
+  --user 0 --workdir / --cap-add NET_ADMIN '${image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' \\
+  "$device" ${networkHelperCommand.slice(0, 3).join(' ')} "$(cat ${HELPER_FILE})"
+`;
+  // Docker fills the new volume from Skep's image. The program runs as the agent's user and cannot become another,
+  // so the firewall's rule for that user keeps it from the metadata service too.
+  const words = (field: string) => `{{range .Config.${field}}}{{printf "%s%c" . 0}}{{end}}`;
+  const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
+mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
+${run('program')} --user ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} \\
+  --cap-drop ALL --security-opt no-new-privileges ${MOUNT_TOOLS} ${boot.MOUNT_DATA_DIRECTORY} \\
+  --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
+`;
+  // As in a container with its own network, a program may listen at any port.
+  const lowPorts = 'echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start\n';
+  // The helper comes last, because it waits only a minute for the agent.
+  return [config.programGroup && lowPorts, config.image && program, config.shapesInKernel && helper]
+    .filter(Boolean)
+    .join('');
+}
+
+/** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
+export function companionOptions(config: Config): string {
+  return config.image ? ` ${MOUNT_TOOLS} --tmpfs /data/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m` : '';
+}
+
+/** Handles one connection from `askFreezer` of the launcher. The agent must never run while its program is paused. */
+function freezerScript(config: Config): string {
+  const containers = ['skep-agent', ...(config.image ? ['skep-program'] : [])];
+  return `#!/bin/bash
+read -r -n 200 -t 5 request
+case "$request" in
+  '${freezerRequest('pause', config)}') action=pause paused=true containers=(${containers.join(' ')}) ;;
+  '${freezerRequest('resume', config)}') action=unpause paused=false containers=(${containers.toReversed().join(' ')}) ;;
+  *) exit ;;
+esac
+for container in "\${containers[@]}"; do
+  docker "$action" "$container" >&2
+  [ "$(docker inspect --format '{{.State.Paused}}' "$container")" = "$paused" ] || exit
+done
+echo 'done'
+`;
+}
