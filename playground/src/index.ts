@@ -27,8 +27,8 @@ const withoutUnused: esbuild.Plugin = {
   name: 'without-unused',
   setup(build) {
     for (const filter of unused) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
-    // Building a schema looks like a side effect, so esbuild would keep the unused schemas of scenario files.
-    build.onResolve({ filter: /^\.\/scenario\/.*\.ts$/ }, ({ path, resolveDir }) => ({
+    // Building a schema looks like a side effect, so esbuild would keep the unused schemas of scenarios and AWS.
+    build.onResolve({ filter: /^\.\/(scenario|aws)\/.*\.ts$/ }, ({ path, resolveDir }) => ({
       path: join(resolveDir, path),
       sideEffects: false,
     }));

@@ -162,7 +162,8 @@ export class Orders {
 /** Whether two specs are equal apart from their node counts. */
 function equalExceptSize(one: ClusterSpec, other: ClusterSpec): boolean {
   const { bootstrap, index, peers } = one;
-  const resized = { ...other, bootstrap, index, peers };
+  // The control API chooses the shaping if the spec names none.
+  const resized = { shaping: one.shaping, ...other, bootstrap, index, peers };
   return JSON.stringify(ClusterSpec.parse(one)) === JSON.stringify(ClusterSpec.parse(resized));
 }
 

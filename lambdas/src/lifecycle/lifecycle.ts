@@ -2,7 +2,14 @@
  * Handles three CloudFormation custom resources: the cluster, the image and the control API's DNS name. A
  * missing response blocks the stack until CloudFormation times out, so we respond even after an error.
  */
-import { BuildAnswer, ClusterSpec, LifecycleProperties, StandUpAnswer, TeardownAnswer } from '@skep/contract';
+import {
+  BuildAnswer,
+  ClusterSpec,
+  LifecycleProperties,
+  StandUpAnswer,
+  TeardownAnswer,
+  withDefaultPeers,
+} from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
 import type { Clock, Http, Random } from '@skep/p2p-core/host';
 import { backoffMs, sleep } from '@skep/p2p-core/timing';
@@ -118,7 +125,7 @@ async function createCluster(
   if (ExpiresAt !== undefined && Date.parse(ExpiresAt) <= components.clock.wallTime())
     throw new Error(`the time to live ended at ${ExpiresAt}: deploy again with a later one`);
   if (Spec === undefined) return {};
-  const spec = ClusterSpec.parse(JSON.parse(Spec));
+  const spec = ClusterSpec.parse(withDefaultPeers(JSON.parse(Spec)));
   for (;;) {
     const request = { action: 'stand-up', spec, waitMs: nextWaitMs(components.clock, deadlineMs) };
     const answer = await call(components, deadlineMs, Deploy, request, StandUpAnswer);

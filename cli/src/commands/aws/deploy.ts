@@ -1,3 +1,4 @@
+import { abilityRefusal, groupRefusal, runnerAbilities } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../arguments.ts';
 import { type AppContext, costSettings, parseContext } from '../../aws/app-context.ts';
@@ -11,6 +12,7 @@ import { deployStack } from '../../aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../aws/stack-outputs.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { usageError } from '../../failure.ts';
 import { readSpec } from '../../spec-file.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration } from '../../terminal/format.ts';
@@ -47,6 +49,8 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   // Report a missing CDK before asking for credentials or confirmation.
   findCdk();
   const spec = await readSpec(host, specPath, {});
+  const refusal = groupRefusal(spec) ?? abilityRefusal(spec, runnerAbilities.aws);
+  if (refusal !== undefined) throw usageError(refusal.message);
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
   const { controlInstanceType, context: appContext = {} } = flags;
