@@ -26,13 +26,22 @@ describe('the certificate of a control API', () => {
     expect(read.issuer).toBe(read.subject);
     expect(read.ca).toBe(false);
     expect(read.keyUsage).toEqual(['1.3.6.1.5.5.7.3.1']);
-    expect(read.publicKey.asymmetricKeyType).toBe('ed25519');
+    expect(read.publicKey.asymmetricKeyDetails).toEqual({ namedCurve: 'prime256v1' });
     expect(read.verify(read.publicKey)).toBe(true);
     expect(read.validFrom).toBe('Jan  1 00:00:00 2020 GMT');
     expect(read.validTo).toBe('Dec 31 23:59:59 9999 GMT');
     expect(BigInt(`0x${read.serialNumber}`)).toBeGreaterThan(0n);
     expect(key).toMatch(/^-----BEGIN PRIVATE KEY-----/);
   });
+
+  it('has a valid signature for any seed, also if a number starts with a zero byte', async () => {
+    for (let byte = 0; byte < 256; byte++) {
+      const read = new X509Certificate(
+        (await serverIdentity(new Uint8Array(32).fill(byte), NAME)).certificate,
+      );
+      expect(read.verify(read.publicKey), `seed ${byte}`).toBe(true);
+    }
+  }, 60_000);
 
   it('rejects a seed of the wrong length', async () => {
     await expect(serverIdentity(new Uint8Array(16), NAME)).rejects.toThrow(RangeError);

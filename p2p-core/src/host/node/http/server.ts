@@ -18,6 +18,8 @@ const MAX_HEADERS = 64;
 const HEADERS_TIMEOUT_MS = 20_000;
 /** Time for a whole request, including its body. */
 const REQUEST_TIMEOUT_MS = 300_000;
+/** Longer than the idle timeout of Skep's load balancer, which must be the one that closes a connection. */
+const TLS_KEEP_ALIVE_MS = 310_000;
 const TIMEOUT_CHECK_MS = 5_000;
 /** Time for which a client may leave a response unread. */
 const UNREAD_TIMEOUT_MS = 30_000;
@@ -86,7 +88,9 @@ function createServer(tls: ServerIdentity | undefined): Server {
           ...options,
           key: tls.key,
           cert: tls.certificate,
-          minVersion: 'TLSv1.3',
+          // A load balancer may offer only TLS 1.2.
+          minVersion: 'TLSv1.2',
+          keepAliveTimeout: TLS_KEEP_ALIVE_MS,
           handshakeTimeout: HEADERS_TIMEOUT_MS,
         });
   server.maxHeadersCount = MAX_HEADERS;
