@@ -275,7 +275,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         const detail = `Unknown machine ${slot.slot}@${generation}. The slot is in generation ${slot.generation}.`;
         throw new ProblemError({ code: 'node-not-found', detail });
       }
-      const text = await launcher.logs(refOf(record, machine), query.tailBytes);
+      const read = (attempt: number) =>
+        launcher.logs(refOf(record, { ...machine, attempt }), query.tailBytes);
+      // Until an attempt joins, the log of the failed attempt before it explains more.
+      const hasFailed = machine.attempt > 1 && !machine.tokenSha256;
+      const text = (hasFailed && (await read(machine.attempt - 1))) || (await read(machine.attempt));
       return new Response(text, { headers: { 'content-type': 'text/plain; charset=utf-8' } });
     },
 

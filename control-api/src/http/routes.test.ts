@@ -202,6 +202,19 @@ describe('the OpenAPI document and the web pages', () => {
 });
 
 describe('nodes', () => {
+  it('show the log of a failed attempt until the next attempt joins', async () => {
+    await create();
+    world.launcher.logs = async ({ attempt }) => `attempt ${attempt}`;
+    const log = async () =>
+      (await world.client(VIEWER_TOKEN).nodeLogs({ params: { ...params, slot: 'peer-1' } })).text();
+    world.launcher.crash((await world.agent('peer-1')).launched.machine, 'its boot failed');
+    await world.advance(5_000);
+    expect(world.launcher.living('peer-1')?.config.attempt).toBe(2);
+    expect(await log()).toBe('attempt 1');
+    await (await world.agent('peer-1')).serve();
+    expect(await log()).toBe('attempt 2');
+  });
+
   it('can be added and killed, and their logs can be read', async () => {
     await create();
     const admin = world.client(ADMIN_TOKEN);
