@@ -10,6 +10,11 @@ phases:
   pre_build:
     commands:
       - aws ecr get-login-password | docker login --username AWS --password-stdin "${SKEP_REPOSITORY%%/*}"
+      # Public registries limit anonymous pulls by address, and CodeBuild shares its addresses between accounts.
+      - >-
+        for pause in 0 3 7 15 30 45; do sleep $pause;
+        docker image inspect "$SKEP_BASE_IMAGE" >/dev/null 2>&1 && break;
+        docker pull --quiet "$SKEP_BASE_IMAGE" && break; done
   build:
     commands:
       - >-

@@ -1,5 +1,6 @@
 /** Checks a complete deployment: tags, deletion, dependency order and network exposure. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { tagKeys } from '@skep/contract';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
 import type { Stack } from 'aws-cdk-lib';
@@ -8,7 +9,8 @@ import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it } from 'vitest';
 import { type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
-import { DEPLOYMENT_TAG, EXPIRY_TAG, MACHINE_TAG, STACK_TAG } from './tags.ts';
+import type { SkepStackProps } from './skep-stack.ts';
+import { DEPLOYMENT_TAG, MACHINE_TAG, STACK_TAG } from './tags.ts';
 
 const stack = skepStack({ cluster: { bootstrap: 3, peers: 2, graceMs: 9_000 } });
 const template = Template.fromStack(stack);
@@ -25,6 +27,7 @@ const untaggable = [
   /^AWS::EC2::(Route|SubnetRouteTableAssociation|VPCGatewayAttachment|SecurityGroupIngress)$/,
   /^AWS::IAM::(Policy|InstanceProfile)$/,
   /^AWS::Lambda::Permission$/,
+  /^AWS::CloudWatch::Dashboard$/,
   /^AWS::(S3::Bucket|SQS::Queue)Policy$/,
 ];
 
@@ -41,9 +44,8 @@ function tagsOf({ Type, Properties }: Resource): Record<string, unknown> {
 
 describe('tags', () => {
   it('use the keys from the contract', () => {
-    expect([DEPLOYMENT_TAG, EXPIRY_TAG, STACK_TAG, MACHINE_TAG]).toEqual([
+    expect([DEPLOYMENT_TAG, STACK_TAG, MACHINE_TAG]).toEqual([
       tagKeys.deployment,
-      tagKeys.expiresAt,
       tagKeys.stack,
       tagKeys.token,
     ]);
@@ -57,7 +59,6 @@ describe('tags', () => {
   it.each(taggable)('are on %s', (_, resource) => {
     expect(tagsOf(resource)).toMatchObject({
       'skep:cluster': 'Bees',
-      'skep:expires-at': '2027-01-31T18:00:00Z',
       'skep:stack': { Ref: 'AWS::StackId' },
     });
   });
@@ -72,17 +73,96 @@ describe('tags', () => {
       },
     });
   });
+});
 
-  it('use "never" if there is no expiry time', () => {
-    const lasting = resourcesOf(Template.fromStack(skepStack({ expiresAt: undefined })));
-    const table = Object.values(lasting).find(({ Type }) => Type === 'AWS::DynamoDB::Table');
-    expect(tagsOf(table!)).toMatchObject({ 'skep:expires-at': 'never' });
+describe('deploying again', () => {
+  const before = resourcesOf(Template.fromStack(skepStack({ domain, cluster: { peers: 2 } })));
+  /** Returns the logical IDs, without their hashes, of the resources that are new, changed or removed. */
+  const changedBy = (props: SkepStackProps) => {
+    const after = resourcesOf(Template.fromStack(skepStack({ domain, cluster: { peers: 2 }, ...props })));
+    return Object.keys({ ...before, ...after })
+      .filter((id) => !isDeepStrictEqual(before[id], after[id]))
+      .map((id) => id.slice(0, -8))
+      .sort();
+  };
+
+  it('with a later expiry time changes no instance, template or load balancer', () => {
+    expect(changedBy({ expiresAt: '2027-02-01T18:00:00Z' })).toEqual([
+      'ClusterControlPlaneDoorNaming',
+      'ClusterFunctionsDeploy',
+      'ClusterFunctionsReap',
+      'ClusterFunctionsWatchdog',
+      'ClusterRunning',
+    ]);
+  });
+
+  it('with another peer changes only the cluster resource', () => {
+    expect(changedBy({ cluster: { peers: 3 } })).toEqual(['ClusterRunning']);
+  });
+
+  it('after AWS has released a new AMI keeps the control API', () => {
+    const [, control] = Object.entries(before).find(([id]) => /^ClusterControlPlaneTemplate\w{8}$/.test(id))!;
+    expect(control.Properties.LaunchTemplateData).toMatchObject({
+      ImageId: expect.stringMatching(/^resolve:ssm:/),
+    });
+  });
+});
+
+describe('the logs', () => {
+  it('go to one group, which CloudFormation cannot delete in a rollback', () => {
+    template.resourceCountIs('AWS::Logs::LogGroup', 0);
+    template.hasResourceProperties('Custom::SkepLogs', { Name: '/skep/Bees' });
+    template.resourcePropertiesCountIs(
+      'AWS::Lambda::Function',
+      { LoggingConfig: { LogGroup: '/skep/Bees' } },
+      7,
+    );
+    expect(JSON.stringify(resources)).toContain(
+      'awslogs-group=/skep/Bees --log-opt awslogs-stream=control-api',
+    );
+  });
+});
+
+describe('options', () => {
+  const image = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/own/skep@sha256:${'a'.repeat(64)}`;
+  const alerts = { alertEmail: 'ada@example.org', budgetUsd: 50 };
+  const chosen = Template.fromStack(
+    skepStack({ image, domain, volumeGiB: 200, volumeThroughput: 1_000, ...alerts }),
+  );
+
+  it('replace CodeBuild by a prebuilt image, which nodes and the control API may pull', () => {
+    chosen.resourceCountIs('AWS::CodeBuild::Project', 0);
+    chosen.resourceCountIs('Custom::SkepImage', 0);
+    chosen.hasResourceProperties('AWS::Lambda::Function', {
+      Environment: { Variables: { SKEP_IMAGE: image } },
+    });
+    const policies = JSON.stringify(chosen.findResources('AWS::IAM::Policy'));
+    expect(policies.match(/:ecr:eu-west-1:123456789012:repository\/own\/skep"/g)).toHaveLength(2);
+  });
+
+  it('set the disks of the nodes, with enough IOPS for their throughput', () => {
+    const disks = Object.entries(chosen.findResources('AWS::EC2::LaunchTemplate'))
+      .filter(([id]) => id.includes('Fleet'))
+      .map(([, { Properties }]) => Properties.LaunchTemplateData.BlockDeviceMappings[0].Ebs);
+    expect(disks).not.toEqual([]);
+    for (const disk of disks) expect(disk).toMatchObject({ VolumeSize: 200, Throughput: 1_000, Iops: 4_000 });
+  });
+
+  it('send the three alarms and the budget’s warnings to an address', () => {
+    template.resourceCountIs('AWS::CloudWatch::Dashboard', 1);
+    template.resourceCountIs('AWS::Budgets::Budget', 0);
+    chosen.resourcePropertiesCountIs('AWS::CloudWatch::Alarm', { AlarmActions: [Match.objectLike({})] }, 3);
+    chosen.hasResourceProperties('AWS::SNS::Subscription', { Endpoint: alerts.alertEmail });
+    chosen.hasResourceProperties('AWS::Budgets::Budget', { Budget: { BudgetLimit: { Amount: 50 } } });
+  });
+
+  it('output the DNS name of the load balancer', () => {
+    chosen.hasOutput('LoadBalancerDnsName', { Value: { 'Fn::GetAtt': [Match.anyValue(), 'DNSName'] } });
   });
 });
 
 describe('deleting the stack', () => {
-  const keeping =
-    /^AWS::(DynamoDB::Table|S3::Bucket|SecretsManager::Secret|ECR::Repository|Logs::LogGroup|SQS::Queue)$/;
+  const keeping = /^AWS::(DynamoDB::Table|S3::Bucket|SecretsManager::Secret|ECR::Repository|SQS::Queue)$/;
 
   it.each(Object.entries(resources).filter(([, { Type }]) => keeping.test(Type)))(
     'deletes %s',
@@ -120,7 +200,7 @@ describe('the cluster resource', () => {
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });
     expect(running.Properties.ExpiresAt).toMatch(/^20\d\d-/);
     const own = Object.values(resources).filter(({ Type }) => /^Custom::Skep/.test(Type));
-    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(['960', '960', '960']);
+    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(['960', '960', '960', '960']);
   });
 
   it('depends on all other resources', () => {
@@ -150,7 +230,7 @@ describe('the image', () => {
   it('is built before the resources that use it', () => {
     template.hasResourceProperties('Custom::SkepImage', {
       Kind: 'image',
-      SourceHash: stack.cluster.imageBuilder.sourceHash,
+      SourceHash: stack.cluster.imageBuilder!.sourceHash,
     });
     const users = Object.entries(resources).filter(([, resource]) =>
       JSON.stringify(resource.Properties).includes(JSON.stringify({ 'Fn::GetAtt': [id, 'Image'] })),
@@ -207,7 +287,10 @@ describe('cdk-nag’s AwsSolutions', () => {
 
   it.each([
     ['a cluster', {}],
-    ['a cluster on spot instances, with a domain', { spotRoles: ['peer' as const], domain }],
+    [
+      'a cluster on spot instances, with a domain and alerts',
+      { spotRoles: ['peer' as const], domain, alertEmail: 'ada@example.org' },
+    ],
     ['a deployment without a cluster', { cluster: false as const }],
   ])('reports no unacknowledged findings for %s', (_, props) => {
     expect(findings(skepStack(props))).toEqual([]);
@@ -226,6 +309,8 @@ describe('validation', () => {
     [{ cluster: { placement: { instanceTypes: ['m7i.large'] } } }, 'm7i.large is x86_64'],
     [{ cluster: { placement: { zones: ['Frankfurt'] } } }, 'There is no zone Frankfurt'],
     [{ controlInstanceType: new ec2.InstanceType('t3.small') }, 't3.small is x86_64'],
+    [{ image: 'registry.example/skep:latest' }, 'has no registry or no digest'],
+    [{ budgetUsd: 50 }, 'Set alertEmail'],
     [{ expiresAt: 'soon' }, 'expiresAt is not a valid time: soon'],
   ])('rejects %j at synthesis', (props, message) => {
     expect(() => skepStack(props)).toThrow(message);

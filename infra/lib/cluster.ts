@@ -2,15 +2,25 @@
  * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
  * default it also starts a cluster on this infrastructure.
  */
-import { CustomResource, Stack } from 'aws-cdk-lib';
+import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import * as ecr from 'aws-cdk-lib/aws-ecr';
+import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
 import type { ClusterSpec } from './cluster-spec.ts';
-import { type Architecture, checkInstanceType, DEFAULT_ARCHITECTURE } from './container-host.ts';
+import {
+  type Architecture,
+  checkInstanceType,
+  DEFAULT_ARCHITECTURE,
+  type VolumeProps,
+} from './container-host.ts';
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
-import { Functions, lifecycleTimeout } from './functions.ts';
+import { createLogs, deploymentLogs, grantLogs } from './deployment-logs.ts';
+import { Functions } from './functions.ts';
 import { ImageBuilder } from './image-builder.ts';
+import { lifecycleResource } from './invocation.ts';
+import { type AlertProps, Monitoring } from './monitoring.ts';
 import { type INetwork, Network } from './network.ts';
 import { NodeFleet, type NodeRole } from './node-fleet.ts';
 import { tagDeployment } from './tags.ts';
@@ -20,7 +30,7 @@ import { connectFunctions, invokePolicy } from './wiring.ts';
 /** How long nodes keep running without the control API. Long enough to replace its instance. */
 const ORPHAN_MS = 600_000;
 
-export interface ClusterProps {
+export interface ClusterProps extends VolumeProps, AlertProps {
   /**
    * The cluster to start. Pass `false` to deploy only the infrastructure and create clusters later.
    * @default - three bootstrap nodes and five peers
@@ -74,6 +84,11 @@ export interface ClusterProps {
    */
   readonly baseImage?: string;
   /**
+   * A prebuilt image of the same Skep version, as `registry/repository@sha256:…`. It must be in ECR or public.
+   * @default - CodeBuild builds the image
+   */
+  readonly image?: string;
+  /**
    * Puts a public load balancer in front of the control API.
    * @default - none; users connect through a Session Manager tunnel
    */
@@ -82,7 +97,10 @@ export interface ClusterProps {
 
 export class Cluster extends Construct {
   readonly network: INetwork;
-  readonly imageBuilder: ImageBuilder;
+  /** Undefined with a prebuilt image. */
+  readonly imageBuilder: ImageBuilder | undefined;
+  readonly logGroup: logs.ILogGroup;
+  readonly monitoring: Monitoring;
   readonly functions: Functions;
   readonly fleet: NodeFleet;
   readonly controlPlane: ControlPlane;
@@ -99,7 +117,7 @@ export class Cluster extends Construct {
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
     for (const type of placementTypes) checkInstanceType(type, architecture);
     if (props.expiresAt !== undefined) checkExpiry(props.expiresAt);
-    tagDeployment(this, deploymentName, props.expiresAt);
+    tagDeployment(this, deploymentName);
     this.deploymentName = deploymentName;
 
     const { cidr } = props;
@@ -109,18 +127,24 @@ export class Cluster extends Construct {
         ...(cidr === undefined ? {} : { cidr }),
         ...(zones === undefined ? {} : { zones }),
       });
-    this.functions = new Functions(this, 'Functions');
-    this.imageBuilder = new ImageBuilder(this, 'Image', {
-      architecture,
-      ...(props.baseImage === undefined ? {} : { baseImage: props.baseImage }),
-    });
-    const { repository } = this.imageBuilder;
-    const build = this.functions.get('build');
-    build.addEnvironment('SKEP_PROJECT', this.imageBuilder.project.projectName);
-    build.addEnvironment('SKEP_REPOSITORY', repository.repositoryUri);
-    this.imageBuilder.grantBuild(build);
-    this.imageBuilder.logGroup.grant(build, 'logs:GetLogEvents');
-    this.image = this.#buildImage();
+    const logGroup = deploymentLogs(this, deploymentName);
+    this.logGroup = logGroup;
+    this.functions = new Functions(this, 'Functions', { logGroup });
+    const createdLogs = createLogs(this, logGroup, this.functions.get('lifecycle'), deploymentName);
+    const { baseImage, image } = props;
+    if (image === undefined) {
+      this.imageBuilder = new ImageBuilder(this, 'Image', {
+        architecture,
+        logGroup,
+        ...(baseImage && { baseImage }),
+      });
+      this.imageBuilder.project.node.addDependency(createdLogs);
+      this.image = this.#buildImage(this.imageBuilder);
+    } else {
+      if (baseImage !== undefined) throw new Error('A prebuilt image is not built again. Remove baseImage.');
+      this.image = image;
+    }
+    const repository = this.imageBuilder?.repository ?? repositoryOf(this, this.image);
 
     const host = { architecture, machineImage };
     this.fleet = new NodeFleet(this, 'Fleet', {
@@ -128,6 +152,8 @@ export class Cluster extends Construct {
       network: this.network,
       repository,
       deploymentName,
+      volumeGiB: props.volumeGiB,
+      volumeThroughput: props.volumeThroughput,
       instanceType: placementTypes[0] ?? props.nodeInstanceType,
       ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
     });
@@ -137,6 +163,7 @@ export class Cluster extends Construct {
       image: this.image,
       repository,
       deploymentName,
+      logGroup,
       deploy: this.functions.get('deploy'),
       teardown: this.functions.get('teardown'),
       lifecycle: this.functions.get('lifecycle'),
@@ -146,7 +173,11 @@ export class Cluster extends Construct {
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
     this.fleet.allowControlFrom(this.controlPlane.securityGroup);
+    this.controlPlane.group.node.addDependency(createdLogs);
+    // `reap` must know a new expiry time first. Otherwise it could delete the load balancer after the check.
+    this.controlPlane.door?.naming.node.addDependency(this.functions.get('reap'));
     connectFunctions({
+      logGroup,
       functions: this.functions,
       fleet: this.fleet,
       controlPlane: this.controlPlane,
@@ -158,28 +189,29 @@ export class Cluster extends Construct {
       watchdog: this.functions.get('watchdog'),
       reap: this.functions.get('reap'),
     });
+    this.monitoring = new Monitoring(this, 'Monitoring', {
+      ...props,
+      deploymentName,
+      functions: this.functions,
+      logGroup,
+    });
     this.#run(cluster, props.expiresAt);
   }
 
   /** Builds the image during deployment unless it already exists. Returns its URI with the digest. */
-  #buildImage(): string {
+  #buildImage(builder: ImageBuilder): string {
     const build = this.functions.get('build');
     const lifecycle = this.functions.get('lifecycle');
-    const image = new CustomResource(this, 'BuiltImage', {
-      resourceType: 'Custom::SkepImage',
-      serviceToken: lifecycle.functionArn,
-      serviceTimeout: lifecycleTimeout,
-      properties: {
-        Kind: 'image',
-        SourceHash: this.imageBuilder.sourceHash,
-        Build: build.functionName,
-      },
+    build.addEnvironment('SKEP_PROJECT', builder.project.projectName);
+    build.addEnvironment('SKEP_REPOSITORY', builder.repository.repositoryUri);
+    builder.grantBuild(build);
+    grantLogs(build, this.logGroup, 'build/*', ['logs:GetLogEvents']);
+    const image = lifecycleResource(this, 'BuiltImage', 'Custom::SkepImage', lifecycle, {
+      Kind: 'image',
+      SourceHash: builder.sourceHash,
+      Build: build.functionName,
     });
-    image.node.addDependency(
-      invokePolicy(this, 'LifecycleBuilds', lifecycle, [build]),
-      build,
-      this.imageBuilder,
-    );
+    image.node.addDependency(invokePolicy(this, 'LifecycleBuilds', lifecycle, [build]), build, builder);
     return image.getAttString('Image');
   }
 
@@ -193,28 +225,39 @@ export class Cluster extends Construct {
     const deploy = this.functions.get('deploy');
     const teardown = this.functions.get('teardown');
     const others = this.node.children.slice();
-    const cluster = new CustomResource(this, 'Running', {
-      resourceType: 'Custom::SkepCluster',
-      serviceToken: lifecycle.functionArn,
-      serviceTimeout: lifecycleTimeout,
-      properties: {
-        Kind: 'cluster',
-        // A new expiry time triggers an update, which restores the cluster if it has expired.
-        ...(expiresAt === undefined ? {} : { ExpiresAt: expiresAt }),
-        ...(spec === false
-          ? {}
-          : {
-              Spec: JSON.stringify({ name: this.deploymentName.toLowerCase(), orphanMs: ORPHAN_MS, ...spec }),
-            }),
-        Deploy: deploy.functionName,
-        Teardown: teardown.functionName,
-      },
+    const cluster = lifecycleResource(this, 'Running', 'Custom::SkepCluster', lifecycle, {
+      Kind: 'cluster',
+      // A new expiry time triggers an update, which restores the cluster if it has expired.
+      ...(expiresAt === undefined ? {} : { ExpiresAt: expiresAt }),
+      ...(spec === false
+        ? {}
+        : {
+            Spec: JSON.stringify({ name: this.deploymentName.toLowerCase(), orphanMs: ORPHAN_MS, ...spec }),
+          }),
+      Deploy: deploy.functionName,
+      Teardown: teardown.functionName,
+      ControlGroup: this.controlPlane.group.autoScalingGroupName,
     });
     cluster.node.addDependency(...others, invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
     // The user's own VPC is not a child of this construct, but the nodes need its routes.
     const { vpc, nodeSubnets } = this.network;
     cluster.node.addDependency(vpc.selectSubnets(nodeSubnets).internetConnectivityEstablished);
   }
+}
+
+/** Returns the repository of an image in ECR. Throws if the image has no digest. */
+function repositoryOf(scope: Construct, image: string): ecr.IRepository | undefined {
+  const [, registry, repositoryName] =
+    /^([a-z0-9.:-]+)\/([a-z0-9._/-]+)@sha256:[0-9a-f]{64}$/.exec(image) ?? [];
+  if (registry === undefined || repositoryName === undefined) {
+    throw new Error(
+      `The image ${image} has no registry or no digest. Use the form registry/repository@sha256:….`,
+    );
+  }
+  const [, account, region] = /^(\d{12})\.dkr[.-]ecr(?:-fips)?\.([a-z0-9-]+)\./.exec(registry) ?? [];
+  if (account === undefined) return undefined;
+  const repositoryArn = `arn:${Aws.PARTITION}:ecr:${region}:${account}:repository/${repositoryName}`;
+  return ecr.Repository.fromRepositoryAttributes(scope, 'Prebuilt', { repositoryArn, repositoryName });
 }
 
 function checkExpiry(expiresAt: string): void {

@@ -32,6 +32,14 @@ const amiParameters: Record<Architecture, string> = {
 /** Root device name on Amazon Linux. */
 const ROOT_DEVICE = '/dev/xvda';
 
+/**
+ * The default AMI, which EC2 looks up at launch. CloudFormation would look it up at each deployment, and
+ * replace the control API whenever AWS has released a new AMI.
+ */
+export function imageAtLaunch(architecture = DEFAULT_ARCHITECTURE): ec2.IMachineImage {
+  return ec2.MachineImage.resolveSsmParameterAtLaunch(amiParameters[architecture]);
+}
+
 /** Returns launch template properties. Throws if the instance type does not fit the architecture. */
 export function containerHost({
   architecture = DEFAULT_ARCHITECTURE,
@@ -61,11 +69,26 @@ export function checkInstanceType(instanceType: ec2.InstanceType, architecture: 
   }
 }
 
-export function rootVolume(volumeGiB: number): ec2.BlockDevice {
+export interface VolumeProps {
+  /**
+   * Size of each node's disk, from 30 GiB.
+   * @default 30
+   */
+  readonly volumeGiB?: number | undefined;
+  /**
+   * Throughput of each node's disk in MiB/s, from 125 to 1,000. The instance type may limit it further.
+   * @default 125
+   */
+  readonly volumeThroughput?: number | undefined;
+}
+
+export function rootVolume({ volumeGiB = 30, volumeThroughput }: VolumeProps = {}): ec2.BlockDevice {
   return {
     deviceName: ROOT_DEVICE,
     volume: ec2.BlockDeviceVolume.ebs(volumeGiB, {
       volumeType: ec2.EbsDeviceVolumeType.GP3,
+      // A gp3 volume includes 3,000 IOPS, and needs 4 IOPS for each MiB/s.
+      ...(volumeThroughput && { throughput: volumeThroughput, iops: Math.max(3_000, 4 * volumeThroughput) }),
       encrypted: true,
       deleteOnTermination: true,
     }),

@@ -6,45 +6,41 @@
  * Scaling group replaces it.
  */
 import * as boot from '@skep/lambdas/instance-boot';
-import { Fn } from 'aws-cdk-lib';
 
 export interface ControlApiBoot {
   /** `registry/repository@sha256:…`. May be a CDK token. */
   readonly image: string;
   readonly environment: Readonly<Record<string, string>>;
+  /** Without it, the log goes only to the console. */
+  readonly log?: boot.LogStream | undefined;
 }
 
 const ENVIRONMENT_FILE = '/etc/skep/control-api.env';
 const CONTAINER = 'skep-control-api';
 
-export function renderControlApiUserData({ image, environment }: ControlApiBoot): string {
+export function renderControlApiUserData({ image, environment, log }: ControlApiBoot): string {
   const lines = Object.entries(environment).map(([name, value]) => `${name}=${value}\n`);
-  const registry = Fn.select(0, Fn.split('/', image));
   return boot.cloudConfig(
     'The control API of a Skep deployment',
     [
       boot.file(ENVIRONMENT_FILE, '0600', lines.join('')),
-      boot.file(
-        `${boot.DOCKER_CONFIG_DIRECTORY}/config.json`,
-        '0600',
-        `{"credHelpers":{"${registry}":"ecr-login"}}\n`,
-      ),
-      boot.file(`${boot.PROGRAMS}/run-control-api`, '0700', runControlApi(image)),
+      boot.file(`${boot.PROGRAMS}/run-control-api`, '0700', runControlApi(image, log)),
       boot.file(`${boot.PROGRAMS}/check-control-api`, '0700', HEALTH_CHECK_SCRIPT),
       boot.file(`/etc/systemd/system/${CONTAINER}.service`, '0644', SERVICE_UNIT),
       boot.file('/etc/systemd/system/skep-health-check.service', '0644', HEALTH_CHECK_UNIT),
       boot.file('/etc/systemd/system/skep-health-check.timer', '0644', HEALTH_CHECK_TIMER),
     ],
-    boot.file(`${boot.PROGRAMS}/become-control-plane`, '0700', setupScript(image)),
+    boot.file(`${boot.PROGRAMS}/become-control-plane`, '0700', setupScript(image, log)),
   );
 }
 
 /** Runs the container in the foreground, after removing any container left by a crash. */
-function runControlApi(image: string): string {
+function runControlApi(image: string, log: boot.LogStream | undefined): string {
   return `#!/bin/bash
 docker rm --force ${CONTAINER} >/dev/null 2>&1
 exec docker run --pull never --name ${CONTAINER} --network host \\
   ${boot.CONTAINER_OPTIONS} \\
+  ${boot.logOptions(log)} \\
   ${boot.MOUNT_DATA_DIRECTORY} \\
   --env-file ${ENVIRONMENT_FILE} \\
   '${image}' control-api
@@ -101,19 +97,12 @@ OnUnitActiveSec=60
 WantedBy=timers.target
 `;
 
-function setupScript(image: string): string {
+function setupScript(image: string, log: boot.LogStream | undefined): string {
   return `#!/bin/bash
 # Sets up the control API. If this fails, the instance powers off and its Auto Scaling group replaces it.
-${boot.start('the control API')}
-image='${image}'
+${boot.start('the control API', log)}
 ${boot.START_DOCKER}
-case "$image" in
-  *.amazonaws.com/* | *.amazonaws.com.cn/* | *.on.aws/*)
-    ${boot.INSTALL_ECR_HELPER}
-    ;;
-  *) rm -f ${boot.DOCKER_CONFIG_DIRECTORY}/config.json ;;
-esac
-retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet "$image"
+retry pull '${image}'
 ${boot.MAKE_DATA_DIRECTORY}
 
 ${boot.startUnits(

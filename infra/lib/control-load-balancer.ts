@@ -1,12 +1,16 @@
 /** A public load balancer for the control API, with the user's domain name and certificate. */
-import { Duration, Validations } from 'aws-cdk-lib';
+import { type CustomResource, Duration, Validations } from 'aws-cdk-lib';
 import type * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
 import * as acm from 'aws-cdk-lib/aws-certificatemanager';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as elbv2 from 'aws-cdk-lib/aws-elasticloadbalancingv2';
+import * as iam from 'aws-cdk-lib/aws-iam';
+import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as route53 from 'aws-cdk-lib/aws-route53';
 import { LoadBalancerTarget } from 'aws-cdk-lib/aws-route53-targets';
 import { Construct } from 'constructs';
+import { acknowledgeWildcard } from './acknowledgements.ts';
+import { lifecycleResource } from './invocation.ts';
 import type { INetwork } from './network.ts';
 
 export interface DomainProps {
@@ -31,15 +35,15 @@ export interface ControlLoadBalancerProps extends DomainProps {
   readonly group: autoscaling.AutoScalingGroup;
   /** The control API's TLS port. */
   readonly port: number;
-  /**
-   * Expiry time in ISO 8601. The `reap` function deletes the load balancer at that time. The time is part of
-   * the construct ID, so deploying with a later time creates a new load balancer.
-   */
+  readonly lifecycle: lambda.IFunction;
+  /** Expiry time in ISO 8601. The `reap` function deletes the load balancer at that time. */
   readonly expiresAt: string | undefined;
 }
 
 export class ControlLoadBalancer extends Construct {
   readonly loadBalancer: elbv2.ApplicationLoadBalancer;
+  /** Names the load balancer. A new expiry time changes the name only if the load balancer is gone. */
+  readonly naming: CustomResource;
 
   constructor(scope: Construct, id: string, props: ControlLoadBalancerProps) {
     super(scope, id);
@@ -51,14 +55,24 @@ export class ControlLoadBalancer extends Construct {
     for (const cidr of props.allowedCidrs ?? ['0.0.0.0/0']) {
       securityGroup.addIngressRule(ec2.Peer.ipv4(cidr), ec2.Port.tcp(443), 'users');
     }
-    const expirySuffix = props.expiresAt?.replace(/\W/g, '') ?? '';
-    this.loadBalancer = new elbv2.ApplicationLoadBalancer(this, `LoadBalancer${expirySuffix}`, {
+    const { lifecycle } = props;
+    lifecycle.addToRolePolicy(
+      new iam.PolicyStatement({ actions: ['elasticloadbalancing:DescribeLoadBalancers'], resources: ['*'] }),
+    );
+    acknowledgeWildcard(lifecycle, '*', 'DescribeLoadBalancers does not support resource-level permissions.');
+    this.naming = lifecycleResource(this, 'Naming', 'Custom::SkepBalancerName', lifecycle, {
+      Kind: 'balancer-name',
+      ExpiresAt: props.expiresAt,
+    });
+    this.loadBalancer = new elbv2.ApplicationLoadBalancer(this, 'LoadBalancer', {
+      loadBalancerName: this.naming.ref,
       vpc: props.network.vpc,
       vpcSubnets: props.network.controlSubnets,
       internetFacing: true,
       securityGroup,
       dropInvalidHeaderFields: true,
       // Raise the default of 60 s, because agents' report requests and event streams stay open while idle.
+      // The control API must keep idle connections for longer, or some requests would fail with status 502.
       idleTimeout: Duration.minutes(5),
     });
     const listener = this.loadBalancer.addListener('Https', {

@@ -3,29 +3,32 @@
  * event queue. The control API has no EC2 permissions: it invokes the `deploy` and `teardown` functions
  * instead.
  */
-import { CustomResource, Duration, Stack, Validations } from 'aws-cdk-lib';
+import { type CustomResource, Duration, Stack, Validations } from 'aws-cdk-lib';
 import * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import type * as logs from 'aws-cdk-lib/aws-logs';
 import * as route53 from 'aws-cdk-lib/aws-route53';
 import { Construct } from 'constructs';
-import { type ContainerHostProps, containerHost, rootVolume } from './container-host.ts';
+import { type ContainerHostProps, containerHost, imageAtLaunch, rootVolume } from './container-host.ts';
 import { renderControlApiUserData } from './control-api-boot.ts';
 import { ControlLoadBalancer, type DomainProps } from './control-load-balancer.ts';
 import { ControlState } from './control-state.ts';
-import { lifecycleTimeout } from './functions.ts';
+import { grantLogs } from './deployment-logs.ts';
 import { instanceRole } from './instance-role.ts';
-import { grantInvoke } from './invocation.ts';
+import { grantInvoke, lifecycleResource } from './invocation.ts';
 import { MachineEvents } from './machine-events.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
 
 export interface ControlPlaneProps extends ContainerHostProps {
   readonly network: INetwork;
-  /** The image to run, as `registry/repository@sha256:…`, and the repository that holds it. */
+  /** The image to run, as `registry/repository@sha256:…`, and the repository that holds it, unless it is public. */
   readonly image: string;
-  readonly repository: ecr.IRepository;
+  readonly repository?: ecr.IRepository | undefined;
+  /** Receives the log of the control API. */
+  readonly logGroup?: logs.ILogGroup;
   /** The functions that launch and terminate machines. */
   readonly deploy: lambda.IFunction;
   readonly teardown: lambda.IFunction;
@@ -56,7 +59,7 @@ export interface ControlPlaneProps extends ContainerHostProps {
 const PORT = 7700;
 /** Loopback port for Session Manager tunnels. */
 const LOCAL_PORT = 7701;
-const VOLUME_GIB = 30;
+const LOG_STREAM = 'control-api';
 
 export class ControlPlane extends Construct {
   readonly state: ControlState;
@@ -70,13 +73,14 @@ export class ControlPlane extends Construct {
   readonly name: string;
   /** The public URL. Undefined without a load balancer. */
   readonly url: string | undefined;
+  readonly door: ControlLoadBalancer | undefined;
   /** Environment variables that the control API and the watchdog Lambda share. */
   readonly environment: Readonly<Record<string, string>>;
 
   constructor(scope: Construct, id: string, props: ControlPlaneProps) {
     super(scope, id);
     const stack = Stack.of(this);
-    const { network, deploy, teardown, deploymentName = stack.stackName } = props;
+    const { network, deploy, teardown, logGroup, deploymentName = stack.stackName } = props;
     const zoneName = `${deploymentName.toLowerCase()}.internal`;
     this.name = `control.${zoneName}`;
     this.state = new ControlState(this, 'State');
@@ -108,18 +112,19 @@ export class ControlPlane extends Construct {
       'Role',
       'Lets the control API store its state and invoke the deploy and teardown functions',
     );
-    props.repository.grantPull(this.role);
+    props.repository?.grantPull(this.role);
+    if (logGroup !== undefined) grantLogs(this.role, logGroup, LOG_STREAM);
     this.state.grantUse(this.role);
     this.events.grantConsume(this.role);
     grantInvoke(this.role, [deploy, teardown]);
     this.role.addToPolicy(this.#recordChangeStatement('UPSERT'));
 
     const launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
-      ...containerHost(props),
+      ...containerHost({ ...props, machineImage: props.machineImage ?? imageAtLaunch(props.architecture) }),
       role: this.role,
       securityGroup: this.securityGroup,
       associatePublicIpAddress: true,
-      blockDevices: [rootVolume(VOLUME_GIB)],
+      blockDevices: [rootVolume()],
       requireImdsv2: true,
       httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
       // The container uses host networking, so it reaches the instance metadata service in one hop.
@@ -128,6 +133,7 @@ export class ControlPlane extends Construct {
       userData: ec2.UserData.custom(
         renderControlApiUserData({
           image: props.image,
+          log: logGroup && { region: stack.region, group: logGroup.logGroupName, stream: LOG_STREAM },
           environment: {
             ...this.environment,
             SKEP_LISTEN: `0.0.0.0:${PORT}`,
@@ -174,19 +180,25 @@ export class ControlPlane extends Construct {
       reason: 'Scaling notifications are not needed: the watchdog monitors the control API’s heartbeat.',
     });
     this.url = props.domain === undefined ? undefined : `https://${props.domain.name}`;
-    if (props.domain !== undefined) {
-      const { domain, expiresAt } = props;
-      new ControlLoadBalancer(this, 'Door', { ...domain, network, group: this.group, port: PORT, expiresAt });
-    }
+    const { domain, expiresAt, lifecycle } = props;
+    this.door =
+      domain &&
+      new ControlLoadBalancer(this, 'Door', {
+        ...domain,
+        network,
+        group: this.group,
+        port: PORT,
+        expiresAt,
+        lifecycle,
+      });
   }
 
   /** The control API creates its DNS record itself. This resource only deletes it. */
   #privateName(lifecycle: lambda.IFunction): CustomResource {
-    const record = new CustomResource(this, 'Name', {
-      resourceType: 'Custom::SkepName',
-      serviceToken: lifecycle.functionArn,
-      serviceTimeout: lifecycleTimeout,
-      properties: { Kind: 'name', HostedZone: this.hostedZone.hostedZoneId, Name: this.name },
+    const record = lifecycleResource(this, 'Name', 'Custom::SkepName', lifecycle, {
+      Kind: 'name',
+      HostedZone: this.hostedZone.hostedZoneId,
+      Name: this.name,
     });
     const removal = new iam.Policy(this, 'NameRemoval', {
       roles: [lifecycle.role!],

@@ -61,6 +61,12 @@ const DeploymentContext = z.strictObject({
     .optional(),
   amiParameter: z.string().startsWith('/').optional(),
   baseImage: z.string().min(1).optional(),
+  image: z.string().min(1).optional(),
+  /** The AMI's snapshot has 30 GiB, and a volume cannot be smaller than its snapshot. */
+  volumeGiB: z.coerce.number().int().min(30).max(16_384).optional(),
+  volumeThroughput: z.coerce.number().int().min(125).max(1_000).optional(),
+  alertEmail: z.email().optional(),
+  budgetUsd: z.coerce.number().positive().optional(),
   /** IPv4 range of the new VPC, /16 to /18. */
   cidr: z.cidrv4().optional(),
   /** An existing VPC to use instead of a new one. */

@@ -1,11 +1,61 @@
-/** Log groups with limited retention that are deleted with the stack. */
-import { RemovalPolicy } from 'aws-cdk-lib';
+/**
+ * The deployment's one log group, for the functions, the build and the instances. The `lifecycle` function
+ * creates and deletes it, because CloudFormation would also delete it when a failed deployment rolls back.
+ */
+import { Aws, type CustomResource } from 'aws-cdk-lib';
+import * as iam from 'aws-cdk-lib/aws-iam';
+import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as logs from 'aws-cdk-lib/aws-logs';
 import type { Construct } from 'constructs';
+import { acknowledgeWildcard } from './acknowledgements.ts';
+import { lifecycleResource } from './invocation.ts';
+import { DEPLOYMENT_TAG } from './tags.ts';
 
-export function deploymentLogs(scope: Construct, id: string): logs.LogGroup {
-  return new logs.LogGroup(scope, id, {
-    retention: logs.RetentionDays.TWO_WEEKS,
-    removalPolicy: RemovalPolicy.DESTROY,
+/** Refers to the group by its name, which the `skep` command also knows. */
+export function deploymentLogs(scope: Construct, deploymentName: string): logs.ILogGroup {
+  return logs.LogGroup.fromLogGroupName(scope, 'LogGroup', `/skep/${deploymentName}`);
+}
+
+/** Allows `actions` on the streams whose names match `streams`. */
+export function grantLogs(
+  grantee: iam.IGrantable,
+  group: logs.ILogGroup,
+  streams = '*',
+  actions = ['logs:CreateLogStream', 'logs:PutLogEvents'],
+): void {
+  const arn = `${arnOf(group)}:log-stream:${streams}`;
+  acknowledgeWildcard(grantee, arn, 'The names of log streams are not known in advance.');
+  grantee.grantPrincipal.addToPrincipalPolicy(new iam.PolicyStatement({ actions, resources: [arn] }));
+}
+
+/** Adds the resource that creates and deletes the group. */
+export function createLogs(
+  scope: Construct,
+  group: logs.ILogGroup,
+  lifecycle: lambda.IFunction,
+  deploymentName: string,
+): CustomResource {
+  const resources = [arnOf(group), `${arnOf(group)}:*`];
+  acknowledgeWildcard(lifecycle, resources[1]!, 'CloudWatch Logs ends the ARN of a group with a wildcard.');
+  for (const statement of [
+    { actions: ['logs:TagResource', 'logs:PutRetentionPolicy', 'logs:DeleteLogGroup'], resources },
+    // Without the condition, Lambda would create the deleted group again for the function's last lines.
+    {
+      actions: ['logs:CreateLogGroup'],
+      resources,
+      conditions: { StringEquals: { [`aws:RequestTag/${DEPLOYMENT_TAG}`]: deploymentName } },
+    },
+    { actions: ['cloudformation:DescribeStacks'], resources: [Aws.STACK_ID] },
+  ]) {
+    lifecycle.addToRolePolicy(new iam.PolicyStatement(statement));
+  }
+  return lifecycleResource(scope, 'Logs', 'Custom::SkepLogs', lifecycle, {
+    Kind: 'logs',
+    Name: group.logGroupName,
+    Deployment: deploymentName,
   });
+}
+
+function arnOf({ logGroupName }: logs.ILogGroup): string {
+  return `arn:${Aws.PARTITION}:logs:${Aws.REGION}:${Aws.ACCOUNT_ID}:log-group:${logGroupName}`;
 }

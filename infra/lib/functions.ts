@@ -1,5 +1,5 @@
 /**
- * The deployment's Lambda functions, each with its own role and log group. At first a role may only write
+ * The deployment's Lambda functions, each with its own role. At first a role may only write
  * logs; wiring.ts and the other constructs grant further permissions.
  */
 import { existsSync } from 'node:fs';
@@ -8,14 +8,16 @@ import { fileURLToPath } from 'node:url';
 import { AssetHashType, Duration } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
+import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
 import { buildSync } from 'esbuild';
-import { deploymentLogs } from './deployment-logs.ts';
+import { grantLogs } from './deployment-logs.ts';
 
 /** Each function's code is in lambdas/src/<name>/handler.ts. */
 export type FunctionName = 'build' | 'deploy' | 'run-tests' | 'teardown' | 'watchdog' | 'reap' | 'lifecycle';
 
 export interface FunctionsProps {
+  readonly logGroup: logs.ILogGroup;
   /**
    * Path of a Skep checkout from which to bundle the functions.
    * @default - the code that comes with this package
@@ -26,9 +28,6 @@ export interface FunctionsProps {
 const runtime = lambda.Runtime.NODEJS_24_X;
 /** Lambda's maximum, for functions that wait for slow operations. */
 const maxTimeout = Duration.minutes(15);
-
-/** How long CloudFormation waits for the `lifecycle` function: a little longer than it can run. */
-export const lifecycleTimeout = maxTimeout.plus(Duration.minutes(1));
 
 const descriptions: Record<FunctionName, { readonly description: string; readonly timeout: Duration }> = {
   build: { description: 'Builds the container image unless it already exists', timeout: maxTimeout },
@@ -48,10 +47,10 @@ const names = Object.keys(descriptions) as FunctionName[];
 export class Functions extends Construct {
   readonly #functions: ReadonlyMap<FunctionName, lambda.Function>;
 
-  constructor(scope: Construct, id: string, props: FunctionsProps = {}) {
+  constructor(scope: Construct, id: string, props: FunctionsProps) {
     super(scope, id);
     const code = bundle(props.source);
-    this.#functions = new Map(names.map((name) => [name, this.#make(name, code)]));
+    this.#functions = new Map(names.map((name) => [name, this.#make(name, code, props.logGroup)]));
   }
 
   get(name: FunctionName): lambda.Function {
@@ -62,13 +61,12 @@ export class Functions extends Construct {
     return [...this.#functions.values()];
   }
 
-  #make(name: FunctionName, code: lambda.Code): lambda.Function {
-    const logGroup = deploymentLogs(this, `${pascal(name)}Logs`);
+  #make(name: FunctionName, code: lambda.Code, logGroup: logs.ILogGroup): lambda.Function {
     const role = new iam.Role(this, `${pascal(name)}Role`, {
       assumedBy: new iam.ServicePrincipal('lambda.amazonaws.com'),
       description: descriptions[name].description,
     });
-    logGroup.grantWrite(role);
+    grantLogs(role, logGroup);
     return new lambda.Function(this, pascal(name), {
       ...descriptions[name],
       code,

@@ -1,4 +1,5 @@
 /** Checks the ECR repository, the CodeBuild project and the source asset. */
+import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -6,6 +7,7 @@ import { Stack } from 'aws-cdk-lib';
 import { Match, Template } from 'aws-cdk-lib/assertions';
 import { afterAll, describe, expect, it } from 'vitest';
 import { newApp } from '../testing/synthesis.ts';
+import { deploymentLogs } from './deployment-logs.ts';
 import { ImageBuilder, type ImageBuilderProps, readBuildSpec } from './image-builder.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'skep-source-'));
@@ -27,10 +29,10 @@ const small = {
   'notes.txt': 'not for the image\n',
 };
 
-function build(props: ImageBuilderProps) {
+function build(props: Omit<ImageBuilderProps, 'logGroup'>) {
   const app = newApp();
   const stack = new Stack(app, 'Test');
-  const builder = new ImageBuilder(stack, 'Image', props);
+  const builder = new ImageBuilder(stack, 'Image', { ...props, logGroup: deploymentLogs(stack, 'Bees') });
   const template = Template.fromStack(stack);
   return { builder, template, assembly: app.synth().directory };
 }
@@ -104,4 +106,15 @@ it('sets every variable that the buildspec uses', () => {
   );
   const used = new Set(JSON.stringify(readBuildSpec()).match(/SKEP_[A-Z_]+/g));
   expect([...used].sort()).toEqual(given.sort());
+});
+
+it('pulls the base image again if the registry limits the rate', () => {
+  const { pre_build } = readBuildSpec().phases as Record<string, { commands: string[] }>;
+  const fakes = `sleep() { :; }; pulls=0
+    docker() { [ "$1" = pull ] || return 1; pulls=$((pulls + 1)); echo "pull $3"; [ $pulls = 3 ]; }`;
+  const { status, stdout } = spawnSync('sh', ['-ec', `${fakes}\n${pre_build!.commands.at(-1)}`], {
+    encoding: 'utf8',
+    env: { ...process.env, SKEP_BASE_IMAGE: 'node' },
+  });
+  expect([status, stdout]).toEqual([0, 'pull node\n'.repeat(3)]);
 });

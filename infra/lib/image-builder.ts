@@ -14,9 +14,11 @@ import { Construct } from 'constructs';
 import { parse } from 'yaml';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { type Architecture, DEFAULT_ARCHITECTURE } from './container-host.ts';
-import { deploymentLogs } from './deployment-logs.ts';
+import { grantLogs } from './deployment-logs.ts';
 
 export interface ImageBuilderProps {
+  /** Receives the build logs. */
+  readonly logGroup: logs.ILogGroup;
   /**
    * Directory with a `Dockerfile` and a `.dockerignore`, which also selects the files to upload.
    * @default - the source that comes with this package
@@ -50,12 +52,10 @@ const DEFAULT_KEPT_IMAGES = 20;
 export class ImageBuilder extends Construct {
   readonly repository: ecr.Repository;
   readonly project: codebuild.Project;
-  /** Holds the build logs. */
-  readonly logGroup: logs.LogGroup;
   /** Hash of the source, used as the image tag. */
   readonly sourceHash: string;
 
-  constructor(scope: Construct, id: string, props: ImageBuilderProps = {}) {
+  constructor(scope: Construct, id: string, props: ImageBuilderProps) {
     super(scope, id);
     const { source = defaultSource, architecture = DEFAULT_ARCHITECTURE } = props;
 
@@ -81,9 +81,9 @@ export class ImageBuilder extends Construct {
     const asset = new Asset(this, 'Source', { path: source, ...sourceFilter(source) });
     this.sourceHash = asset.assetHash;
 
-    this.logGroup = deploymentLogs(this, 'Logs');
     const isArm = architecture === 'arm64';
     const role = this.#buildRole(asset);
+    grantLogs(role, props.logGroup, 'build/*');
     this.project = new codebuild.Project(this, 'Project', {
       role: role.withoutPolicyUpdates(),
       description: 'Builds the image of a Skep cluster',
@@ -104,7 +104,7 @@ export class ImageBuilder extends Construct {
         SKEP_CLIENTS: { value: '1' },
         SKEP_VERSION: { value: packageVersion() },
       },
-      logging: { cloudWatch: { logGroup: this.logGroup } },
+      logging: { cloudWatch: { logGroup: props.logGroup, prefix: 'build' } },
     });
     Validations.of(this.project).acknowledge(
       { id: 'AwsSolutions-CB3', reason: 'The Docker daemon needs privileged mode to build the image.' },
@@ -115,7 +115,7 @@ export class ImageBuilder extends Construct {
     );
   }
 
-  /** Creates a role that may read the source, write build logs, and pull from and push to the repository. */
+  /** Creates a role that may read the source, and pull from and push to the repository. */
   #buildRole(source: Asset): iam.Role {
     const role = new iam.Role(this, 'Role', {
       assumedBy: new iam.ServicePrincipal('codebuild.amazonaws.com'),
@@ -128,7 +128,6 @@ export class ImageBuilder extends Construct {
         resources: [source.bucket.arnForObjects(source.s3ObjectKey)],
       }),
     );
-    this.logGroup.grantWrite(role);
     this.repository.grantPullPush(role);
     acknowledgeWildcard(role, '*', 'ecr:GetAuthorizationToken does not support resource-level permissions.');
     return role;

@@ -1,13 +1,14 @@
 /** Skep's CDK constructs. `Cluster` is a complete deployment; its parts can also be used separately. */
 export { Cluster, type ClusterProps } from './cluster.ts';
 export { ClusterSpec } from './cluster-spec.ts';
-export type { Architecture, ContainerHostProps } from './container-host.ts';
+export type { Architecture, ContainerHostProps, VolumeProps } from './container-host.ts';
 export type { DomainProps } from './control-load-balancer.ts';
 export { ControlPlane, type ControlPlaneProps } from './control-plane.ts';
 export { ControlState } from './control-state.ts';
 export { type FunctionName, Functions, type FunctionsProps } from './functions.ts';
 export { ImageBuilder, type ImageBuilderProps } from './image-builder.ts';
 export { MachineEvents } from './machine-events.ts';
+export { type AlertProps, Monitoring, type MonitoringProps } from './monitoring.ts';
 export {
   type INetwork,
   Network,

@@ -1,7 +1,28 @@
-/** Permission to invoke functions. Unlike the CDK's grant, it has no wildcard for versions and aliases. */
+/** Invocations of the deployment's functions, by roles and by CloudFormation. */
+import { CustomResource, Duration } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import type { Construct } from 'constructs';
 
+/** A resource that the `lifecycle` function handles. The contract's `LifecycleProperties` lists the kinds. */
+export function lifecycleResource(
+  scope: Construct,
+  id: string,
+  resourceType: string,
+  lifecycle: lambda.IFunction,
+  properties: Record<string, string | undefined>,
+): CustomResource {
+  // CloudFormation waits a little longer than a function can run.
+  const serviceTimeout = Duration.minutes(16);
+  return new CustomResource(scope, id, {
+    resourceType,
+    serviceToken: lifecycle.functionArn,
+    serviceTimeout,
+    properties,
+  });
+}
+
+/** Unlike the CDK's grant, this one has no wildcard for versions and aliases. */
 export function grantInvoke(grantee: iam.IGrantable, called: readonly lambda.IFunction[]): void {
   grantee.grantPrincipal.addToPrincipalPolicy(invokeStatement(called));
 }

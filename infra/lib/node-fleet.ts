@@ -4,21 +4,21 @@
  */
 import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
-import type * as ecr from 'aws-cdk-lib/aws-ecr';
+import * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { type ContainerHostProps, containerHost, rootVolume } from './container-host.ts';
+import { type ContainerHostProps, containerHost, rootVolume, type VolumeProps } from './container-host.ts';
 import { instanceRole } from './instance-role.ts';
 import { grantLaunch, grantTerminate } from './machine-grants.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
 
 export type NodeRole = 'bootstrap' | 'index' | 'peer';
 
-export interface NodeFleetProps extends ContainerHostProps {
+export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
   readonly network: INetwork;
-  /** Holds the image that instances may pull. */
-  readonly repository: ecr.IRepository;
+  /** Holds the image that instances may pull. A public image needs none. */
+  readonly repository?: ecr.IRepository | undefined;
   /**
    * Value of the `skep:cluster` tag, which every launched instance must have.
    * @default - the stack name
@@ -29,11 +29,6 @@ export interface NodeFleetProps extends ContainerHostProps {
    * @default - none
    */
   readonly spotRoles?: readonly NodeRole[];
-  /**
-   * Size of each root volume, in GiB.
-   * @default 30
-   */
-  readonly volumeGiB?: number;
 }
 
 /** Port for BitTorrent (TCP) and the DHT (UDP). */
@@ -59,7 +54,7 @@ export class NodeFleet extends Construct {
 
   constructor(scope: Construct, id: string, props: NodeFleetProps) {
     super(scope, id);
-    const { network, repository, spotRoles = [], volumeGiB = 30 } = props;
+    const { network, repository, spotRoles = [] } = props;
     const host = containerHost(props);
     this.network = network;
     this.#deploymentName = props.deploymentName ?? Stack.of(this).stackName;
@@ -78,7 +73,8 @@ export class NodeFleet extends Construct {
     }
 
     this.role = instanceRole(this, 'Role', 'Lets a node pull the image and accept Session Manager sessions');
-    repository.grantPull(this.role);
+    repository?.grantPull(this.role);
+    ecr.AuthorizationToken.grantRead(this.role);
     const groupImages = `arn:${Aws.PARTITION}:ecr:${Aws.REGION}:${Aws.ACCOUNT_ID}:repository/skep-groups/*`;
     this.role.addToPolicy(
       new iam.PolicyStatement({
@@ -98,7 +94,7 @@ export class NodeFleet extends Construct {
       new ec2.LaunchTemplate(this, `${role[0]!.toUpperCase()}${role.slice(1)}Template`, {
         ...host,
         instanceProfile,
-        blockDevices: [rootVolume(volumeGiB)],
+        blockDevices: [rootVolume(props)],
         requireImdsv2: true,
         httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
         // A limit of one hop blocks the instance metadata service for containers on a bridge network. The

@@ -200,11 +200,11 @@ describe('a machine', () => {
 
   it('has no access to EC2, storage, functions or parameters', () => {
     expect(new Set(principal.actions.map((action) => action.split(':')[0]))).toEqual(
-      new Set(['ecr', 'ssm', 'ssmmessages']),
+      new Set(['ecr', 'logs', 'ssm', 'ssmmessages']),
     );
     expect(
       principal.actions.filter((action) => /Put|Upload|Delete|Get(Document|Parameter)|\*/.test(action)),
-    ).toEqual([]);
+    ).toEqual(['logs:PutLogEvents']);
   });
 
   it('may not pull from other repositories', async () => {
@@ -346,14 +346,14 @@ describe('function roles', () => {
     expect(await allowed(permissions.of(role), [may, mayNot])).toEqual([true, false]);
   });
 
-  it('only reap may empty the Auto Scaling group and delete the load balancer', async () => {
+  it('only reap and lifecycle may resize the Auto Scaling group, and only reap may delete the load balancer', async () => {
     const group = `arn:aws:autoscaling:${REGION}:${ACCOUNT}:autoScalingGroup:0123:autoScalingGroupName/Bees`;
     const empty = (name: string): Request => ({
       action: 'autoscaling:UpdateAutoScalingGroup',
       resource: group,
       context: tags({ 'skep:cluster': name }),
     });
-    expect(await allowedRoles(empty(DEPLOYMENT))).toEqual(['FunctionsReapRole']);
+    expect(await allowedRoles(empty(DEPLOYMENT))).toEqual(['FunctionsReapRole', 'FunctionsLifecycleRole']);
     expect(await allowedRoles(empty('Wasps'))).toEqual([]);
     const balancer = `arn:aws:elasticloadbalancing:${REGION}:${ACCOUNT}:loadbalancer/app/Bees/0123`;
     const remove = (name: string): Request => ({
@@ -365,14 +365,19 @@ describe('function roles', () => {
     expect(await allowedRoles(remove('Wasps'))).toEqual([]);
   });
 
-  it('no other function may write to the log group of deploy', async () => {
-    const logs = (name: string): Request => ({
+  it('instances may write only their own kind of log, and Lambda cannot create a deleted group again', async () => {
+    const group = `arn:aws:logs:${REGION}:${ACCOUNT}:log-group:/skep/${DEPLOYMENT}`;
+    const write = (stream: string) => ({
       action: 'logs:PutLogEvents',
-      resource: permissions
-        .named('AWS::Logs::LogGroup', `Functions${name}Logs`)
-        .replace(/\*$/, 'log-stream:today'),
+      resource: `${group}:log-stream:${stream}`,
     });
-    expect(await allowedRoles(logs('Deploy'), functionRoles)).toEqual(['FunctionsDeployRole']);
+    const instances = [MACHINE_ROLE, CONTROL_ROLE];
+    expect(await allowedRoles(write('nodes/peer-1@1/attempt-1/c'), instances)).toEqual([MACHINE_ROLE]);
+    expect(await allowedRoles(write('control-api'), instances)).toEqual([CONTROL_ROLE]);
+    expect(await allowedRoles(write('2027/01/31/function'))).toEqual(functionRoles);
+    const create = { action: 'logs:CreateLogGroup', resource: group };
+    expect(await allowedRoles({ ...create, context: taggedAtLaunch })).toEqual(['FunctionsLifecycleRole']);
+    expect(await allowedRoles(create)).toEqual([]);
   });
 
   it('no role may extend its own permissions', async () => {

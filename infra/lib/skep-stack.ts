@@ -24,7 +24,7 @@ export class SkepStack extends Stack {
         ? {}
         : { network: Network.fromAttributes(this, 'Network', networkAttributes) }),
     });
-    const { controlPlane, imageBuilder, functions, image } = this.cluster;
+    const { controlPlane, imageBuilder, functions, image, logGroup, monitoring } = this.cluster;
     const bootstrap = props.cluster === false ? undefined : props.cluster?.bootstrap;
     if (bootstrap !== undefined && bootstrap % 2 === 0) {
       Annotations.of(this).addWarningV2(
@@ -44,10 +44,14 @@ export class SkepStack extends Stack {
       AdminTokenSecret: controlPlane.state.adminToken.secretArn,
       Table: controlPlane.state.table.tableName,
       BundlesBucket: controlPlane.state.bundles.bucketName,
-      Repository: imageBuilder.repository.repositoryUri,
       Image: image,
-      SourceHash: imageBuilder.sourceHash,
-      BuildLogs: imageBuilder.logGroup.logGroupName,
+      ...(imageBuilder && {
+        Repository: imageBuilder.repository.repositoryUri,
+        SourceHash: imageBuilder.sourceHash,
+      }),
+      LogGroup: logGroup.logGroupName,
+      Dashboard: monitoring.dashboard.dashboardName,
+      ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
       ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
     };
     for (const [name, value] of Object.entries(outputs)) new CfnOutput(this, name, { value });

@@ -6,9 +6,11 @@
 import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import type * as logs from 'aws-cdk-lib/aws-logs';
 import type { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import type { ControlPlane } from './control-plane.ts';
+import { grantLogs } from './deployment-logs.ts';
 import type { Functions } from './functions.ts';
 import { grantInvoke, invokeStatement } from './invocation.ts';
 import type { NodeFleet } from './node-fleet.ts';
@@ -18,6 +20,7 @@ export interface WiringProps {
   readonly functions: Functions;
   readonly fleet: NodeFleet;
   readonly controlPlane: ControlPlane;
+  readonly logGroup: logs.ILogGroup;
   readonly deploymentName: string;
   /** Image URI with its digest. */
   readonly image: string;
@@ -43,7 +46,10 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
     SKEP_SUBNETS: fleet.subnetsJson,
     SKEP_SECURITY_GROUP: fleet.securityGroup.securityGroupId,
     SKEP_IMAGE: deployment.image,
+    SKEP_LOG_GROUP: deployment.logGroup.logGroupName,
   });
+  grantLogs(fleet.role, deployment.logGroup, 'nodes/*');
+  grantLogs(deploy, deployment.logGroup, 'nodes/*', ['logs:GetLogEvents']);
   fleet.grantLaunch(deploy);
   state.grantRows(deploy, ['order/', 'launch/', 'closed/']);
   // `deploy` polls a new cluster until all its nodes are serving.
@@ -70,6 +76,8 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   addEnvironment(reap, { ...nameEnv, ...expiryEnv });
   fleet.grantTerminate(reap);
   grantCleanup(reap, deployment.deploymentName);
+  // `reap` empties the control API's group on expiry, and the next deployment starts it again.
+  for (const each of [reap, functions.get('lifecycle')]) grantResize(each, deployment.deploymentName);
 }
 
 /**
@@ -85,20 +93,22 @@ export function invokePolicy(
   return new iam.Policy(scope, id, { roles: [caller.role!], statements: [invokeStatement(called)] });
 }
 
-/**
- * Allows emptying the deployment's Auto Scaling groups, deleting its load balancers and reading its stack.
- */
-function grantCleanup(grantee: lambda.IFunction, deploymentName: string): void {
+/** Allows resizing the deployment's Auto Scaling groups. */
+function grantResize(grantee: lambda.IFunction, deploymentName: string): void {
   const groups = `arn:${Aws.PARTITION}:autoscaling:${Aws.REGION}:${Aws.ACCOUNT_ID}:autoScalingGroup:*:autoScalingGroupName/*`;
   acknowledgeWildcard(grantee, groups, 'A tag condition limits this to the deployment’s groups.');
   grantee.addToRolePolicy(
     new iam.PolicyStatement({
-      sid: 'EmptyTaggedGroups',
+      sid: 'ResizeTaggedGroups',
       actions: ['autoscaling:UpdateAutoScalingGroup'],
       resources: [groups],
       conditions: { StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName } },
     }),
   );
+}
+
+/** Allows deleting the deployment's load balancers and reading its stack. */
+function grantCleanup(grantee: lambda.IFunction, deploymentName: string): void {
   const balancers = `arn:${Aws.PARTITION}:elasticloadbalancing:${Aws.REGION}:${Aws.ACCOUNT_ID}:loadbalancer/app/*`;
   acknowledgeWildcard(grantee, balancers, 'A tag condition limits this to the deployment’s load balancers.');
   grantee.addToRolePolicy(

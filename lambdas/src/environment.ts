@@ -40,12 +40,15 @@ export const DeployEnvironment = z.object({
   SKEP_SECURITY_GROUP: text,
   /** `repository@sha256:…` */
   SKEP_IMAGE: text,
+  /** The log group that receives the machines' logs. */
+  SKEP_LOG_GROUP: text,
   AWS_REGION: text,
 });
 export const TeardownEnvironment = z.object({ ...deployment, ...table });
 export const RunTestsEnvironment = z.object({ ...table });
 /** These variables have the same values as in the control API's environment. */
 export const WatchdogEnvironment = z.object({
+  ...deployment,
   ...table,
   ...expiry,
   SKEP_ADMIN_SECRET: text,

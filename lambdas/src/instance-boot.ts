@@ -2,7 +2,16 @@
 import { stringify } from 'yaml';
 
 export const PROGRAMS = '/usr/local/lib/skep';
-export const DOCKER_CONFIG_DIRECTORY = '/etc/skep/docker';
+const DOCKER_CONFIG_DIRECTORY = '/etc/skep/docker';
+/** cloud-init copies the output of the boot script to this file. */
+const BOOT_LOG = '/var/log/cloud-init-output.log';
+
+/** The place in CloudWatch Logs that receives an instance's log, which must outlive the instance. */
+export interface LogStream {
+  readonly region: string;
+  readonly group: string;
+  readonly stream: string;
+}
 
 type BootFile = ReturnType<typeof file>;
 
@@ -16,10 +25,26 @@ export function cloudConfig(title: string, files: readonly BootFile[], program: 
   return `#cloud-config\n# ${title}\n${stringify(document, { lineWidth: 0 })}`;
 }
 
-/** Options of `docker run` that lock a container down and limit its log. */
+/** Options of `docker run` that lock a container down. */
 export const CONTAINER_OPTIONS = `--read-only --cap-drop ALL --security-opt no-new-privileges \\
-  --tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024 \\
-  --log-driver local --log-opt max-size=20m`;
+  --tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024`;
+
+/** Options of `docker run` for the log. In non-blocking mode, the container also runs without CloudWatch. */
+export function logOptions(log: LogStream | undefined): string {
+  if (log === undefined) return '--log-driver local --log-opt max-size=20m';
+  return `--log-driver awslogs --log-opt mode=non-blocking --log-opt awslogs-region=${log.region} \\
+  --log-opt awslogs-group=${log.group} --log-opt awslogs-stream=${log.stream}`;
+}
+
+/** Commands that send the end of the boot log to CloudWatch. cloud-init is written in Python, so Python exists. */
+function sendBootLog({ region, group, stream }: LogStream): string {
+  return `
+    local to=(--region ${region} --log-group-name ${group} --log-stream-name ${stream}) events
+    sleep 1 # cloud-init writes the file through a pipe.
+    events=$(tail -c 16000 ${BOOT_LOG} | python3 -c 'import json, sys, time; print(json.dumps([{"timestamp": int(time.time() * 1000), "message": sys.stdin.buffer.read().decode(errors="replace")}]))')
+    timeout 20 aws logs create-log-stream "\${to[@]}"
+    timeout 20 aws logs put-log-events "\${to[@]}" --log-events "$events" >/dev/null`;
+}
 
 /** Must match the user in the Dockerfile. */
 export const CONTAINER_UID = 10001;
@@ -39,14 +64,15 @@ WantedBy=multi-user.target
 `;
 
 /** Start of a boot script: its functions, and a trap that powers the instance off if the script fails. */
-export function start(subject: string): string {
+export function start(subject: string, log: LogStream | undefined): string {
   return `set -euo pipefail
 export HOME=/root
 
 power_off_on_failure() {
   local status=$?
   if [ "$status" -ne 0 ]; then
-    echo "skep: ${subject} could not be started (status $status), so this instance powers itself off" >&2
+    set +e
+    echo "skep: ${subject} could not be started (status $status), so this instance powers itself off" >&2${log === undefined ? '' : sendBootLog(log)}
     poweroff
   fi
 }
@@ -62,6 +88,18 @@ retry() {
   "$@"
 }
 
+# Pulls an image. For an image in ECR, first logs in with the instance's role.
+pull() {
+  local registry=\${1%%/*} ecr='^[0-9]{12}[.]dkr[.-]ecr(-fips)?[.]([a-z0-9-]+)[.](amazonaws[.]com([.]cn)?|on[.]aws)$'
+  if [[ $registry =~ $ecr ]]; then
+    # Amazon Linux 2023 comes with the AWS CLI. Other AMIs may not.
+    command -v aws >/dev/null || dnf install --assumeyes --quiet awscli-2 || return
+    aws ecr get-login-password --region "\${BASH_REMATCH[2]}" |
+      docker --config ${DOCKER_CONFIG_DIRECTORY} login --username AWS --password-stdin "$registry" || return
+  fi
+  docker --config ${DOCKER_CONFIG_DIRECTORY} pull --quiet "$1"
+}
+
 has_systemd() { [ -d /run/systemd/system ]; }
 `;
 }
@@ -71,9 +109,6 @@ export const START_DOCKER = `if has_systemd; then
   if systemctl cat ecs.service >/dev/null 2>&1; then systemctl mask --now --no-block ecs.service; fi
   systemctl start docker.service
 fi`;
-
-export const INSTALL_ECR_HELPER =
-  'command -v docker-credential-ecr-login >/dev/null || retry dnf install --assumeyes --quiet amazon-ecr-credential-helper';
 
 /** End of a boot script: starts the units, or runs `command` where there is no systemd, as in an emulator. */
 export function startUnits(units: string, command: string, log: string): string {

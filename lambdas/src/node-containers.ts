@@ -41,7 +41,7 @@ export function startCompanions(image: string, config: Config): string {
   const run = (name: string) =>
     `docker run --pull never --detach --no-healthcheck --name skep-${name} --network host`;
   // If the device merged the packets that it receives, one drop would lose dozens of segments.
-  const helper = `${run('network')} ${boot.CONTAINER_OPTIONS} \\
+  const helper = `${run('network')} ${boot.CONTAINER_OPTIONS} ${boot.logOptions(undefined)} \\
   --user 0 --workdir / --cap-add NET_ADMIN '${image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' \\
   "$device" ${networkHelperCommand.slice(0, 3).join(' ')} "$(cat ${HELPER_FILE})"
 `;

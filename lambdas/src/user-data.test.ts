@@ -54,7 +54,7 @@ describe('user data of a node', () => {
     expect(userData.split(joinSecret)).toHaveLength(2);
     const holders = [...filesOf(userData).values()].filter((file) => file.content.includes(joinSecret));
     expect(holders).toMatchObject([{ path: '/var/lib/skep/machine/agent.json', permissions: '0600' }]);
-    expect(userData).not.toMatch(/set -[a-z]*x|xtrace|--password/);
+    expect(userData).not.toMatch(/set -[a-z]*x|xtrace|--password /);
   });
 
   it('runs the image by its digest, locked down', () => {
@@ -101,20 +101,46 @@ describe('user data of a node', () => {
     };
     const apiCertificate = randomBytes(600).toString('base64');
     const large = { ...config, strategy, apiCertificate, shapesInKernel: true as const };
-    const file = filesOf(renderNodeUserData({ image: FROM_ECR, config: large })).get(
-      '/var/lib/skep/machine/agent.json',
-    );
+    const file = filesOf(
+      renderNodeUserData({
+        image: FROM_ECR,
+        config: large,
+        logs: { region: 'ap-southeast-2', group: `/skep/${'a'.repeat(39)}` },
+      }),
+    ).get('/var/lib/skep/machine/agent.json');
     expect(JSON.parse(String(gunzipSync(Buffer.from(file!.content, 'base64'))))).toMatchObject(large);
   });
 
-  it('uses the ECR credential helper only for ECR images', () => {
-    const credentials = (image: string) =>
-      filesOf(renderNodeUserData({ image, config })).get('/etc/skep/docker/config.json')!.content;
-    expect(JSON.parse(credentials(FROM_ECR))).toEqual({
-      credHelpers: { '123456789012.dkr.ecr.eu-west-1.amazonaws.com': 'ecr-login' },
-    });
-    expect(JSON.parse(credentials(FROM_ELSEWHERE))).toEqual({ credHelpers: {} });
-    expect(renderNodeUserData({ image: FROM_ELSEWHERE, config })).not.toContain('ecr-credential-helper');
+  /** Runs the boot script with fake programs, and returns their calls. */
+  function bootWith(image: string, pullStatus: number): string {
+    const logs = { region: 'eu-north-1', group: '/skep/Bees' };
+    const { content } = filesOf(renderNodeUserData({ image, config, logs })).get(
+      '/usr/local/lib/skep/set-up-machine',
+    )!;
+    const programs = 'chown chmod install systemctl iptables setsid sleep dnf aws poweroff'.split(' ');
+    const fakes = [
+      ...programs.map((name) => `${name}() { echo ${name} "$@" >&2; }`),
+      `docker() { echo docker "$@" >&2; [ "$3" != pull ] || return ${pullStatus}; }`,
+      `timeout() { "\${@:2}"; }; tail() { echo 'pull "denied"'; }`,
+    ];
+    return spawnSync('bash', ['-c', [...fakes, content].join('\n')], { encoding: 'utf8' }).stderr;
+  }
+
+  it('logs in only for an image in ECR, and installs nothing', () => {
+    const calls = bootWith(FROM_ECR, 0);
+    expect(calls).toContain('aws ecr get-login-password --region eu-west-1\n');
+    expect(calls).toMatch(/login --username AWS --password-stdin 123456789012\S+\n.*pull --quiet/s);
+    expect(calls).not.toMatch(/dnf|poweroff|aws logs/);
+    expect(bootWith(FROM_ELSEWHERE, 0)).not.toContain('login');
+  });
+
+  it('sends the log of a failed boot to CloudWatch before it powers off', () => {
+    const [, stream, events] =
+      /put-log-events .* --log-stream-name (\S+) --log-events (.*)\npoweroff\n$/.exec(
+        bootWith(FROM_ECR, 1),
+      ) ?? [];
+    expect(stream).toBe(`nodes/bootstrap-2@3/attempt-1/${config.clusterUid}`);
+    expect(JSON.parse(events!)).toEqual([{ timestamp: expect.any(Number), message: 'pull "denied"\n' }]);
   });
 
   it('is deterministic', () => {

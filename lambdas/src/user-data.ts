@@ -11,6 +11,7 @@
  */
 import type { MachineOrder } from '@skep/contract';
 import * as boot from './instance-boot.ts';
+import { machineLogStream } from './machine-log.ts';
 import {
   companionFiles,
   companionOptions,
@@ -24,13 +25,14 @@ export interface NodeUserDataOptions {
   readonly image: string;
   /** The agent's configuration, without the data directory. */
   readonly config: MachineOrder['config'];
+  /** The log group in CloudWatch. Without it, the log goes only to the console. */
+  readonly logs?: Omit<boot.LogStream, 'stream'>;
 }
 
 const MACHINE_DIRECTORY = '/var/lib/skep/machine';
 const METADATA_ADDRESS = '169.254.169.254';
 
-const imagePattern = /^(?<registry>[a-z0-9.:-]+)\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
-const ecrRegistry = /^\d{12}\.dkr[.-]ecr(-fips)?\.[a-z0-9-]+\.(amazonaws\.com(\.cn)?|on\.aws)$/;
+const imagePattern = /^[a-z0-9.:-]+\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
 /** EC2's limit on user data, before base64 encoding. */
 const MAX_BYTES = 16_384;
 
@@ -38,17 +40,13 @@ const MAX_BYTES = 16_384;
  * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
  * the document exceeds EC2's size limit.
  */
-export function renderNodeUserData({ image, config }: NodeUserDataOptions): string {
-  const registry = imagePattern.exec(image)?.groups?.registry;
-  if (registry === undefined) {
+export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions): string {
+  if (!imagePattern.test(image)) {
     throw new Error(`the image ${image} must be named as registry/repository@sha256:digest`);
   }
   if (/[^\w./:@-]/.test(config.image ?? '')) throw new Error(`${config.image} is not the name of an image`);
   const machine = `${config.slot}@${config.generation} of cluster ${config.cluster}`;
-  const ecrRegistries = [registry, config.image?.split('/')[0] ?? ''].filter((name) =>
-    ecrRegistry.test(name),
-  );
-  const credHelpers = Object.fromEntries(ecrRegistries.map((name) => [name, 'ecr-login']));
+  const log = logs && { ...logs, stream: machineLogStream(config) };
   const userData = boot.cloudConfig(
     `${machine}, attempt ${config.attempt}`,
     [
@@ -57,20 +55,11 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
         '0600',
         `${JSON.stringify({ ...config, dataDirectory: '/data' })}\n`,
       ),
-      boot.file(
-        `${boot.DOCKER_CONFIG_DIRECTORY}/config.json`,
-        '0600',
-        `${JSON.stringify({ credHelpers })}\n`,
-      ),
-      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config)),
+      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
       boot.file('/etc/systemd/system/skep-agent.service', '0644', agentUnit(machine)),
     ],
-    boot.file(
-      `${boot.PROGRAMS}/set-up-machine`,
-      '0700',
-      setupScript(machine, image, config, ecrRegistries.length > 0),
-    ),
+    boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, image, config, log)),
   );
   const bytes = new TextEncoder().encode(userData).length;
   if (bytes > MAX_BYTES) {
@@ -80,12 +69,13 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
 }
 
 /** Script that runs the container in the foreground and exits with its status. */
-function runAgent(image: string, config: MachineOrder['config']): string {
+function runAgent(image: string, config: MachineOrder['config'], log: boot.LogStream | undefined): string {
   return `#!/bin/bash
 set -e
 device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
 ${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
   ${boot.CONTAINER_OPTIONS} \\
+  ${boot.logOptions(log)} \\
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
   ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)} \\
   --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" \\
@@ -115,19 +105,19 @@ function setupScript(
   machine: string,
   image: string,
   config: MachineOrder['config'],
-  fromEcr: boolean,
+  log: boot.LogStream | undefined,
 ): string {
   const runsUserCode = config.strategy || config.programGroup || config.hasClients;
   return `#!/bin/bash
 # Sets up ${machine}. Any failure powers the instance off.
-${boot.start('the agent')}
+${boot.start('the agent', log)}
 chown -R ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} ${MACHINE_DIRECTORY}
 chmod 0700 ${MACHINE_DIRECTORY}
 ${boot.MAKE_DATA_DIRECTORY}
 
 ${boot.START_DOCKER}
-${fromEcr ? `${boot.INSTALL_ECR_HELPER}\n` : ''}retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet '${image}'
-${config.image ? `retry docker --config ${boot.DOCKER_CONFIG_DIRECTORY} pull --quiet '${config.image}'\n` : ''}
+retry pull '${image}'
+${config.image ? `retry pull '${config.image}'\n` : ''}
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT; then
   echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}

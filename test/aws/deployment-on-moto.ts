@@ -77,6 +77,7 @@ export async function startMotoAccount(): Promise<MotoAccount> {
     environment: {
       SKEP_SUBNETS: JSON.stringify(subnets),
       SKEP_SECURITY_GROUP: GroupId!,
+      SKEP_LOG_GROUP: '/skep/moto',
       SKEP_IMAGE: `123456789012.dkr.ecr.eu-central-1.amazonaws.com/skep@sha256:${'0'.repeat(64)}`,
       SKEP_LAUNCH_TEMPLATES: JSON.stringify({ '*': { id: LaunchTemplate!.LaunchTemplateId!, version: '1' } }),
     },

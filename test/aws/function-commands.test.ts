@@ -109,7 +109,7 @@ describe('skep aws build, skep test --stack (MiniStack, from test/aws/install-em
     const threw = await run('aws', 'build', '--stack', 'Throws');
     expect(threw).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/failed: table is gone.*aws logs tail/),
+      stderr: expect.stringMatching(/failed: table is gone.*aws logs tail \/skep\/Throws`/),
     });
 
     await deployed('Old', 'BuildFunction', builder({ status: 'SUCCEEDED' }));

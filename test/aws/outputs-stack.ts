@@ -31,7 +31,7 @@ export async function createOutputsStack(
   outputs: Partial<Record<keyof StackOutputs, Value>>,
 ): Promise<string> {
   const cloudFormation = new CloudFormationClient(clientOf(emulator));
-  const none: Record<keyof Omit<StackOutputs, 'Url'>, Value> = {
+  const none: Record<keyof Omit<StackOutputs, 'Url' | 'LoadBalancerDnsName'>, Value> = {
     DeployFunction: 'none',
     TeardownFunction: 'none',
     BuildFunction: 'none',

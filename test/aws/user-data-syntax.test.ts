@@ -27,6 +27,7 @@ const config = {
   downloadBytesPerSecond: 0,
 };
 const environment = { SKEP_RUNNER: 'aws', SKEP_SUBNETS: '[{"subnetId":"subnet-1"}]' };
+const logs = { region: 'eu-west-1', group: '/skep/Trial' };
 const DIGEST = `sha256:${'a'.repeat(64)}`;
 const FROM_ECR = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/trial@${DIGEST}`;
 const FROM_ELSEWHERE = `127.0.0.1:5000/trial@${DIGEST}`;
@@ -47,7 +48,7 @@ function check(text: string, program: string, ...args: string[]) {
 const checkSchema = (text: string) => check(text, 'cloud-init', 'schema', '--config-file');
 
 describe.each([
-  ['a node with an image from ECR', renderNodeUserData({ image: FROM_ECR, config }), 3],
+  ['a node with an image from ECR', renderNodeUserData({ image: FROM_ECR, config, logs }), 3],
   ['a node with another image', renderNodeUserData({ image: FROM_ELSEWHERE, config }), 3],
   [
     'a node with companions',
@@ -57,7 +58,11 @@ describe.each([
     }),
     3,
   ],
-  ['the control API', renderControlApiUserData({ image: FROM_ECR, environment }), 3],
+  [
+    'the control API',
+    renderControlApiUserData({ image: FROM_ECR, environment, log: { ...logs, stream: 'control-api' } }),
+    3,
+  ],
 ])('the user data of %s', (_, userData, scriptCount) => {
   it('matches the cloud-init schema', () => {
     expect(checkSchema(userData)).toMatchObject({ status: 0 });

@@ -24,6 +24,7 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { ImageBuilder } from '@skep/infra';
 import { App, Stack } from 'aws-cdk-lib';
+import { LogGroup } from 'aws-cdk-lib/aws-logs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const root = join(import.meta.dirname, '../..');
@@ -198,7 +199,8 @@ describe('the installed packages', { timeout: 180_000 }, () => {
 
   it('synthesise a CDK app with the repository’s image source and loadable Lambda bundles', async () => {
     const stack = new Stack(new App({ outdir: join(scratch, 'reference') }));
-    expect(await run('node', ['app.ts'])).toBe(new ImageBuilder(stack, 'Image').sourceHash);
+    const { sourceHash } = new ImageBuilder(stack, 'Image', { logGroup: new LogGroup(stack, 'Logs') });
+    expect(await run('node', ['app.ts'])).toBe(sourceHash);
 
     // The assembly is outside the project, so the bundles cannot load anything from node_modules.
     const bundle = dirname(globSync(join(scratch, 'assembly/asset.*/reap.mjs'))[0]!);

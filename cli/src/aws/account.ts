@@ -5,7 +5,7 @@ import type * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, notFoundError } from '../failure.ts';
 import { callAws } from './aws-failure.ts';
-import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
+import { logGroupOf, type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
 export interface AccountOptions {
   /** Defaults to the region of the environment or the profile. */
@@ -28,6 +28,8 @@ export interface Stack {
 }
 
 export interface InvokeOptions<T> {
+  /** The stack that the function belongs to. */
+  readonly stack: string;
   readonly answer: z.ZodType<T>;
   readonly timeoutMs: number;
 }
@@ -89,7 +91,7 @@ export class AwsAccount {
   async invoke<T>(
     functionName: string,
     request: unknown,
-    { answer, timeoutMs }: InvokeOptions<T>,
+    { stack, answer, timeoutMs }: InvokeOptions<T>,
   ): Promise<T> {
     const { LambdaClient, InvokeCommand } = await import('@aws-sdk/client-lambda');
     const lambda = new LambdaClient({ ...this.settings, requestHandler: { requestTimeout: timeoutMs } });
@@ -108,7 +110,7 @@ export class AwsAccount {
       throw new CliError(
         'function-failed',
         exitCodes.failed,
-        `The function ${functionName} failed: ${reason}. Read its log with \`aws logs tail /aws/lambda/${functionName}\`.`,
+        `The function ${functionName} failed: ${reason}. Read its log with \`aws logs tail ${logGroupOf(stack)}\`.`,
       );
     }
     const checked = answer.safeParse(value);

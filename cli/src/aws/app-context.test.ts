@@ -28,6 +28,12 @@ describe('--context', () => {
       loadBalancer: true,
       hasCluster: false,
     });
+    expect(costSettings({ volumeGiB: '200', volumeThroughput: '500', image: 'x' })).toMatchObject({
+      volumeGiB: 200,
+      volumeThroughput: 500,
+      isPrebuilt: true,
+    });
+    expect(() => costSettings({ volumeGiB: '8' })).toThrow('from 30 to 16384');
     expect(() => costSettings({ architecture: 'riscv' })).toThrow(/arm64 or x86_64/);
   });
 });

@@ -1,7 +1,7 @@
 /** Context values for the CDK app, from `--context KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
 import { InvalidArgumentError } from 'commander';
 import { usageError } from '../failure.ts';
-import type { Architecture } from './cost/deployment-size.ts';
+import type { SizeOptions } from './cost/deployment-size.ts';
 
 export type AppContext = Readonly<Record<string, string>>;
 
@@ -29,15 +29,25 @@ export function parseContext(text: string, previous: AppContext = {}): AppContex
   return { ...previous, [key]: value };
 }
 
-/** Returns the settings that affect the cost. Throws `CliError` for an unknown architecture. */
-export function costSettings(context: AppContext): {
-  readonly architecture: Architecture;
-  readonly loadBalancer: boolean;
-  readonly hasCluster: boolean;
-} {
+/** Returns the settings that affect the cost. Throws `CliError` for an invalid value. */
+export function costSettings(
+  context: AppContext,
+): Omit<SizeOptions, 'region'> & { readonly hasCluster: boolean } {
   const { architecture = 'arm64', domain, cluster = 'true' } = context;
   if (architecture !== 'arm64' && architecture !== 'x86_64') {
     throw usageError('The architecture must be arm64 or x86_64.');
   }
-  return { architecture, loadBalancer: domain !== undefined, hasCluster: cluster !== 'false' };
+  const whole = (key: string, min: number, max: number) => {
+    const value = context[key] === undefined ? undefined : Number(context[key]);
+    if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return value;
+    throw usageError(`${key} must be a whole number from ${min} to ${max}.`);
+  };
+  return {
+    architecture,
+    loadBalancer: domain !== undefined,
+    hasCluster: cluster !== 'false',
+    ...(context.image !== undefined && { isPrebuilt: true }),
+    volumeGiB: whole('volumeGiB', 30, 16_384),
+    volumeThroughput: whole('volumeThroughput', 125, 1_000),
+  };
 }

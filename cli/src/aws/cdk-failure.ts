@@ -1,6 +1,7 @@
 /** Converts the output of a failed CDK CLI run to an error with advice. */
 import { type ExitCode, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { logGroupOf } from './stack-outputs.ts';
 
 export interface CdkFailure {
   readonly stderr: string;
@@ -53,7 +54,7 @@ export function cdkError(failure: CdkFailure): CliError {
 
 function nextSteps({ failures, stack, region, logFile }: CdkFailure): string {
   if (failures.length === 0) return `The CDK's output is in ${logFile}.`;
-  return `CloudFormation rolls back its changes. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
+  return `CloudFormation rolls back its changes, but keeps the logs: \`aws logs tail ${logGroupOf(stack)} --since 1h --region ${region}\`. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
 /** Returns the last line that is not part of a stack trace. */

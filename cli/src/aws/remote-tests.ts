@@ -22,6 +22,7 @@ export async function runRemoteTests(
     waitMs: Math.min(timeoutMs, MAX_WAIT_MS),
   };
   const answer = await account.invoke(RunTestsFunction, request, {
+    stack,
     answer: RunTestsAnswer,
     timeoutMs: request.waitMs + (script?.limitMs ?? 0) + MARGIN_MS,
   });

@@ -15,12 +15,13 @@ export const StackOutputs = z.object({
   AdminTokenSecret: text,
   /** Name of the Auto Scaling group that runs the control API's single instance. */
   ControlGroup: text,
-  /** Hash of the source code that the image is built from. */
-  SourceHash: text,
+  /** Hash of the source code that the image is built from. A deployment with a prebuilt image has none. */
+  SourceHash: text.optional(),
   /** Name of the bucket for bundles and content. */
   BundlesBucket: text,
   /** URL of the load balancer, if there is one. */
   Url: text.optional(),
+  LoadBalancerDnsName: text.optional(),
 });
 export type StackOutputs = z.infer<typeof StackOutputs>;
 
@@ -34,4 +35,9 @@ export function stackOutputs(stack: string, values: unknown): StackOutputs {
     exitCodes.notFound,
     `The stack ${stack} lacks the outputs ${missing}, so this version of Skep cannot use it. Check --stack, or deploy it again.`,
   );
+}
+
+/** The deployment's log group. It is not read from the outputs, because a failed deployment has none. */
+export function logGroupOf(stack: string): string {
+  return `/skep/${stack}`;
 }

@@ -100,7 +100,7 @@ export const DeployRequest = z.discriminatedUnion('action', [
       .max(200)
       .optional(),
   }),
-  /** Returns the end of an instance's console output. */
+  /** Returns the end of a machine's log in CloudWatch. If it has none, returns its console output. */
   z.strictObject({
     action: z.literal('console'),
     machine: MachineToken,
@@ -238,7 +238,16 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
     Teardown: z.string(),
+    /** The control API's Auto Scaling group. An update starts it again if `reap` has emptied it. */
+    ControlGroup: z.string().optional(),
   }),
+  /** The deployment's log group. A rollback keeps it, because it shows why the deployment failed. */
+  z.object({ Kind: z.literal('logs'), Name: z.string(), Deployment: z.string() }),
+  /**
+   * Its id is the name of the load balancer. The name changes only if `reap` has deleted the load balancer,
+   * which makes CloudFormation create a new one.
+   */
+  z.object({ Kind: z.literal('balancer-name') }),
   /** Creation waits for the build and returns the attribute `Image` (`repository@sha256:…`). */
   z.object({ Kind: z.literal('image'), SourceHash: BuildRequest.shape.sourceHash, Build: z.string() }),
   /** Deletion removes the control API's DNS record, which would block deletion of the hosted zone. */

@@ -45,7 +45,10 @@ export async function createCluster(
   }
 }
 
-async function slotStatuses(store: Store, uid: string): Promise<z.infer<typeof StandUpAnswer>['slots']> {
+export async function slotStatuses(
+  store: Store,
+  uid: string,
+): Promise<z.infer<typeof StandUpAnswer>['slots']> {
   const [slotRows, machineRows] = await Promise.all([
     store.list(`cluster/${uid}/slots/`),
     store.list(`cluster/${uid}/machines/`),

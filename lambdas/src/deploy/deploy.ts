@@ -1,5 +1,12 @@
 /** Actions of `deploy`, the only function that may launch instances. */
-import { ConsoleAnswer, type DeployRequest, LaunchAnswer, ListAnswer, StandUpAnswer } from '@skep/contract';
+import {
+  ConsoleAnswer,
+  type DeployRequest,
+  LaunchAnswer,
+  ListAnswer,
+  type MachineToken,
+  StandUpAnswer,
+} from '@skep/contract';
 import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
@@ -11,6 +18,7 @@ export interface DeployComponents extends OrderComponents {
   readonly agreements: LaunchAgreements;
   readonly launches: Launches;
   readonly instances: Instances;
+  readonly readLog: (machine: MachineToken) => Promise<string>;
 }
 
 /** Response schema for each action. */
@@ -44,6 +52,8 @@ export async function deploy(
       };
     }
     case 'console': {
+      const log = await components.readLog(request.machine);
+      if (log !== '') return { text: tail(log, request.tailBytes) };
       const [instance] = await instances.find([request.machine]);
       const text = instance === undefined ? '' : await instances.consoleOutput(instance.instanceId);
       return { text: tail(text, request.tailBytes) };

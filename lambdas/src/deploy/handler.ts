@@ -1,4 +1,5 @@
 /** Entry point of the `deploy` function. See deploy.ts. */
+import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { DeployRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -7,7 +8,8 @@ import { Ec2Instances } from '../ec2/ec2-instances.ts';
 import { Ec2Runs } from '../ec2/ec2-runs.ts';
 import { DeployEnvironment, readEnvironment } from '../environment.ts';
 import { type LambdaContext, once, readRequest, waitWithin } from '../lambda.ts';
-import { renderNodeUserData } from '../user-data.ts';
+import { readMachineLog } from '../machine-log.ts';
+import { type NodeUserDataOptions, renderNodeUserData } from '../user-data.ts';
 import { type DeployComponents, deploy, deployResponses } from './deploy.ts';
 import { Launches } from './launch.ts';
 
@@ -19,8 +21,12 @@ const components = once((): DeployComponents => {
   const deployment = { deployment: environment.SKEP_CLUSTER };
   const instances = new Ec2Instances({ ec2: new EC2Client() }, deployment);
   const runs = new Ec2Runs({ ec2: new EC2Client({ maxAttempts: 1 }), clock }, deployment);
+  const logs = { region: environment.AWS_REGION, group: environment.SKEP_LOG_GROUP };
+  const logsClient = new CloudWatchLogsClient();
+  const readLog: DeployComponents['readLog'] = (machine) => readMachineLog(logsClient, logs.group, machine);
+  const renderUserData = (options: NodeUserDataOptions) => renderNodeUserData({ ...options, logs });
   const launches = new Launches(
-    { clock, random, compute, agreements, runs, instances, renderUserData: renderNodeUserData },
+    { clock, random, compute, agreements, runs, instances, renderUserData },
     {
       subnets: environment.SKEP_SUBNETS,
       launchTemplates: environment.SKEP_LAUNCH_TEMPLATES,
@@ -30,7 +36,7 @@ const components = once((): DeployComponents => {
       ...(environment.SKEP_STACK === undefined ? {} : { stack: environment.SKEP_STACK }),
     },
   );
-  return { clock, random, store, agreements, launches, instances };
+  return { clock, random, store, agreements, launches, instances, readLog };
 });
 
 export async function handler(event: unknown, context: LambdaContext) {

@@ -3,6 +3,7 @@ import { createVirtualHost } from '@skep/control-api/testing';
 import type { Http, HttpInit } from '@skep/p2p-core/host';
 import { describe, expect, it } from 'vitest';
 import { type LifecycleEvent, serveLifecycle } from './lifecycle.ts';
+import { type StackClients, type StackParts, stackParts } from './stack-parts.ts';
 
 const properties = {
   ServiceToken: 'arn:aws:lambda:eu-north-1:123456789012:function:lifecycle',
@@ -23,7 +24,7 @@ interface Call {
 async function serve(
   event: Partial<LifecycleEvent>,
   answer: (call: Call, count: number) => unknown,
-  { withinMs = 600_000, refusals = 0 } = {},
+  { withinMs = 600_000, refusals = 0, parts = {} as Partial<StackParts> } = {},
 ) {
   const { host, advance } = createVirtualHost();
   const calls: Call[] = [];
@@ -49,7 +50,7 @@ async function serve(
     },
   };
   const served = serveLifecycle(
-    { clock: host.clock, random: host.random, http, functions, names },
+    { clock: host.clock, random: host.random, http, functions, names, parts: parts as StackParts },
     {
       RequestType: 'Create',
       ResponseURL: 'https://cloudformation-custom-resource-response.s3.amazonaws.com/place?signature=1',
@@ -275,5 +276,69 @@ describe('the response to CloudFormation', () => {
       throw new Error('x'.repeat(5_000));
     });
     expect(String(answer.Reason)).toHaveLength(1_000);
+  });
+});
+
+describe('the parts that CloudFormation cannot manage alone', () => {
+  /** Handles an event with one fake AWS client. Its answers are by command, and a string is an error's name. */
+  async function serveWith(event: Partial<LifecycleEvent>, answers: Record<string, unknown[]> = {}) {
+    const sent: [string, unknown][] = [];
+    const client = {
+      async send({ constructor: command, input }: { input: unknown }) {
+        const name = command.name.replace('Command', '');
+        sent.push([name, input]);
+        const answer = answers[name]?.shift() ?? {};
+        if (typeof answer === 'string') throw Object.assign(new Error(answer), { name: answer });
+        return answer;
+      },
+    };
+    const clients = { autoScaling: client, balancing: client, cloudFormation: client, logs: client };
+    const parts = stackParts(clients as unknown as StackClients);
+    const { answer } = await serve(event, () => serving, { parts });
+    expect(answer.Status).toBe('SUCCESS');
+    return { sent: Object.fromEntries(sent), id: answer.PhysicalResourceId };
+  }
+  const logs = { ResourceProperties: { Kind: 'logs', Name: '/skep/Bees', Deployment: 'Bees' } };
+
+  it('reuses the log group of a failed deployment, once its permissions have arrived', async () => {
+    const { sent } = await serveWith(logs, {
+      CreateLogGroup: ['AccessDeniedException', 'ResourceAlreadyExistsException'],
+    });
+    expect(sent.PutRetentionPolicy).toEqual({ logGroupName: '/skep/Bees', retentionInDays: 14 });
+  });
+
+  it.each([
+    ['ROLLBACK_IN_PROGRESS', undefined],
+    ['DELETE_IN_PROGRESS', { logGroupName: '/skep/Bees' }],
+  ])('in %s, deletes the log group %j', async (StackStatus, deleted) => {
+    const { sent } = await serveWith(
+      { ...logs, RequestType: 'Delete' },
+      { DescribeStacks: [{ Stacks: [{ StackStatus }] }] },
+    );
+    expect(sent.DeleteLogGroup).toEqual(deleted);
+  });
+
+  it('renames the load balancer only if it is gone', async () => {
+    const update = {
+      RequestType: 'Update',
+      PhysicalResourceId: 'skep-1',
+      ResourceProperties: { Kind: 'balancer-name' },
+    } as const;
+    const after = async (answer: unknown) =>
+      (await serveWith(update, { DescribeLoadBalancers: [answer] })).id;
+    expect(await after({ LoadBalancers: [{}] })).toBe('skep-1');
+    expect(await after('LoadBalancerNotFoundException')).toMatch(/^skep-[0-9a-f]{16}$/);
+  });
+
+  it('starts the control API of an expired deployment again', async () => {
+    const { sent } = await serveWith({
+      RequestType: 'Update',
+      ResourceProperties: { ...properties, ControlGroup: 'group' },
+    });
+    expect(sent.UpdateAutoScalingGroup).toEqual({
+      AutoScalingGroupName: 'group',
+      MinSize: 1,
+      DesiredCapacity: 1,
+    });
   });
 });

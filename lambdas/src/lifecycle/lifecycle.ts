@@ -1,6 +1,6 @@
 /**
- * Handles three CloudFormation custom resources: the cluster, the image and the control API's DNS name. A
- * missing response blocks the stack until CloudFormation times out, so we respond even after an error.
+ * Handles the CloudFormation custom resources that `LifecycleProperties` describes. A missing response blocks
+ * the stack until CloudFormation times out, so we respond even after an error.
  */
 import {
   BuildAnswer,
@@ -11,11 +11,13 @@ import {
   withDefaultPeers,
 } from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
+import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Http, Random } from '@skep/p2p-core/host';
 import { backoffMs, sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import { awsRetry } from '../retry.ts';
 import type { PrivateNames } from './private-names.ts';
+import type { StackParts } from './stack-parts.ts';
 
 /** https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/crpg-ref-requests.html */
 export const LifecycleEvent = z.object({
@@ -35,6 +37,7 @@ export interface LifecycleComponents {
   readonly http: Http;
   readonly functions: Pick<AwsFunctions, 'call'>;
   readonly names: Pick<PrivateNames, 'remove'>;
+  readonly parts: StackParts;
 }
 
 /** Resource attributes, available through `Fn::GetAtt`. */
@@ -75,16 +78,17 @@ export async function serveLifecycle(
     StackId,
     RequestId,
     LogicalResourceId,
-    // The id must not change. CloudFormation treats a new id as a replacement and deletes the old resource.
-    PhysicalResourceId: event.PhysicalResourceId ?? `skep-${LogicalResourceId}`,
+    // CloudFormation treats a new id as a replacement and deletes the old resource.
+    PhysicalResourceId: answer.Data?.BalancerName ?? event.PhysicalResourceId ?? `skep-${LogicalResourceId}`,
   });
 }
 
 async function handleEvent(
   components: LifecycleComponents,
-  { RequestType, ResourceProperties }: LifecycleEvent,
+  { RequestType, ResourceProperties, StackId, PhysicalResourceId }: LifecycleEvent,
   deadlineMs: number,
 ): Promise<Attributes> {
+  const { parts, random } = components;
   const read = LifecycleProperties.safeParse(ResourceProperties);
   if (RequestType === 'Delete') {
     // A resource with invalid properties was never created, so there is nothing to delete. An image needs no
@@ -92,13 +96,35 @@ async function handleEvent(
     if (!read.success) return {};
     if (read.data.Kind === 'cluster') return tearDown(components, read.data, deadlineMs);
     if (read.data.Kind === 'name') await components.names.remove(read.data.HostedZone, read.data.Name);
+    if (read.data.Kind === 'logs') await parts.deleteLogGroup(read.data.Name, StackId);
     return {};
   }
   if (!read.success) {
     throw new Error(`invalid resource properties: ${z.prettifyError(read.error)}`);
   }
-  if (read.data.Kind === 'image') return build(components, read.data, deadlineMs);
-  return read.data.Kind === 'cluster' ? createCluster(components, read.data, deadlineMs) : {};
+  const { data } = read;
+  switch (data.Kind) {
+    case 'image':
+      return build(components, data, deadlineMs);
+    case 'cluster':
+      if (data.ExpiresAt !== undefined && Date.parse(data.ExpiresAt) <= components.clock.wallTime())
+        throw new Error(`the time to live ended at ${data.ExpiresAt}: deploy again with a later one`);
+      if (RequestType === 'Update' && data.ControlGroup) await parts.startGroup(data.ControlGroup);
+      return createCluster(components, data, deadlineMs);
+    case 'logs': {
+      const isDenied = (error: Error) => error.name === 'AccessDeniedException';
+      await retrying(components, deadlineMs, isDenied, () =>
+        parts.createLogGroup(data.Name, data.Deployment),
+      );
+      return {};
+    }
+    case 'balancer-name': {
+      const isKept = PhysicalResourceId !== undefined && (await parts.hasBalancer(PhysicalResourceId));
+      return { BalancerName: isKept ? PhysicalResourceId : `skep-${toHex(random.bytes(8))}` };
+    }
+    case 'name':
+      return {};
+  }
 }
 
 async function build(
@@ -119,11 +145,9 @@ async function build(
 /** Creates the cluster, or resizes an existing one. The control API rejects other changes to the spec. */
 async function createCluster(
   components: LifecycleComponents,
-  { Spec, Deploy, ExpiresAt }: LifecycleProperties & { Kind: 'cluster' },
+  { Spec, Deploy }: LifecycleProperties & { Kind: 'cluster' },
   deadlineMs: number,
 ): Promise<Attributes> {
-  if (ExpiresAt !== undefined && Date.parse(ExpiresAt) <= components.clock.wallTime())
-    throw new Error(`the time to live ended at ${ExpiresAt}: deploy again with a later one`);
   if (Spec === undefined) return {};
   const spec = ClusterSpec.parse(withDefaultPeers(JSON.parse(Spec)));
   for (;;) {
@@ -149,24 +173,33 @@ async function tearDown(
   }
 }
 
-/**
- * Calls a function and retries if there is no response. The first calls may be denied, because new IAM
- * permissions take time to propagate.
- */
-async function call<Answer extends z.ZodType>(
-  { clock, random, functions }: LifecycleComponents,
+/** Calls a function and retries if there is no response. */
+function call<Answer extends z.ZodType>(
+  components: LifecycleComponents,
   deadlineMs: number,
   name: string,
   request: unknown,
   answer: Answer,
 ): Promise<z.infer<Answer>> {
+  const isUnanswered = (error: Error) => error instanceof FunctionError && error.code === 'no-answer';
+  return retrying(components, deadlineMs, isUnanswered, () =>
+    components.functions.call(name, request, answer),
+  );
+}
+
+/** The first requests may be denied, because new IAM permissions take time to propagate. */
+async function retrying<T>(
+  { clock, random }: LifecycleComponents,
+  deadlineMs: number,
+  isRetryable: (error: Error) => boolean,
+  request: () => Promise<T>,
+): Promise<T> {
   for (let failures = 1; ; failures++) {
     try {
-      return await functions.call(name, request, answer);
+      return await request();
     } catch (error) {
-      const isRetryable = error instanceof FunctionError && error.code === 'no-answer';
       const waitMs = backoffMs(awsRetry, failures - 1, random);
-      if (!isRetryable || clock.now() + waitMs >= deadlineMs) throw error;
+      if (!isRetryable(error as Error) || clock.now() + waitMs >= deadlineMs) throw error;
       await sleep(clock, waitMs);
     }
   }

@@ -31,5 +31,7 @@ export async function handler(): Promise<z.infer<typeof ReapAnswer>> {
   );
   // The scheduler discards the response, so log it.
   console.log(JSON.stringify(answer));
+  // The alarm counts the function's errors.
+  if (answer.left.length > 0) throw new Error(`could not remove ${answer.left.join('; ')}`);
   return ReapAnswer.parse(answer);
 }

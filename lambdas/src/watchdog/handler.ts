@@ -11,6 +11,7 @@ import type * as z from 'zod';
 import { deploymentTable } from '../deployment-table.ts';
 import { readEnvironment, WatchdogEnvironment } from '../environment.ts';
 import { type LambdaContext, once } from '../lambda.ts';
+import { metricsLine } from './metrics.ts';
 import { type FallbackApi, runWatchdog } from './watchdog.ts';
 
 /** The function runs every minute and must finish before the next run. */
@@ -30,6 +31,10 @@ export async function handler(
   const environment = readEnvironment(WatchdogEnvironment, process.env);
   const { clock } = host();
   const { store } = deploymentTable(host(), environment.SKEP_TABLE);
+  const { SKEP_CLUSTER, SKEP_EXPIRES_AT } = environment;
+  // An expired deployment has no control API, which is no reason for an alarm. Healing must not depend on metrics.
+  if (SKEP_EXPIRES_AT === undefined || Date.parse(SKEP_EXPIRES_AT) > clock.wallTime())
+    await metricsLine(clock, store, SKEP_CLUSTER).then(console.log, console.error);
   const answer = await runWatchdog(
     { clock, store, createFallback: () => createFallbackApi(host(), environment) },
     {

@@ -1,6 +1,7 @@
 import { tableKeys } from '@skep/contract';
 import { ADMIN_TOKEN, createWorld, type World } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
+import { metricsLine } from './metrics.ts';
 import { runWatchdog, type WatchdogOptions } from './watchdog.ts';
 
 const DAY = 86_400_000;
@@ -94,5 +95,35 @@ describe('the watchdog Lambda', () => {
     });
     expect(answer).toMatchObject({ acted: false, redeployments: [] });
     expect(fallbacks).toBe(0);
+  });
+});
+
+describe('the metrics for CloudWatch', () => {
+  const metricsOf = async ({ host, store }: World) =>
+    JSON.parse(await metricsLine(host.clock, store, 'Bees'));
+
+  it('count nodes, and clusters whose lease has expired', async () => {
+    const world = await clusterWithoutControlApi(1_000);
+    const metrics = await metricsOf(world);
+    expect(metrics).toMatchObject({
+      Deployment: 'Bees',
+      ControlApiDown: 0,
+      ClustersWithoutLeader: 1,
+      Nodes: 4,
+      ServingNodes: 4,
+    });
+    expect(metrics._aws.CloudWatchMetrics).toMatchObject([
+      { Namespace: 'Skep', Dimensions: [['Deployment']] },
+    ]);
+    const [{ value }] = (await world.store.list('name/')) as unknown as [{ value: { uid: string } }];
+    const key = `cluster/${value.uid}/lease/one`;
+    const put = { term: 1, untilMs: world.host.clock.wallTime() + 5_000 };
+    await world.store.commit([{ key, expectedVersion: (await world.store.get(key))!.version, put }]);
+    expect(await metricsOf(world)).toMatchObject({ ClustersWithoutLeader: 0 });
+  });
+
+  it('report a lost control API, but not the leases that it cannot renew', async () => {
+    const metrics = await metricsOf(await clusterWithoutControlApi(90_000));
+    expect(metrics).toMatchObject({ ControlApiDown: 1, ClustersWithoutLeader: 0 });
   });
 });

@@ -55,14 +55,17 @@ export async function runWatchdog(
   try {
     while (clock.now() + POLL_MS <= deadlineMs) {
       await sleep(clock, POLL_MS);
-      const now = await silence(clock, store);
-      if (now !== undefined && now < GONE_AFTER_MS) break;
+      if (await isControlApiUp(clock, store)) break;
     }
     const after = await redeployments(api.client);
     return { ...nothing, acted: true, redeployments: after.filter((each) => !before.has(each)) };
   } finally {
     await api.stop();
   }
+}
+
+export async function isControlApiUp(clock: Clock, store: Store): Promise<boolean> {
+  return ((await silence(clock, store)) ?? GONE_AFTER_MS) < GONE_AFTER_MS;
 }
 
 /** Milliseconds since the control API's last heartbeat, or undefined if there is none. */

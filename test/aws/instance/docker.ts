@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /**
  * Fake Docker CLI for emulated instances, which have no Docker engine.
+ * - `login` saves the password, which `pull` needs.
  * - `pull` checks that the digest refers to the image that this instance was built from.
  * - `run` starts the image's program directly, with its user and environment and without capabilities. Mounts
  *   become symbolic links.
@@ -8,7 +9,7 @@
  *
  * Files, memory and processes are not isolated. The image's own tests cover that with a real engine.
  */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -26,6 +27,7 @@ const MANIFEST_TYPE = 'application/vnd.docker.distribution.manifest.v2+json';
 
 const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
+else if (command === 'login') writeFileSync(loginFile(rest.at(-1)!), readFileSync(0, 'utf8').trim());
 else if (command === 'run') await run(rest);
 else if (command === 'rm') remove(rest.at(-1)!);
 else fail(`the fake docker does not support ${command}`);
@@ -37,11 +39,9 @@ function withoutConfig(args: string[]): string[] {
 async function pull(reference: string): Promise<void> {
   const [name, digest] = reference.split('@');
   const [registry, ...repository] = name!.split('/');
-  const login = JSON.parse(
-    spawnSync('docker-credential-ecr-login', ['get'], { input: registry, encoding: 'utf8' }).stdout,
-  );
+  const password = readFileSync(loginFile(registry!), 'utf8');
   const fromRegistry = async (kind: string, of: string) => {
-    const authorization = `Basic ${Buffer.from(`${login.Username}:${login.Secret}`).toString('base64')}`;
+    const authorization = `Basic ${Buffer.from(`AWS:${password}`).toString('base64')}`;
     const url = `${process.env.AWS_ENDPOINT_URL}/v2/${repository.join('/')}/${kind}/${of}`;
     const answer = await fetch(url, { headers: { authorization, accept: MANIFEST_TYPE } });
     if (!answer.ok) return fail(`${reference}: the registry returned ${answer.status} for its ${kind}`);
@@ -135,6 +135,10 @@ function remove(name: string): void {
 
 function imageFile(reference: string): string {
   return join(STATE, `${reference.split('@sha256:')[1]}.json`);
+}
+
+function loginFile(registry: string): string {
+  return `/run/docker-login-${registry}`;
 }
 
 function pidFile(name: string): string {

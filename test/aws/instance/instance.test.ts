@@ -17,6 +17,7 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
   const name = `skep-instance-${randomBytes(4).toString('hex')}`;
   const pushed: string[] = [];
   let ministack: Emulator;
+  const registry = '000000000000.dkr.ecr.eu-central-1.amazonaws.com';
   /** Image references by digest, as in user data. */
   let product: string;
   let other: string;
@@ -33,6 +34,7 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
       ...['--env', `AWS_ENDPOINT_URL=${ministack.url}`, '--env', 'AWS_REGION=eu-central-1'],
       ...['--entrypoint', 'tini', instanceImage, '--', 'sleep', 'infinity'],
     ]);
+    shell(`aws ecr get-login-password --region eu-central-1 | docker login ${registry}`);
   }, START_MS);
 
   afterAll(async () => {
@@ -57,7 +59,6 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
     execFileSync('docker', ['tag', image, reference]);
     execFileSync('docker', ['push', '--quiet', reference], { stdio: 'pipe' });
     const { imageDetails } = await ecr.send(new DescribeImagesCommand({ repositoryName }));
-    const registry = '000000000000.dkr.ecr.eu-central-1.amazonaws.com';
     return `${registry}/${repositoryName}@${imageDetails![0]!.imageDigest}`;
   }
 

@@ -27,6 +27,7 @@ const plain: PriceTable = {
     publicIpv4PerHour: 0.01,
     betweenZonesPerGB: 0.02,
     secretPerMonth: 0.5,
+    monitoringPerMonth: 4,
     hostedZonePerMonth: 1,
     lambdaPerMillionCalls: 1,
     lambdaPerGBSecond: 0.001,
@@ -67,8 +68,10 @@ describe('costOf', () => {
       'control API': 0.1,
       'bootstrap nodes': 1.2,
       'peer nodes': 12,
-      // Ten instances with 20 GiB each, at 0.1 per GiB per 100 hours.
-      volumes: 0.2,
+      // 30 GiB, and nine times 20 GiB, at 0.1 per GiB per 100 hours.
+      'control API disk': 0.03,
+      'node disks': 0.18,
+      CloudWatch: 0.04,
       'public IPv4 addresses': 0.1,
       secrets: 0.01,
       'private hosted zone': 0.01,
@@ -81,6 +84,8 @@ describe('costOf', () => {
 
   it.each([
     ['a load balancer adds an item', { loadBalancer: true }, { 'load balancer': 0.5 }],
+    ['each MiB/s above 125 costs extra', { volumeThroughput: 325 }, { 'node disks': 1.08 }],
+    ['more than 750 MiB/s also needs more IOPS', { volumeThroughput: 850 }, { 'node disks': 3.6675 }],
     ['a longer lease is renewed less often', { leaseMs: 10_000 }, { 'DynamoDB requests': 0.0162 }],
   ])('%s', (_, changes, expected) => {
     expect(perHourOf(changes)).toMatchObject(expected);
@@ -89,15 +94,19 @@ describe('costOf', () => {
   it('omits roles without nodes', () => {
     const nodes = [{ role: 'peer', count: 0, instanceType: 't4g.large' }];
     expect(perHourOf({ nodes })).not.toHaveProperty('peer nodes');
-    expect(perHourOf({ nodes })).toMatchObject({ volumes: 0.02 });
+    expect(perHourOf({ nodes })).not.toHaveProperty('node disks');
+  });
+
+  it('has no build with a prebuilt image', () => {
+    expect(costOf(plain, { ...size, isPrebuilt: true }).once).toEqual([]);
   });
 
   it('computes hourly, daily and total cost, including one-time costs', () => {
     const cost = costOf(plain, size);
-    expect(cost.perHour).toBeCloseTo(13.665072, 9);
-    expect(cost.perDay).toBeCloseTo(13.665072 * 24, 5);
+    expect(cost.perHour).toBeCloseTo(13.715072, 9);
+    expect(cost.perDay).toBeCloseTo(13.715072 * 24, 5);
     expect(cost.once).toEqual([{ what: 'image build', quantity: '5 min', amount: 0.5 }]);
-    expect(cost.untilEnd).toBeCloseTo(136.65072 + 0.5, 6);
+    expect(cost.untilEnd).toBeCloseTo(137.15072 + 0.5, 6);
   });
 
   it.each([
@@ -203,7 +212,7 @@ describe('formatting', () => {
     const lines = costLines(costOf(plain, size), plain);
     expect(lines[0]).toMatch(/PER HOUR +PER DAY +TOTAL \(10 H\)/);
     expect(lines[3]).toMatch(/^peer nodes +6 × c7g.xlarge +\$12.00 +\$288.00 +\$120.00$/);
-    expect(lines.at(-3)).toMatch(/^total +\$13.67 +\$327.96 +\$137.15$/);
+    expect(lines.at(-3)).toMatch(/^total +\$13.72 +\$329.16 +\$137.65$/);
     expect(lines.at(-1)).toBe('made up (2026-01-01)');
   });
 });

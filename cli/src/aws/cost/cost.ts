@@ -11,8 +11,12 @@ export interface DeploymentSize {
   readonly controlInstanceType: string;
   /** One group per role. */
   readonly nodes: readonly NodeGroup[];
-  /** Size of each instance's root volume. */
+  /** Size of each node's disk. */
   readonly volumeGiB: number;
+  /** Throughput of each node's disk, in MiB/s. */
+  readonly volumeThroughput?: number | undefined;
+  /** Whether the deployment uses a prebuilt image. */
+  readonly isPrebuilt?: boolean | undefined;
   readonly zones: number;
   readonly leaseMs: number;
   /** Bytes that each leech downloads, or 0 if unknown. */
@@ -64,6 +68,9 @@ const burstable: Readonly<Record<string, { readonly cpus: number; readonly basel
 /** Price of one CPU hour above the baseline. */
 const creditPrices: Readonly<Record<string, number>> = { t3: 0.05, t3a: 0.05, t4g: 0.04 };
 
+/** The control API's disk, and the default for nodes. The price per GiB includes this throughput and IOPS. */
+export const defaultVolume = { gib: 30, throughput: 125, iops: 3_000 } as const;
+
 const SECRETS = 2;
 /** The control API writes a heartbeat to its table every 10 s, and polls the table every 2 s. */
 const HEARTBEATS_PER_HOUR = 360;
@@ -95,28 +102,28 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   const instance = (what: string, count: number, type: string) =>
     item(what, count, type, instancePricePerHour(table, size.region, type));
 
+  const perGiB = prices.gp3PerGiBMonth / monthHours;
+  const disk = `${size.volumeGiB} GiB gp3${size.volumeThroughput ? `, ${size.volumeThroughput} MiB/s` : ''}`;
   const items: CostItem[] = [
     instance('control API', 1, size.controlInstanceType),
     ...groups.map(({ role, count, instanceType }) => instance(`${role} nodes`, count, instanceType)),
-    item(
-      'volumes',
-      instances,
-      `${size.volumeGiB} GiB gp3`,
-      (size.volumeGiB * prices.gp3PerGiBMonth) / monthHours,
-    ),
+    item('control API disk', 1, `${defaultVolume.gib} GiB gp3`, defaultVolume.gib * perGiB),
+    ...(instances > 1 ? [item('node disks', instances - 1, disk, billedGiB(size) * perGiB)] : []),
     item('public IPv4 addresses', addresses, 'address', everywhere.publicIpv4PerHour),
     item('secrets', SECRETS, 'secret', everywhere.secretPerMonth / monthHours),
     item('private hosted zone', 1, 'zone', everywhere.hostedZonePerMonth / monthHours),
+    item('CloudWatch', 1, 'dashboard and alarms', everywhere.monitoringPerMonth / monthHours),
     ...(size.loadBalancer ? [item('load balancer', 1, 'balancer', prices.loadBalancerPerHour)] : []),
     tableRequests(prices.dynamodbPerMillion, size.leaseMs),
     functionCalls(everywhere),
   ];
+  const build = {
+    what: 'image build',
+    quantity: `${BUILD_MINUTES} min`,
+    amount: BUILD_MINUTES * everywhere.buildPerMinute,
+  };
   const once: OneOffCost[] = [
-    {
-      what: 'image build',
-      quantity: `${BUILD_MINUTES} min`,
-      amount: BUILD_MINUTES * everywhere.buildPerMinute,
-    },
+    ...(size.isPrebuilt ? [] : [build]),
     ...trafficBetweenZones(size, everywhere.betweenZonesPerGB),
   ];
   const credits = [{ count: 1, instanceType: size.controlInstanceType }, ...groups].map(
@@ -132,6 +139,12 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
     untilEnd: rounded(perHour * size.hours + sum(once.map(({ amount }) => amount))),
     creditsPerHour: rounded(sum(credits)),
   };
+}
+
+/** An extra MiB/s costs as much as half a GiB, and 16 extra IOPS as much as one. Each MiB/s needs 4 IOPS. */
+function billedGiB({ volumeGiB, volumeThroughput = defaultVolume.throughput }: DeploymentSize): number {
+  const extraIops = Math.max(0, 4 * volumeThroughput - defaultVolume.iops);
+  return volumeGiB + (volumeThroughput - defaultVolume.throughput) / 2 + extraIops / 16;
 }
 
 function maxCredits(instanceType: string): number {

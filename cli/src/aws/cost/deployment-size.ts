@@ -1,16 +1,15 @@
 /** Derives the inputs of a cost estimate from a cluster spec and flags. */
 import type { ClusterSpec } from '@skep/contract';
-import type { DeploymentSize } from './cost.ts';
+import { type DeploymentSize, defaultVolume } from './cost.ts';
 
 /** These must match the defaults in infra/. */
 export const deploymentDefaults = {
   instanceTypes: { arm64: 't4g.small', x86_64: 't3.small' },
-  volumeGiB: 30,
   zones: 2,
   hours: 8,
 } as const;
 
-export type Architecture = keyof typeof deploymentDefaults.instanceTypes;
+type Architecture = keyof typeof deploymentDefaults.instanceTypes;
 
 export interface SizeOptions {
   readonly region: string;
@@ -20,6 +19,9 @@ export interface SizeOptions {
   readonly controlInstanceType?: string | undefined;
   readonly contentBytes?: number | undefined;
   readonly loadBalancer?: boolean | undefined;
+  readonly volumeGiB?: number | undefined;
+  readonly volumeThroughput?: number | undefined;
+  readonly isPrebuilt?: boolean | undefined;
 }
 
 /** Assumes the spec's first instance type for all nodes, because the other types are only fallbacks. */
@@ -36,7 +38,9 @@ export function deploymentSize(spec: ClusterSpec, options: SizeOptions): Deploym
       { role: 'index', count: spec.index, instanceType },
       { role: 'peer', count: spec.peers, instanceType },
     ],
-    volumeGiB: deploymentDefaults.volumeGiB,
+    volumeGiB: options.volumeGiB ?? defaultVolume.gib,
+    volumeThroughput: options.volumeThroughput,
+    isPrebuilt: options.isPrebuilt,
     zones: placement?.zones?.length ?? deploymentDefaults.zones,
     leaseMs,
     contentBytes: options.contentBytes ?? 0,

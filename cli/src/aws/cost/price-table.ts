@@ -32,6 +32,8 @@ const PriceTable = z.strictObject({
     betweenZonesPerGB: price,
     secretPerMonth: price,
     hostedZonePerMonth: price,
+    /** One dashboard, four custom metrics, and alarms on four metrics. */
+    monitoringPerMonth: price,
     lambdaPerMillionCalls: price,
     lambdaPerGBSecond: price,
     buildPerMinute: price,

@@ -7,7 +7,7 @@ import { resolveDeployment } from '../../aws/deployment.ts';
 import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
+import { CliError, usageError } from '../../failure.ts';
 import { printable } from '../../terminal/format.ts';
 import { within } from '../../timing.ts';
 
@@ -32,9 +32,12 @@ async function build(context: Context, flags: BuildFlags): Promise<void> {
   const { host, output, interrupts } = context;
   const { account, stack } = await resolveDeployment(context, flags);
   const { BuildFunction, SourceHash } = await account.outputs(stack);
+  if (SourceHash === undefined) {
+    throw usageError(`${stack} uses a prebuilt image. To build one, deploy it without --context image.`);
+  }
   const ask = () => {
     const request: BuildRequest = { sourceHash: SourceHash, waitMs: 0 };
-    return account.invoke(BuildFunction, request, { answer: BuildAnswer, timeoutMs: INVOCATION_MS });
+    return account.invoke(BuildFunction, request, { stack, answer: BuildAnswer, timeoutMs: INVOCATION_MS });
   };
   let answer = await ask();
   if (flags.wait && answer.state === 'building') {

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { absolutePath, parseSize, parseTimeToLive } from '../../arguments.ts';
+import { type AppContext, costSettings, parseContext } from '../../aws/app-context.ts';
 import { costOf } from '../../aws/cost/cost.ts';
 import { costLines } from '../../aws/cost/cost-table.ts';
 import { deploymentSize } from '../../aws/cost/deployment-size.ts';
@@ -14,6 +15,7 @@ interface CostFlags extends RegionFlags {
   readonly controlInstanceType?: string;
   readonly content?: number;
   readonly loadBalancer?: boolean;
+  readonly context?: AppContext;
 }
 
 export function costCommand(perform: Perform): Command {
@@ -28,6 +30,7 @@ export function costCommand(perform: Perform): Command {
       parseSize,
     )
     .option('--load-balancer', 'include a load balancer for the control API')
+    .option('--context <key=value>', 'CDK context value, such as volumeGiB=200; repeatable', parseContext)
     .addHelpText(
       'after',
       `\nThe estimate uses a built-in price table and does not contact AWS.\n${EXIT_CODE_HELP}`,
@@ -35,14 +38,16 @@ export function costCommand(perform: Perform): Command {
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {
         const spec = await readSpec(context.host, specPath, {});
+        const { hasCluster, ...settings } = costSettings(flags.context ?? {});
         const size = deploymentSize(spec, {
+          ...settings,
           region: priceRegion(context, flags),
           hours: flags.ttl,
           controlInstanceType: flags.controlInstanceType,
           contentBytes: flags.content,
-          loadBalancer: flags.loadBalancer,
+          loadBalancer: flags.loadBalancer ?? settings.loadBalancer,
         });
-        const cost = costOf(priceTable, size);
+        const cost = costOf(priceTable, hasCluster ? size : { ...size, nodes: [] });
         const { compiled, source, currency } = priceTable;
         context.output.result({ region: size.region, currency, prices: { compiled, source }, ...cost });
         context.output.line(`${spec.name} in ${size.region}`);

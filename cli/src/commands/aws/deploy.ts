@@ -54,13 +54,12 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
   const { controlInstanceType, context: appContext = {} } = flags;
-  const { architecture, loadBalancer, hasCluster } = costSettings(appContext);
+  const { hasCluster, ...settings } = costSettings(appContext);
   const size = deploymentSize(spec, {
     region,
     hours: flags.ttl,
-    architecture,
     controlInstanceType,
-    loadBalancer,
+    ...settings,
   });
   const cost = printCost(output, hasCluster ? size : { ...size, nodes: [] });
   const identity = await account.identity();
@@ -96,6 +95,8 @@ function report({ output }: Context, deployed: Report): void {
   const { stack, region, expiresAt, tookMs } = deployed;
   output.result(deployed);
   output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
+  const { Url, LoadBalancerDnsName } = deployed.outputs;
+  if (Url !== undefined) output.line(`  ${Url} must point to ${LoadBalancerDnsName}`);
   output.line(`  To use it:     skep aws connect --stack ${stack}`);
   output.line(`  To remove it:  skep aws destroy --stack ${stack}`);
 }

@@ -216,7 +216,7 @@ export class AwsLauncher implements Launcher {
     return this.#known.listen(onExit);
   }
 
-  /** Returns the tail of the console output, which EC2 updates every few minutes. */
+  /** Returns the tail of the machine's log in CloudWatch, or else of its console output. */
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
     const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, MAX_CONSOLE_BYTES) } as const;
     const { text } = await this.#deploy(asked, ConsoleAnswer);

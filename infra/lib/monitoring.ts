@@ -1,0 +1,124 @@
+/**
+ * One CloudWatch dashboard, three alarms and an optional budget. The watchdog Lambda reports the metrics each
+ * minute, so they do not depend on the control API. It reports none after the deployment has expired.
+ */
+import { Aws, Duration } from 'aws-cdk-lib';
+import * as budgets from 'aws-cdk-lib/aws-budgets';
+import * as cloudwatch from 'aws-cdk-lib/aws-cloudwatch';
+import { SnsAction } from 'aws-cdk-lib/aws-cloudwatch-actions';
+import * as iam from 'aws-cdk-lib/aws-iam';
+import type * as logs from 'aws-cdk-lib/aws-logs';
+import * as sns from 'aws-cdk-lib/aws-sns';
+import { EmailSubscription } from 'aws-cdk-lib/aws-sns-subscriptions';
+import { Construct } from 'constructs';
+import type { Functions } from './functions.ts';
+
+export interface AlertProps {
+  /**
+   * Address that receives the alarms and the budget's warnings.
+   * @default - none; the alarms appear only in CloudWatch
+   */
+  readonly alertEmail?: string | undefined;
+  /**
+   * Monthly budget of the whole account, in US dollars. It only sends warnings, and needs `alertEmail`.
+   * @default - no budget
+   */
+  readonly budgetUsd?: number | undefined;
+}
+
+export interface MonitoringProps extends AlertProps {
+  readonly deploymentName: string;
+  readonly functions: Functions;
+  readonly logGroup: logs.ILogGroup;
+}
+
+export class Monitoring extends Construct {
+  readonly dashboard: cloudwatch.Dashboard;
+
+  constructor(scope: Construct, id: string, props: MonitoringProps) {
+    super(scope, id);
+    const { deploymentName, functions, alertEmail, budgetUsd } = props;
+    const metric = (metricName: string) =>
+      new cloudwatch.Metric({
+        namespace: 'Skep',
+        metricName,
+        dimensionsMap: { Deployment: deploymentName },
+        statistic: 'Maximum',
+        period: Duration.minutes(1),
+      });
+    const alarm = (name: string, of: cloudwatch.IMetric, evaluationPeriods: number, text: string) =>
+      new cloudwatch.Alarm(this, name, {
+        metric: of,
+        threshold: 1,
+        evaluationPeriods,
+        treatMissingData: cloudwatch.TreatMissingData.NOT_BREACHING,
+        alarmDescription: `${text} Read the log with: aws logs tail ${props.logGroup.logGroupName}`,
+      });
+    const reap = functions.get('reap');
+    const reapFailures = new cloudwatch.MathExpression({
+      expression: 'FILL(errors, 0) + FILL(throttles, 0)',
+      usingMetrics: { errors: reap.metricErrors(), throttles: reap.metricThrottles() },
+    });
+    const alarms = [
+      alarm('NoLeader', metric('ClustersWithoutLeader'), 5, 'A cluster has had no leader for five minutes.'),
+      alarm('ControlApiLost', metric('ControlApiDown'), 5, 'The control API has been down for five minutes.'),
+      alarm('ReapFails', reapFailures, 2, 'The reap function fails, so expired instances may keep running.'),
+    ];
+    const graph = (title: string, left: cloudwatch.IMetric[]) =>
+      new cloudwatch.GraphWidget({ title, left, width: 8 });
+    this.dashboard = new cloudwatch.Dashboard(this, 'Dashboard', {
+      // Dashboards are global, and another region may have a deployment with the same name.
+      dashboardName: `${deploymentName}-${Aws.REGION}`,
+      widgets: [
+        [new cloudwatch.AlarmStatusWidget({ alarms, width: 24, height: 2 })],
+        [
+          graph('Nodes', ['Nodes', 'ServingNodes'].map(metric)),
+          graph('Outages', ['ClustersWithoutLeader', 'ControlApiDown'].map(metric)),
+          graph(
+            'Function errors',
+            functions.all.map((each) => each.metricErrors({ label: each.node.id })),
+          ),
+        ],
+        [
+          new cloudwatch.LogQueryWidget({
+            title: 'Errors',
+            logGroupNames: [props.logGroup.logGroupName],
+            queryLines: [
+              'fields @logStream, @message',
+              'filter @message like /(?i)error|could not/',
+              'sort @timestamp desc',
+              'limit 50',
+            ],
+            width: 24,
+          }),
+        ],
+      ],
+    });
+    if (alertEmail === undefined) {
+      if (budgetUsd !== undefined)
+        throw new Error('A budget needs an address for its warnings. Set alertEmail.');
+      return;
+    }
+    const topic = new sns.Topic(this, 'Alerts', { enforceSSL: true });
+    topic.addSubscription(new EmailSubscription(alertEmail));
+    // The policy that enforces TLS replaces the default policy, which would allow alarms to publish.
+    topic.addToResourcePolicy(
+      new iam.PolicyStatement({
+        principals: [new iam.ServicePrincipal('cloudwatch.amazonaws.com')],
+        actions: ['sns:Publish'],
+        resources: [topic.topicArn],
+        conditions: { StringEquals: { 'aws:SourceAccount': Aws.ACCOUNT_ID } },
+      }),
+    );
+    for (const each of alarms) each.addAlarmAction(new SnsAction(topic));
+    if (budgetUsd === undefined) return;
+    // A filter by tag would count nothing until someone activates the tag in the billing console.
+    new budgets.CfnBudget(this, 'Budget', {
+      budget: { budgetType: 'COST', timeUnit: 'MONTHLY', budgetLimit: { amount: budgetUsd, unit: 'USD' } },
+      notificationsWithSubscribers: [80, 100].map((threshold) => ({
+        notification: { notificationType: 'ACTUAL', comparisonOperator: 'GREATER_THAN', threshold },
+        subscribers: [{ subscriptionType: 'EMAIL', address: alertEmail }],
+      })),
+    });
+  }
+}

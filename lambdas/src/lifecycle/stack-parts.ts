@@ -1,0 +1,58 @@
+/** The parts of a stack that CloudFormation cannot manage alone, because they must outlive a rollback or expire. */
+import { type AutoScalingClient, UpdateAutoScalingGroupCommand } from '@aws-sdk/client-auto-scaling';
+import { type CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
+import {
+  type CloudWatchLogsClient,
+  CreateLogGroupCommand,
+  DeleteLogGroupCommand,
+  PutRetentionPolicyCommand,
+} from '@aws-sdk/client-cloudwatch-logs';
+import {
+  DescribeLoadBalancersCommand,
+  type ElasticLoadBalancingV2Client,
+} from '@aws-sdk/client-elastic-load-balancing-v2';
+import { tagKeys } from '@skep/contract';
+
+export interface StackClients {
+  readonly autoScaling: AutoScalingClient;
+  readonly balancing: ElasticLoadBalancingV2Client;
+  readonly cloudFormation: CloudFormationClient;
+  readonly logs: CloudWatchLogsClient;
+}
+
+const LOG_RETENTION_DAYS = 14;
+
+export function stackParts({ autoScaling, balancing, cloudFormation, logs }: StackClients) {
+  return {
+    /** Reuses the group that a failed deployment has left. */
+    async createLogGroup(logGroupName: string, deployment: string): Promise<void> {
+      const create = new CreateLogGroupCommand({ logGroupName, tags: { [tagKeys.deployment]: deployment } });
+      await ignoring('ResourceAlreadyExistsException', logs.send(create));
+      await logs.send(new PutRetentionPolicyCommand({ logGroupName, retentionInDays: LOG_RETENTION_DAYS }));
+    },
+
+    /** Keeps the group if the stack is rolling back. */
+    async deleteLogGroup(logGroupName: string, stackId: string): Promise<void> {
+      const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
+      if (Stacks[0]?.StackStatus?.includes('ROLLBACK')) return;
+      await ignoring('ResourceNotFoundException', logs.send(new DeleteLogGroupCommand({ logGroupName })));
+    },
+
+    /** Changes nothing if the group already has its instance. */
+    async startGroup(AutoScalingGroupName: string): Promise<void> {
+      const size = { MinSize: 1, DesiredCapacity: 1 };
+      await autoScaling.send(new UpdateAutoScalingGroupCommand({ AutoScalingGroupName, ...size }));
+    },
+
+    async hasBalancer(name: string): Promise<boolean> {
+      const describe = new DescribeLoadBalancersCommand({ Names: [name] });
+      const found = await ignoring('LoadBalancerNotFoundException', balancing.send(describe));
+      return Boolean(found?.LoadBalancers?.length);
+    },
+  };
+}
+export type StackParts = ReturnType<typeof stackParts>;
+
+function ignoring<T>(errorName: string, request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: Error) => (error.name === errorName ? undefined : Promise.reject(error)));
+}
