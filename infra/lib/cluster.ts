@@ -64,6 +64,11 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly spotRoles?: readonly NodeRole[];
   /**
+   * Launches a peer on demand if its first attempt on Spot fails. Needs `peer` in `spotRoles`.
+   * @default false
+   */
+  readonly onDemandFallback?: boolean;
+  /**
    * Instance type of the nodes, unless the cluster's placement lists instance types.
    * @default t4g.small, or t3.small for x86_64
    */
@@ -156,6 +161,7 @@ export class Cluster extends Construct {
       volumeThroughput: props.volumeThroughput,
       instanceType: placementTypes[0] ?? props.nodeInstanceType,
       ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
+      onDemandFallback: props.onDemandFallback ?? false,
     });
     this.controlPlane = new ControlPlane(this, 'ControlPlane', {
       ...host,
@@ -240,8 +246,9 @@ export class Cluster extends Construct {
     });
     cluster.node.addDependency(...others, invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
     // The user's own VPC is not a child of this construct, but the nodes need its routes.
-    const { vpc, nodeSubnets } = this.network;
-    cluster.node.addDependency(vpc.selectSubnets(nodeSubnets).internetConnectivityEstablished);
+    const { vpc, nodeSubnets, peerSubnets } = this.network;
+    for (const subnets of [nodeSubnets, peerSubnets])
+      cluster.node.addDependency(vpc.selectSubnets(subnets).internetConnectivityEstablished);
   }
 }
 

@@ -84,6 +84,7 @@ describe('readDeployment', () => {
     const network = {
       vpcId: 'vpc-1',
       nodeSubnets: [{ subnetId: 'subnet-1', zone: 'eu-central-1a', cidr: '10.0.0.0/24' }],
+      peerSubnets: [{ subnetId: 'subnet-3', zone: 'eu-central-1a', cidr: '10.0.16.0/20' }],
       controlSubnets: [{ subnetId: 'subnet-2', zone: 'eu-central-1a' }],
     };
     expect(readDeployment({ network }, noFile).networkAttributes).toEqual(network);

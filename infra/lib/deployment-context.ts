@@ -51,6 +51,8 @@ const DeploymentContext = z.strictObject({
   instanceTypes: list(z.string().min(1)).optional(),
   /** Roles that run on spot instances, or `true` for all roles. */
   spot: z.union([flag, list(z.enum(nodeRoles))]).default(false),
+  /** Launches a peer on demand if EC2 has no Spot instance for it. */
+  onDemandFallback: flag.optional(),
   expiresAt: z.iso
     .datetime({ offset: true, error: 'must be a time such as 2027-01-31T18:00:00Z' })
     .optional(),
@@ -74,6 +76,7 @@ const DeploymentContext = z.strictObject({
     z.strictObject({
       vpcId: z.string().startsWith('vpc-'),
       nodeSubnets: z.array(subnet.extend({ cidr: z.cidrv4() })).min(1),
+      peerSubnets: z.array(subnet.extend({ cidr: z.cidrv4() })).min(1),
       controlSubnets: z.array(subnet).min(1),
     }),
   ).optional(),

@@ -1,6 +1,7 @@
 /**
- * A queue of EC2 events that notifies the control API within seconds when an instance stops. The events have
- * no tags, so the queue also receives those of unrelated instances. The control API ignores them.
+ * A queue of EC2 events that notifies the control API within seconds when an instance stops or EC2 announces
+ * a Spot interruption. The events have no tags, so the queue also receives those of unrelated instances.
+ * The control API ignores them.
  */
 import { Duration, RemovalPolicy, Validations } from 'aws-cdk-lib';
 import * as events from 'aws-cdk-lib/aws-events';
@@ -37,6 +38,11 @@ export class MachineEvents extends Construct {
         detailType: ['EC2 Instance State-change Notification'],
         detail: { state: endingStates },
       },
+      targets: [new targets.SqsQueue(this.queue)],
+    });
+    new events.Rule(this, 'Interrupted', {
+      description: 'Notifies the control API two minutes before EC2 reclaims a Spot instance',
+      eventPattern: { source: ['aws.ec2'], detailType: ['EC2 Spot Instance Interruption Warning'] },
       targets: [new targets.SqsQueue(this.queue)],
     });
   }

@@ -31,6 +31,19 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     anyOf(grantee, 'volume', 'network-interface'),
     { StringEquals: taggedAtLaunch },
   );
+  // EC2 Fleet needs these rights too, and then launches with the caller's rights for RunInstances.
+  grant(
+    grantee,
+    'LaunchTaggedFleets',
+    ['ec2:CreateFleet'],
+    anyOf(grantee, 'instance', 'volume', 'network-interface'),
+    {
+      StringEquals: taggedAtLaunch,
+    },
+  );
+  const requests = ['fleet', 'spot-instances-request'].map((kind) => ec2Arn(kind, '*'));
+  for (const arn of requests)
+    acknowledgeWildcard(grantee, arn, 'A request launches nothing without the rights for its instances.');
   const images = `arn:${Aws.PARTITION}:ec2:${Aws.REGION}::image/*`;
   acknowledgeWildcard(
     grantee,
@@ -40,8 +53,9 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   grant(
     grantee,
     'FromTheseTemplatesInTheseSubnets',
-    ['ec2:RunInstances'],
+    ['ec2:RunInstances', 'ec2:CreateFleet'],
     [
+      ...requests,
       ...launchTemplates,
       ...scope.subnetIds.map((id) => ec2Arn('subnet', id)),
       ec2Arn('security-group', scope.securityGroupId),
@@ -53,7 +67,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     'TagOnLaunch',
     ['ec2:CreateTags'],
     anyOf(grantee, 'instance', 'volume', 'network-interface'),
-    { StringEquals: { 'ec2:CreateAction': 'RunInstances' } },
+    { StringEquals: { 'ec2:CreateAction': ['RunInstances', 'CreateFleet'] } },
   );
   grant(grantee, 'PassInstanceRole', ['iam:PassRole'], [scope.instanceRole.roleArn], {
     StringEquals: { 'iam:PassedToService': 'ec2.amazonaws.com' },

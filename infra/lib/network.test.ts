@@ -26,17 +26,23 @@ describe('a new network', () => {
   });
 
   it('assigns public addresses so that instances can reach the registry', () => {
-    template.resourcePropertiesCountIs('AWS::EC2::Subnet', { MapPublicIpOnLaunch: true }, 4);
+    template.resourcePropertiesCountIs('AWS::EC2::Subnet', { MapPublicIpOnLaunch: true }, 6);
   });
 
-  it('creates separate node and control subnets in the requested zones', () => {
+  it('creates separate peer, node and control subnets in the requested zones', () => {
     const { network } = networkOf({ cidr: '10.9.0.0/16', zones: ['eu-central-1a', 'eu-central-1c'] });
-    expect(selectNodeSubnets(network).map(({ zone, cidr }) => [zone, cidr])).toEqual([
+    expect(selectNodeSubnets(network).map(({ cidr }) => cidr)).toEqual(['10.9.32.0/22', '10.9.36.0/22']);
+    expect(selectNodeSubnets(network, 'peerSubnets').map(({ zone, cidr }) => [zone, cidr])).toEqual([
       ['eu-central-1a', '10.9.0.0/20'],
       ['eu-central-1c', '10.9.16.0/20'],
     ]);
     const control = network.vpc.selectSubnets(network.controlSubnets).subnets;
-    expect(control.map(({ ipv4CidrBlock }) => ipv4CidrBlock)).toEqual(['10.9.32.0/26', '10.9.32.64/26']);
+    expect(control.map(({ ipv4CidrBlock }) => ipv4CidrBlock)).toEqual(['10.9.40.0/26', '10.9.40.64/26']);
+  });
+
+  it('fits three zones into the smallest range', () => {
+    const zones = ['a', 'b', 'c'].map((end) => `eu-central-1${end}`);
+    expect(selectNodeSubnets(networkOf({ cidr: '10.9.0.0/18', zones }).network)).toHaveLength(3);
   });
 
   it('uses the region’s first two zones by default', () => {
@@ -66,12 +72,14 @@ describe('a new network', () => {
 describe('an imported network', () => {
   const nodes = [{ subnetId: 'subnet-1', zone: 'eu-central-1a', cidr: '10.0.0.0/24' }];
   const control = [{ subnetId: 'subnet-2', zone: 'eu-central-1b' }];
+  const peerSubnets = [{ ...control[0]!, cidr: '10.0.1.0/24' }];
 
   it('uses the existing subnets and creates no resources', () => {
     const stack = new Stack(newApp(), 'Test');
     const network = Network.fromAttributes(stack, 'Given', {
       vpcId: 'vpc-1',
       nodeSubnets: nodes,
+      peerSubnets,
       controlSubnets: control,
     });
     expect(selectNodeSubnets(network)).toEqual(nodes);
@@ -82,13 +90,20 @@ describe('an imported network', () => {
   it.each([
     ['an empty list of node subnets', { nodeSubnets: [], controlSubnets: control }, 'at least one subnet'],
     [
+      'a subnet shared by nodes and peers',
+      { nodeSubnets: nodes, peerSubnets: nodes, controlSubnets: control },
+      'subnet-1 is reserved for nodes',
+    ],
+    [
       'a subnet shared by nodes and the control API',
       { nodeSubnets: nodes, controlSubnets: nodes },
       'subnet-1 is reserved for nodes',
     ],
   ])('rejects %s', (_, subnets, message) => {
     expect(() =>
-      templateOf((stack) => Network.fromAttributes(stack, 'Given', { vpcId: 'vpc-1', ...subnets })),
+      templateOf((stack) =>
+        Network.fromAttributes(stack, 'Given', { vpcId: 'vpc-1', peerSubnets, ...subnets }),
+      ),
     ).toThrow(message);
   });
 });

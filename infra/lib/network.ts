@@ -1,5 +1,6 @@
 /**
- * The deployment's network, with separate subnets for nodes and for the control API.
+ * The deployment's network, with separate subnets for peers, for other nodes and for the control API. EC2 chooses
+ * the addresses of peers. In a shared subnet, it could give away the address of a dead bootstrap node.
  *
  * A new VPC has no NAT gateway. Instances have public addresses, and their security groups block
  * inbound traffic from the internet. DynamoDB and S3 traffic uses gateway endpoints.
@@ -21,10 +22,12 @@ export interface NodeSubnet {
 export interface INetwork {
   readonly vpc: ec2.IVpc;
   /**
-   * Subnets reserved for nodes. Skep assigns their addresses itself, so nothing else may use them. They must
-   * reach ECR and the control API. An imported subnet needs its zone and its `ipv4CidrBlock`.
+   * Subnets reserved for bootstrap and index nodes. Skep assigns their addresses itself, so nothing else may use
+   * them. They must reach ECR and the control API. An imported subnet needs its zone and its `ipv4CidrBlock`.
    */
   readonly nodeSubnets: ec2.SubnetSelection;
+  /** Subnets for peers, one per zone. They have the same needs as `nodeSubnets`, but others may use them too. */
+  readonly peerSubnets: ec2.SubnetSelection;
   /** Subnets for the control API, which must reach the AWS APIs. A load balancer needs two public ones. */
   readonly controlSubnets: ec2.SubnetSelection;
 }
@@ -44,8 +47,10 @@ export interface NetworkProps {
 
 export interface NetworkAttributes {
   readonly vpcId: string;
-  /** Subnets reserved for nodes. They must reach ECR and the control API. */
+  /** Subnets reserved for bootstrap and index nodes. They must reach ECR and the control API. */
   readonly nodeSubnets: readonly NodeSubnet[];
+  /** Subnets for peers, one per zone. They must reach ECR and the control API. */
+  readonly peerSubnets: readonly NodeSubnet[];
   /** Subnets for the control API, which must reach the AWS APIs. A load balancer needs two zones. */
   readonly controlSubnets: readonly { readonly subnetId: string; readonly zone: string }[];
 }
@@ -54,39 +59,47 @@ const DEFAULT_CIDR = '10.83.0.0/16';
 /** The default is two zones, because some regions offer no more. */
 const DEFAULT_ZONES = 2;
 const MAX_ZONES = 3;
-/** Prefix length. A /20 subnet has 4,091 usable addresses for the nodes of one zone. */
-const NODE_SUBNET_BITS = 20;
+/** Prefix length. A /20 subnet has 4,091 usable addresses for the peers of one zone. */
+const PEER_SUBNET_BITS = 20;
+const NODE_SUBNET_BITS = 22;
 const CONTROL_SUBNET_BITS = 26;
 
 export class Network extends Construct implements INetwork {
   /** Imports an existing VPC by its IDs, without changing it. */
   static fromAttributes(scope: Construct, id: string, attributes: NetworkAttributes): INetwork {
-    const { vpcId, nodeSubnets, controlSubnets } = attributes;
-    checkSubnets(nodeSubnets, controlSubnets);
+    const { vpcId, nodeSubnets, peerSubnets, controlSubnets } = attributes;
+    checkSubnets(nodeSubnets, peerSubnets, controlSubnets);
     const imported = new Construct(scope, id);
     const vpc = ec2.Vpc.fromVpcAttributes(imported, 'Vpc', {
       vpcId,
-      availabilityZones: [...new Set([...nodeSubnets, ...controlSubnets].map(({ zone }) => zone))],
+      availabilityZones: [
+        ...new Set([...nodeSubnets, ...peerSubnets, ...controlSubnets].map(({ zone }) => zone)),
+      ],
     });
-    const importSubnet = ({ subnetId, zone, cidr }: { subnetId: string; zone: string; cidr?: string }) =>
-      ec2.Subnet.fromSubnetAttributes(imported, subnetId, {
-        subnetId,
-        availabilityZone: zone,
-        ipv4CidrBlock: cidr,
-      });
+    // Peers and the control API may share a subnet, so the ids name the list too.
+    const importSubnet =
+      (list: string) =>
+      ({ subnetId, zone, cidr }: { subnetId: string; zone: string; cidr?: string }) =>
+        ec2.Subnet.fromSubnetAttributes(imported, `${list}-${subnetId}`, {
+          subnetId,
+          availabilityZone: zone,
+          ipv4CidrBlock: cidr,
+        });
     Annotations.of(imported).acknowledgeWarning(
       '@aws-cdk/aws-ec2:noSubnetRouteTableId',
       'Skep adds no routes.',
     );
     return {
       vpc,
-      nodeSubnets: { subnets: nodeSubnets.map(importSubnet) },
-      controlSubnets: { subnets: controlSubnets.map(importSubnet) },
+      nodeSubnets: { subnets: nodeSubnets.map(importSubnet('nodes')) },
+      peerSubnets: { subnets: peerSubnets.map(importSubnet('peers')) },
+      controlSubnets: { subnets: controlSubnets.map(importSubnet('control')) },
     };
   }
 
   readonly vpc: ec2.IVpc;
   readonly nodeSubnets: ec2.SubnetSelection = { subnetGroupName: 'Nodes' };
+  readonly peerSubnets: ec2.SubnetSelection = { subnetGroupName: 'Peers' };
   readonly controlSubnets: ec2.SubnetSelection = { subnetGroupName: 'Control' };
 
   constructor(scope: Construct, id: string, { cidr = DEFAULT_CIDR, zones }: NetworkProps = {}) {
@@ -99,18 +112,9 @@ export class Network extends Construct implements INetwork {
       natGateways: 0,
       restrictDefaultSecurityGroup: false,
       subnetConfiguration: [
-        {
-          name: 'Nodes',
-          subnetType: ec2.SubnetType.PUBLIC,
-          cidrMask: NODE_SUBNET_BITS,
-          mapPublicIpOnLaunch: true,
-        },
-        {
-          name: 'Control',
-          subnetType: ec2.SubnetType.PUBLIC,
-          cidrMask: CONTROL_SUBNET_BITS,
-          mapPublicIpOnLaunch: true,
-        },
+        publicSubnets('Peers', PEER_SUBNET_BITS),
+        publicSubnets('Nodes', NODE_SUBNET_BITS),
+        publicSubnets('Control', CONTROL_SUBNET_BITS),
       ],
       gatewayEndpoints: {
         DynamoDb: { service: ec2.GatewayVpcEndpointAwsService.DYNAMODB },
@@ -126,12 +130,21 @@ export class Network extends Construct implements INetwork {
   }
 }
 
-/** Resolves the node subnets. Throws if a selection is empty or the two selections overlap. */
-export function selectNodeSubnets({ vpc, nodeSubnets, controlSubnets }: INetwork): NodeSubnet[] {
-  const { subnets, isPendingLookup } = vpc.selectSubnets(nodeSubnets);
+function publicSubnets(name: string, cidrMask: number): ec2.SubnetConfiguration {
+  return { name, subnetType: ec2.SubnetType.PUBLIC, cidrMask, mapPublicIpOnLaunch: true };
+}
+
+/** Resolves the subnets of nodes or of peers. Throws if a selection is empty or overlaps `nodeSubnets`. */
+export function selectNodeSubnets(
+  network: INetwork,
+  which: 'nodeSubnets' | 'peerSubnets' = 'nodeSubnets',
+): NodeSubnet[] {
+  const { vpc, nodeSubnets, peerSubnets, controlSubnets } = network;
+  const { subnets, isPendingLookup } = vpc.selectSubnets(network[which]);
   // `Vpc.fromLookup` returns placeholders until the CDK CLI has fetched the VPC.
   if (isPendingLookup) return [];
-  checkSubnets(subnets, vpc.selectSubnets(controlSubnets).subnets);
+  const select = (selection: ec2.SubnetSelection) => vpc.selectSubnets(selection).subnets;
+  checkSubnets(select(nodeSubnets), select(peerSubnets), select(controlSubnets));
   return subnets.map(({ subnetId, availabilityZone, ipv4CidrBlock }) => ({
     subnetId,
     zone: availabilityZone,
@@ -141,15 +154,20 @@ export function selectNodeSubnets({ vpc, nodeSubnets, controlSubnets }: INetwork
 
 function checkSubnets(
   nodes: readonly { subnetId: string }[],
+  peers: readonly { subnetId: string }[],
   control: readonly { subnetId: string }[],
 ): void {
-  if (nodes.length === 0 || control.length === 0) {
-    throw new Error('Select at least one subnet for nodes and one for the control API.');
+  if (nodes.length === 0 || peers.length === 0 || control.length === 0) {
+    throw new Error('Select at least one subnet each for nodes, for peers and for the control API.');
   }
-  const shared = control.find(({ subnetId }) => nodes.some((node) => node.subnetId === subnetId));
+  const shared = [...peers, ...control].find(({ subnetId }) =>
+    nodes.some((node) => node.subnetId === subnetId),
+  );
   if (shared !== undefined) {
     const name = Construct.isConstruct(shared) ? shared.node.path : shared.subnetId;
-    throw new Error(`${name} is reserved for nodes. Choose another subnet for the control API.`);
+    throw new Error(
+      `${name} is reserved for nodes that keep their addresses. Choose other subnets for peers and the control API.`,
+    );
   }
 }
 

@@ -48,10 +48,10 @@ describe('a fleet', () => {
     all({ InstanceInitiatedShutdownBehavior: 'terminate' });
   });
 
-  it('sets no SSH key, security group or network interface in its templates', () => {
+  it('sets the security group, but no SSH key or network interface in its templates', () => {
     all({
       KeyName: Match.absent(),
-      SecurityGroupIds: Match.absent(),
+      SecurityGroupIds: [Match.anyValue()],
       SecurityGroups: Match.absent(),
       NetworkInterfaces: Match.absent(),
     });
@@ -86,8 +86,8 @@ describe('a fleet', () => {
 });
 
 describe('a fleet with custom properties', () => {
-  it('uses spot instances for spotRoles only', () => {
-    const template = fleetTemplate({ spotRoles: ['peer'] });
+  it('asks for Spot in the templates of spotRoles, except for that of peers', () => {
+    const template = fleetTemplate({ spotRoles: ['peer', 'index'] });
     const spot = data({
       InstanceMarketOptions: {
         MarketType: 'spot',
@@ -95,6 +95,28 @@ describe('a fleet with custom properties', () => {
       },
     });
     template.resourcePropertiesCountIs('AWS::EC2::LaunchTemplate', spot, 1);
+  });
+
+  it.each([
+    [{}, 'on-demand'],
+    [{ spotRoles: ['peer'] as const }, 'spot'],
+    [{ spotRoles: ['peer'] as const, onDemandFallback: true }, 'spot-first'],
+  ])('launches peers with %j in the market %s', (props, market) => {
+    templateOf((stack) => {
+      const parts = {
+        network: new Network(stack, 'Network'),
+        repository: new ecr.Repository(stack, 'Repository'),
+      };
+      const settings = JSON.stringify(
+        stack.resolve(new NodeFleet(stack, 'Fleet', { ...parts, ...props }).fleetJson),
+      );
+      expect(settings).toContain(`\\"${market}\\"`);
+      expect(settings).toContain('PeersSubnet2');
+    });
+  });
+
+  it('rejects a fallback without Spot', () => {
+    expect(() => fleetTemplate({ onDemandFallback: true })).toThrow('Set spot=peer too');
   });
 
   it('selects a matching AMI and instance type for x86_64', () => {

@@ -29,6 +29,11 @@ export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
    * @default - none
    */
   readonly spotRoles?: readonly NodeRole[];
+  /**
+   * Launches a peer on demand if its first attempt on Spot fails. Needs `peer` in `spotRoles`.
+   * @default false
+   */
+  readonly onDemandFallback?: boolean;
 }
 
 /** Port for BitTorrent (TCP) and the DHT (UDP). */
@@ -43,7 +48,7 @@ const FREEZER_PORT = 24;
 export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
 export class NodeFleet extends Construct {
-  /** One template per role. The `deploy` function adds the network interface and security group at launch. */
+  /** One template per role. The `deploy` function adds the subnet and the user data at launch. */
   readonly launchTemplates: ReadonlyMap<NodeRole, ec2.LaunchTemplate>;
   readonly securityGroup: ec2.SecurityGroup;
   /** The instance role. */
@@ -51,6 +56,7 @@ export class NodeFleet extends Construct {
   readonly network: INetwork;
   readonly #deploymentName: string;
   readonly #usesSpot: boolean;
+  readonly #peerMarket: string;
 
   constructor(scope: Construct, id: string, props: NodeFleetProps) {
     super(scope, id);
@@ -59,6 +65,10 @@ export class NodeFleet extends Construct {
     this.network = network;
     this.#deploymentName = props.deploymentName ?? Stack.of(this).stackName;
     this.#usesSpot = spotRoles.length > 0;
+    const hasSpotPeers = spotRoles.includes('peer');
+    if (props.onDemandFallback && !hasSpotPeers)
+      throw new Error('onDemandFallback applies only to peers on Spot. Set spot=peer too, or remove it.');
+    this.#peerMarket = props.onDemandFallback ? 'spot-first' : hasSpotPeers ? 'spot' : 'on-demand';
 
     this.securityGroup = new ec2.SecurityGroup(this, 'SecurityGroup', {
       vpc: network.vpc,
@@ -94,6 +104,7 @@ export class NodeFleet extends Construct {
       new ec2.LaunchTemplate(this, `${role[0]!.toUpperCase()}${role.slice(1)}Template`, {
         ...host,
         instanceProfile,
+        securityGroup: this.securityGroup,
         blockDevices: [rootVolume(props)],
         requireImdsv2: true,
         httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
@@ -102,7 +113,8 @@ export class NodeFleet extends Construct {
         httpPutResponseHopLimit: 1,
         // The instance powers off when its agent exits, and is never used again.
         instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
-        ...(spotRoles.includes(role)
+        // For peers, each request to EC2 Fleet chooses between Spot and on-demand.
+        ...(role !== 'peer' && spotRoles.includes(role)
           ? {
               spotOptions: {
                 requestType: ec2.SpotRequestType.ONE_TIME,
@@ -128,6 +140,12 @@ export class NodeFleet extends Construct {
     return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
   }
 
+  /** The subnets and the market of peers, as JSON for an environment variable. */
+  get fleetJson(): string {
+    const subnets = selectNodeSubnets(this.network, 'peerSubnets');
+    return Stack.of(this).toJsonString({ subnets, market: this.#peerMarket });
+  }
+
   /** Lets the members of `group` search the index nodes, exchange files with the peers, and pause nodes. */
   allowControlFrom(group: ec2.ISecurityGroup): void {
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(NODE_PORT), 'imports and copies');
@@ -139,7 +157,9 @@ export class NodeFleet extends Construct {
   grantLaunch(grantee: iam.IGrantable): void {
     grantLaunch(grantee, this.#deploymentName, {
       launchTemplateIds: [...this.launchTemplates.values()].map(({ launchTemplateId }) => launchTemplateId!),
-      subnetIds: selectNodeSubnets(this.network).map(({ subnetId }) => subnetId),
+      subnetIds: [...selectNodeSubnets(this.network), ...selectNodeSubnets(this.network, 'peerSubnets')].map(
+        ({ subnetId }) => subnetId,
+      ),
       securityGroupId: this.securityGroup.securityGroupId,
       instanceRole: this.role,
       usesSpot: this.#usesSpot,

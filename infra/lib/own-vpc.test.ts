@@ -10,12 +10,13 @@ import { selectNodeSubnets } from './network.ts';
 const env = { account: '123456789012', region: 'eu-central-1' };
 const nodeSubnets = { subnetType: ec2.SubnetType.PRIVATE_WITH_EGRESS };
 const controlSubnets = { subnetType: ec2.SubnetType.PUBLIC };
+const peerSubnets = controlSubnets;
 
 describe('a cluster in the user’s VPC', () => {
   const template = templateOf(
     (stack) => {
       new Cluster(stack, 'Cluster', {
-        network: { vpc: new ec2.Vpc(stack, 'Own', { maxAzs: 1 }), nodeSubnets, controlSubnets },
+        network: { vpc: new ec2.Vpc(stack, 'Own', { maxAzs: 1 }), nodeSubnets, peerSubnets, controlSubnets },
         nodeInstanceType: ec2.InstanceType.of(ec2.InstanceClass.C7G, ec2.InstanceSize.LARGE),
         controlInstanceType: new ec2.InstanceType(new CfnParameter(stack, 'Size').valueAsString),
         machineImage: ec2.MachineImage.genericLinux({ [env.region]: 'ami-0123456789abcdef0' }),
@@ -54,7 +55,7 @@ describe('a cluster in the user’s VPC', () => {
 
 it('rejects subnet selections that overlap', () => {
   const vpc = new ec2.Vpc(new Stack(newApp(), 'Test'), 'Own');
-  expect(() => selectNodeSubnets({ vpc, nodeSubnets, controlSubnets: nodeSubnets })).toThrow(
+  expect(() => selectNodeSubnets({ vpc, nodeSubnets, peerSubnets, controlSubnets: nodeSubnets })).toThrow(
     'Test/Own/PrivateSubnet1 is reserved for nodes',
   );
 });
@@ -62,6 +63,6 @@ it('rejects subnet selections that overlap', () => {
 it('accepts a VPC whose lookup is still pending', () => {
   const stack = new Stack(newApp(), 'Test', { env });
   const vpc = ec2.Vpc.fromLookup(stack, 'Own', { vpcId: 'vpc-1' });
-  const network = { vpc, nodeSubnets: { subnetGroupName: 'Nodes' }, controlSubnets };
+  const network = { vpc, nodeSubnets: { subnetGroupName: 'Nodes' }, peerSubnets, controlSubnets };
   expect(() => new Cluster(stack, 'Cluster', { network })).not.toThrow();
 });

@@ -99,6 +99,29 @@ describe('launching', () => {
     expect(await allowed(deploy, launch)).toEqual(launch.map(() => true));
   });
 
+  it('is allowed for deploy through EC2 Fleet, with tagged instances in its own subnets', async () => {
+    const fleet = (resource: string, context: Request['context'] = {}) => ({
+      action: 'ec2:CreateFleet',
+      resource,
+      context,
+    });
+    const subnet = ec2('subnet', permissions.named('AWS::EC2::Subnet', 'PeersSubnet1Subnet'));
+    const needed = [
+      fleet(ec2('fleet', '*')),
+      fleet(instance, taggedAtLaunch),
+      fleet(ec2('volume', '*'), taggedAtLaunch),
+      fleet(ec2('launch-template', template)),
+      fleet(`arn:aws:ec2:${REGION}::image/ami-0123456789abcdef0`),
+      fleet(subnet),
+      run(subnet),
+      run(ec2('spot-instances-request', '*')),
+      { action: 'ec2:CreateTags', resource: instance, context: { 'ec2:CreateAction': 'CreateFleet' } },
+    ];
+    expect(await allowed(deploy, needed)).toEqual(needed.map(() => true));
+    const foreign = [fleet(instance), fleet(ec2('subnet', 'subnet-0123456789abcdef0'))];
+    expect(await allowed(deploy, foreign)).toEqual([false, false]);
+  });
+
   it.each([
     ['without the tag', run(instance, fromTemplate)],
     [

@@ -44,7 +44,7 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
     ...expiryEnv,
     SKEP_LAUNCH_TEMPLATES: fleet.launchTemplatesJson,
     SKEP_SUBNETS: fleet.subnetsJson,
-    SKEP_SECURITY_GROUP: fleet.securityGroup.securityGroupId,
+    SKEP_FLEET: fleet.fleetJson,
     SKEP_IMAGE: deployment.image,
     SKEP_LOG_GROUP: deployment.logGroup.logGroupName,
   });

@@ -2,7 +2,7 @@
  * Schemas for the environment variables of each function. Handlers read them on a request, never at import.
  * Lists and maps are JSON. The SDK reads its own variables for regions and endpoints.
  */
-import { NodeSubnet, Role } from '@skep/contract';
+import { FleetSettings, NodeSubnet, Role } from '@skep/contract';
 import * as z from 'zod';
 
 const text = z.string({ error: 'must be set' }).min(1, 'must be set');
@@ -31,13 +31,12 @@ export const DeployEnvironment = z.object({
   ...table,
   ...expiry,
   ...stack,
-  /** Templates by role; `*` is the default. They must not specify a network interface or security group. */
+  /** Templates by role; `*` is the default. They name the security group, but no network interface. */
   SKEP_LAUNCH_TEMPLATES: json(
     z.partialRecord(z.union([Role, z.literal('*')]), z.object({ id: text, version: text })),
   ),
   SKEP_SUBNETS: json(z.array(NodeSubnet).min(1)),
-  /** Security group for the machines' network interfaces. */
-  SKEP_SECURITY_GROUP: text,
+  SKEP_FLEET: json(FleetSettings),
   /** `repository@sha256:…` */
   SKEP_IMAGE: text,
   /** The log group that receives the machines' logs. */

@@ -100,7 +100,13 @@ describe('user data of a node', () => {
       params: {},
     };
     const apiCertificate = randomBytes(600).toString('base64');
-    const large = { ...config, strategy, apiCertificate, shapesInKernel: true as const };
+    const large = {
+      ...config,
+      strategy,
+      apiCertificate,
+      shapesInKernel: true as const,
+      listen: { port: 6881 },
+    };
     const file = filesOf(
       renderNodeUserData({
         image: FROM_ECR,

@@ -32,6 +32,11 @@ export interface NodeUserDataOptions {
 const MACHINE_DIRECTORY = '/var/lib/skep/machine';
 const METADATA_ADDRESS = '169.254.169.254';
 
+/** Asks the instance metadata service for the address that EC2 chose. */
+const READ_ADDRESS = `metadata() { curl --silent --show-error --fail --retry 5 "\${@:2}" "http://${METADATA_ADDRESS}/latest/$1"; }
+session=$(metadata api/token --request PUT --header 'X-aws-ec2-metadata-token-ttl-seconds: 60')
+address=$(metadata meta-data/local-ipv4 --header "X-aws-ec2-metadata-token: $session")`;
+
 const imagePattern = /^[a-z0-9.:-]+\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
 /** EC2's limit on user data, before base64 encoding. */
 const MAX_BYTES = 16_384;
@@ -72,13 +77,14 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
 function runAgent(image: string, config: MachineOrder['config'], log: boot.LogStream | undefined): string {
   return `#!/bin/bash
 set -e
+${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
 device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
 ${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
   ${boot.CONTAINER_OPTIONS} \\
   ${boot.logOptions(log)} \\
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
   ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)} \\
-  --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" \\
+  --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" --env SKEP_ADDRESS="$address" \\
   '${image}' agent
 `;
 }

@@ -49,6 +49,8 @@ export async function startMotoAccount(): Promise<MotoAccount> {
   for (const [zone, cidr] of [
     ['eu-central-1a', '10.0.0.0/24'],
     ['eu-central-1b', '10.0.1.0/24'],
+    // For peers.
+    ['eu-central-1a', '10.0.16.0/20'],
   ] as const) {
     const request = { VpcId, CidrBlock: cidr, AvailabilityZone: zone };
     const { Subnet } = await ec2.send(new CreateSubnetCommand(request));
@@ -64,6 +66,7 @@ export async function startMotoAccount(): Promise<MotoAccount> {
       LaunchTemplateData: {
         ImageId: Images![0]!.ImageId!,
         InstanceType: 't4g.small',
+        SecurityGroupIds: [GroupId!],
         InstanceInitiatedShutdownBehavior: 'terminate',
         MetadataOptions: { HttpTokens: 'required' },
       },
@@ -73,10 +76,10 @@ export async function startMotoAccount(): Promise<MotoAccount> {
     ec2,
     sqs,
     dynamo,
-    subnets,
+    subnets: subnets.slice(0, 2),
     environment: {
-      SKEP_SUBNETS: JSON.stringify(subnets),
-      SKEP_SECURITY_GROUP: GroupId!,
+      SKEP_SUBNETS: JSON.stringify(subnets.slice(0, 2)),
+      SKEP_FLEET: JSON.stringify({ subnets: subnets.slice(2), market: 'on-demand' }),
       SKEP_LOG_GROUP: '/skep/moto',
       SKEP_IMAGE: `123456789012.dkr.ecr.eu-central-1.amazonaws.com/skep@sha256:${'0'.repeat(64)}`,
       SKEP_LAUNCH_TEMPLATES: JSON.stringify({ '*': { id: LaunchTemplate!.LaunchTemplateId!, version: '1' } }),

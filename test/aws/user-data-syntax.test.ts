@@ -51,10 +51,16 @@ describe.each([
   ['a node with an image from ECR', renderNodeUserData({ image: FROM_ECR, config, logs }), 3],
   ['a node with another image', renderNodeUserData({ image: FROM_ELSEWHERE, config }), 3],
   [
-    'a node with companions',
+    'a peer with companions and an address from EC2',
     renderNodeUserData({
       image: FROM_ECR,
-      config: { ...config, image: 'etcd', programGroup: 'etcd', shapesInKernel: true },
+      config: {
+        ...config,
+        image: 'etcd',
+        programGroup: 'etcd',
+        listen: { port: 6881 },
+        shapesInKernel: true,
+      },
     }),
     3,
   ],

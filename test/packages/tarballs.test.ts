@@ -65,6 +65,7 @@ const projectFiles = {
       network: {
         vpc: new ec2.Vpc(stack, 'Vpc'),
         nodeSubnets: { subnetType: ec2.SubnetType.PRIVATE_WITH_EGRESS },
+        peerSubnets: { subnetType: ec2.SubnetType.PUBLIC },
         controlSubnets: { subnetType: ec2.SubnetType.PUBLIC },
       },
       nodeInstanceType: new ec2.InstanceType('c7g.large'),

@@ -5,13 +5,12 @@
  * resources have the deployment's name in the tag `skep:cluster`. Functions may only change resources with
  * that tag.
  *
- * RunInstances creates and tags a machine's instance, volume and network interface together. An interface
- * created in advance would get no public address, which machines need in a network without NAT. The interface
- * uses the slot's address, so a new generation launches only after the previous one has terminated.
+ * One EC2 call creates and tags a machine's instance, volume and network interface together. An interface
+ * created in advance would get no public address, which machines need in a network without NAT.
  */
 import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
-import { ClusterSpec, MachinePlacement, NodeState } from '../cluster/cluster.ts';
+import { ClusterSpec, MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
@@ -25,7 +24,7 @@ export const tagKeys = {
   role: 'skep:role',
   generation: 'skep:generation',
   attempt: 'skep:attempt',
-  /** The machine's token, also used as the ClientToken of RunInstances. */
+  /** The machine's token, also used as the ClientToken of its launch. */
   token: 'skep:token',
   /** Id of the CloudFormation stack that is responsible for deleting the resource. */
   stack: 'skep:stack',
@@ -50,8 +49,12 @@ export type MachineToken = z.infer<typeof MachineToken>;
  */
 export const MachineOrder = z.strictObject({
   machine: MachineToken,
-  config: AgentConfig.omit({ dataDirectory: true, ephemeralDirectory: true, ephemeralRoot: true }),
+  /** With a `listen.host`, RunInstances launches the machine there. Without one, EC2 Fleet places it. */
+  config: AgentConfig.omit({ dataDirectory: true, ephemeralDirectory: true, ephemeralRoot: true }).extend({
+    listen: AgentConfig.shape.listen.partial({ host: true }),
+  }),
   placement: MachinePlacement.optional(),
+  choices: Placement.optional(),
   emptyDisk: z.boolean().optional(),
 });
 export type MachineOrder = z.infer<typeof MachineOrder>;
@@ -62,10 +65,18 @@ export type MachineOrder = z.infer<typeof MachineOrder>;
  * - `exited`: the token's instance no longer runs. The token cannot launch another instance.
  * - `called-off`: a teardown cancelled the launch.
  * - `no-capacity`: this placement has no capacity now. Nothing was created.
+ * - `refused`: EC2 rejected the launch, for example because of a quota. Nothing was created.
  * - `not-launched`: the launch failed or its result is unknown. Retry with the same token.
  */
 export const LaunchOutcome = z.discriminatedUnion('outcome', [
-  z.object({ token: z.string(), outcome: z.literal('launched'), instanceId: z.string() }),
+  z.object({
+    token: z.string(),
+    outcome: z.literal('launched'),
+    instanceId: z.string(),
+    /** The address and the placement that EC2 Fleet chose. */
+    host: z.string().optional(),
+    placement: MachinePlacement.optional(),
+  }),
   z.object({
     token: z.string(),
     outcome: z.literal('exited'),
@@ -75,7 +86,7 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
   }),
   z.object({
     token: z.string(),
-    outcome: z.enum(['called-off', 'no-capacity', 'no-free-address', 'not-launched']),
+    outcome: z.enum(['called-off', 'no-capacity', 'no-free-address', 'refused', 'not-launched']),
     message: z.string(),
   }),
 ]);
@@ -150,6 +161,8 @@ export const TeardownRequest = z.discriminatedUnion('scope', [
   z.strictObject({
     scope: z.literal('machines'),
     machines: z.array(MachineToken).min(1).max(100),
+    /** Cuts the power instead of shutting down, so that the agents cannot tell anyone that they leave. */
+    crash: z.boolean().optional(),
     /** How long to wait for termination before returning `ending`. */
     waitMs: z.int().min(0).max(840_000).default(0),
   }),

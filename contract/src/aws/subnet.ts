@@ -9,6 +9,15 @@ export const NodeSubnet = z.object({
 });
 export type NodeSubnet = z.infer<typeof NodeSubnet>;
 
+/** Settings of the launches through EC2 Fleet. */
+export const FleetSettings = z.object({
+  /** No slot keeps an address in these subnets. Otherwise EC2 could give it away while the slot is empty. */
+  subnets: z.array(NodeSubnet).min(1),
+  /** `spot-first` uses Spot for the first attempt of each machine, and on-demand for later attempts. */
+  market: z.enum(['on-demand', 'spot', 'spot-first']),
+});
+export type FleetSettings = z.infer<typeof FleetSettings>;
+
 /** AWS reserves the first four addresses of a subnet and the last one. */
 const RESERVED_FIRST = 4;
 const RESERVED_LAST = 1;

@@ -15,14 +15,14 @@ import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
 
-const Placement = z
+export const Placement = z
   .strictObject({
     instanceTypes: names.optional().describe('Instance types, in order of preference.'),
     zones: names
       .optional()
       .describe(
-        'Zones that the slots are assigned to in turn. On AWS, a slot cannot move to another zone ' +
-          'later, because it keeps its address.',
+        'Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone ' +
+          'later, because other nodes keep their addresses.',
       ),
   })
   .meta({ id: 'Placement' });

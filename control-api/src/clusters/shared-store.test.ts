@@ -1,7 +1,7 @@
 /** Two control APIs share a store, as when the watchdog Lambda takes over from an unreachable control API. */
 import { ClusterSpec } from '@skep/contract';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { decideCreateCluster, slotZones } from '../decisions/cluster-creation.ts';
+import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import { type ClusterState, type Decision, put, refuse } from '../decisions/decision.ts';
 import { decideJoin } from '../decisions/join.ts';
 import { MemoryStore } from '../stores/memory.ts';
@@ -19,7 +19,7 @@ let store: MemoryStore;
 beforeEach(async () => {
   virtual = createVirtualHost();
   store = new MemoryStore();
-  const addresses = await new MemoryLauncher().allocate(slotZones(spec).length);
+  const addresses = await new MemoryLauncher().allocate(plannedSlots(spec).length);
   const maker = new Clusters({ host: virtual.host, store, journal: store });
   await maker.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, 1));
 });

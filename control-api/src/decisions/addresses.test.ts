@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { slotPorts } from '../ports/launcher.ts';
 import { apply, networkContext, silentFollower, T0 } from '../testing/serving-cluster.ts';
-import { decideCreateCluster, slotZones } from './cluster-creation.ts';
+import { decideCreateCluster, plannedSlots } from './cluster-creation.ts';
 import { commandsFor, type PublicCommand, revisionOf } from './commands.ts';
 import { currentMachine, put } from './decision.ts';
 import { replace } from './healing/redeployment.ts';
@@ -15,7 +15,7 @@ import { decideExit, decideLaunched } from './machine-life.ts';
 function create(overrides: object = {}) {
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 2, ...overrides });
   const state = new ClusterRecord('u');
-  const places = slotZones(spec).map(() => slotPorts);
+  const places = plannedSlots(spec).map(() => slotPorts);
   apply(state, decideCreateCluster(spec, 'u', places, T0));
   const machineIn = (slot: string) => currentMachine(state, state.slots.get(slot)!);
   const launch = (slot: string, host: string) => {

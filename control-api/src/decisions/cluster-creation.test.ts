@@ -1,11 +1,11 @@
 import { ClusterSpec, parseMachineId } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { decideCreateCluster, slotZones } from './cluster-creation.ts';
+import { decideCreateCluster, plannedSlots } from './cluster-creation.ts';
 
 it('requests each address in the zone of its slot’s first launch', () => {
   const placement = { zones: ['a', 'b', 'c'] };
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, index: 2, peers: 4, placement });
-  const zones = slotZones(spec);
+  const zones = plannedSlots(spec).map(({ zone }) => zone);
   expect(zones).toHaveLength(9);
   // The second byte of the address encodes the zone.
   const addresses = zones.map((zone, at) => ({
@@ -31,8 +31,8 @@ it('requests each address in the zone of its slot’s first launch', () => {
 });
 
 it('requests no zones if the spec has none', () => {
-  expect(slotZones(ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 }))).toEqual([
-    undefined,
-    undefined,
+  expect(plannedSlots(ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 }))).toEqual([
+    { role: 'bootstrap' },
+    { role: 'peer' },
   ]);
 });

@@ -1,16 +1,20 @@
 /** Builds the initial rows of clusters and slots. */
 import type { ClusterSpec, RingConfiguration, Role } from '@skep/contract';
+import type { NewSlot } from '../ports/launcher.ts';
 import { keptRingAddress } from './addresses.ts';
 import { type Change, type Decided, put } from './decision.ts';
 import { placementFor } from './placement.ts';
 import type { SlotPlace, SlotRow } from './rows.ts';
 
-/** The preferred zone of each slot of a new cluster, in the order of address allocation. */
-export function slotZones(spec: ClusterSpec): (string | undefined)[] {
-  const { bootstrap, index, peers } = spec;
-  return [bootstrap, index, peers].flatMap((count) =>
-    Array.from({ length: count }, (_, at) => placementFor(spec, { ordinal: at + 1 }, 1)?.zone),
-  );
+/** The slots of a new cluster, in the order of address allocation. */
+export function plannedSlots(spec: ClusterSpec): NewSlot[] {
+  const slotsOf = (role: Role, length: number) =>
+    Array.from({ length }, (_, at) => ({ role, zone: placementFor(spec, { ordinal: at + 1 }, 1)?.zone }));
+  return [
+    ...slotsOf('bootstrap', spec.bootstrap),
+    ...slotsOf('index', spec.index),
+    ...slotsOf('peer', spec.peers),
+  ];
 }
 
 /** Creates the slots, their first machines, the launch effects and the initial ring configuration. */

@@ -17,7 +17,7 @@ const nothing: Decided<undefined> = { answer: undefined };
 export function decideLaunched(
   state: ClusterState,
   effect: EffectRow,
-  { name, host }: Omit<LaunchedMachine, 'machine'>,
+  { name, host, placement }: Omit<LaunchedMachine, 'machine'>,
   now: number,
 ): Decided<undefined> {
   const key = effectKey(effect);
@@ -31,11 +31,12 @@ export function decideLaunched(
     ...(machine.state === 'failed' ? { ...known, state: 'launching' } : machine),
     name,
     ...(host !== undefined && { host }),
+    ...(placement && { placement }),
     sinceMs: now,
   };
   changes.push(put.machine(launched), ...completeRing(state, launched));
   changes.push(...reached(state, slot, generation, { launchedMs: now }, now).changes);
-  const data = { attempt, machine: name, ...placed(machine.placement) };
+  const data = { attempt, machine: name, ...placed(launched.placement) };
   return { answer: undefined, changes, events: [{ kind: 'node-launched', slot, generation, data }] };
 }
 

@@ -12,7 +12,7 @@ import type {
   SelfTestResult,
   TorrentSettings,
 } from '@skep/contract';
-import type { LaunchRequest, SlotAddresses } from '../ports/launcher.ts';
+import type { SlotPlace } from '../ports/launcher.ts';
 import type { Actor, LeaseHolder } from './actor.ts';
 
 export interface AboutRow {
@@ -41,8 +41,7 @@ export interface LeaseRow {
   readonly untilMs: number;
 }
 
-/** `listen` has no host if each machine gets its own address. */
-export type SlotPlace = Omit<SlotAddresses, 'listen'> & Pick<LaunchRequest['config'], 'listen'>;
+export type { SlotPlace };
 
 export interface SlotRow {
   readonly slot: string;

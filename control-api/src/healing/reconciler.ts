@@ -181,7 +181,7 @@ export class Reconciler {
           config: this.#options.configFor(record, machine),
           ephemeral: record.about.spec.ephemeral,
           ...(emptyDisk ? { emptyDisk } : {}),
-          ...(placement === undefined ? {} : { placement }),
+          ...(placement && { placement, choices: record.about.spec.placement }),
         }),
       );
       await this.#transact(record, (state, now) => decideLaunched(state, effect, launched, now));

@@ -27,7 +27,7 @@ import type { Faults } from '../clusters/faults.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
 import { machineActor } from '../decisions/actor.ts';
 import { isKept } from '../decisions/addresses.ts';
-import { decideCreateCluster, slotZones } from '../decisions/cluster-creation.ts';
+import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import { currentMachine, type Decision } from '../decisions/decision.ts';
 import { decideDelete } from '../decisions/deletion.ts';
 import { decideLease } from '../decisions/healing/lease.ts';
@@ -41,7 +41,7 @@ import type { Healing } from '../healing/healing.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
 import { spaceTimeDiagram } from '../page/space-time.ts';
 import type { Journal } from '../ports/journal.ts';
-import { LaunchError, type Launcher, machineRef, slotPorts } from '../ports/launcher.ts';
+import { LaunchError, type Launcher, machineRef, type NewSlot, slotPorts } from '../ports/launcher.ts';
 import type { Store } from '../ports/store.ts';
 import type { Studies } from '../ports/studies.ts';
 import { describeTorrent, readMetainfo } from '../seedbox/sources.ts';
@@ -129,11 +129,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     return record;
   };
   const allocate = async (
-    zones: readonly (string | undefined)[],
+    slots: readonly NewSlot[],
     spec: ClusterSpec,
     clusterUid: string,
   ): Promise<readonly SlotPlace[]> => {
-    if (launcher.allocate === undefined) return zones.map(() => slotPorts);
+    if (launcher.allocate === undefined) return slots.map(() => slotPorts);
     const taken = clusters
       .all()
       .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses).filter(isKept));
@@ -144,7 +144,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         hasGroupWith(spec, 'client') ||
         hasGroupWith(spec, 'attack');
       const shapesInKernel = spec.shaping === 'kernel';
-      return await launcher.allocate(zones.length, taken, { clusterUid, ownHosts, shapesInKernel, zones });
+      return await launcher.allocate(slots.length, taken, { clusterUid, ownHosts, shapesInKernel, slots });
     } catch (error) {
       if (!(error instanceof LaunchError)) throw error;
       throw new ProblemError({ code: 'no-free-address', detail: error.message }, { cause: error });
@@ -211,7 +211,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         });
       }
       const uid = toHex(host.random.bytes(16));
-      const addresses = await allocate(slotZones(spec), spec, uid);
+      const addresses = await allocate(plannedSlots(spec), spec, uid);
       const record = await clusters.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, now()));
       return clusterView(record, liveness, now());
     },
@@ -236,7 +236,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
 
     async addNode({ params, body }) {
       const record = find(params.cluster);
-      const [addresses] = await allocate([undefined], record.about.spec, record.uid);
+      const [addresses] = await allocate([body], record.about.spec, record.uid);
       const slot = await clusters.transact(record, (state, at) => decideAddNode(state, body, addresses!, at));
       return nodeView(record, slot, liveness, now());
     },

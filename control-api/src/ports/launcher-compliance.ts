@@ -1,11 +1,14 @@
 /** The compliance suite that every launcher must pass. A `LauncherWorld` adapts it to one launcher. */
+import type { Role } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { isKept } from '../decisions/addresses.ts';
 import {
   type Launcher,
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
   machineRef,
+  type SlotPlace,
   slotPorts,
 } from './launcher.ts';
 
@@ -55,8 +58,18 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       it(name, () => (world.run === undefined ? body() : world.run(body)));
     const ref = (attempt = 1): MachineRef =>
       machineRef(world.compute, { clusterUid, slot: 'peer-1', generation: 1, attempt });
+    const allocate = async (
+      role: Role,
+      count: number,
+      taken: readonly SlotPlace[] = [],
+      ownHosts = false,
+    ) => {
+      const slots = Array.from({ length: count }, () => ({ role }));
+      const places = await launcher.allocate?.(count, taken.filter(isKept), { clusterUid, slots, ownHosts });
+      return places ?? slots.map((): SlotPlace => slotPorts);
+    };
     async function request(machine = ref(), behaviour: Behaviour = 'runs'): Promise<LaunchRequest> {
-      const [addresses] = (await launcher.allocate?.(1, [], { clusterUid })) ?? [slotPorts];
+      const [addresses] = await allocate('peer', 1);
       const { slot, generation, attempt } = machine;
       const config: LaunchRequest['config'] = {
         apiUrl: 'http://127.0.0.1:1',
@@ -81,17 +94,17 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
 
     test('allocates distinct addresses that are not taken', async () => {
       if (launcher.allocate === undefined) return;
-      const first = await launcher.allocate(5, [], { clusterUid });
-      const all = [...first, ...(await launcher.allocate(5, first, { clusterUid }))];
+      const first = await allocate('bootstrap', 5);
+      const all = [...first, ...(await allocate('bootstrap', 5, first))];
       const texts = all.flatMap(({ listen, ringPort, healthPort }) =>
         [listen.port, ringPort, healthPort].map((port) => `${listen.host} ${port}`),
       );
       expect(new Set(texts).size).toBe(30);
     });
 
-    test('returns the same own address from every launch of a token, if it allocates none', async () => {
-      if (launcher.allocate !== undefined) return;
+    test('returns the same own address from every launch of a token, if the slot keeps none', async () => {
       const [one, other] = [await request(), await request(ref(2))];
+      if (one.config.listen.host !== undefined) return;
       const [{ host }, second] = await Promise.all([launcher.launch(one), launcher.launch(other)]);
       for (const each of [host, second.host]) expect(each).toMatch(/^\d+(\.\d+){3}$/);
       expect(second.host).not.toBe(host);
@@ -154,9 +167,8 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
 
     test('allocates a separate IP address for each slot on request', async () => {
       if (launcher.allocate === undefined || world.ownHosts === false) return;
-      const own = { clusterUid, ownHosts: true };
-      const first = await launcher.allocate(3, [], own);
-      const all = [...first, ...(await launcher.allocate(3, first, own))];
+      const first = await allocate('bootstrap', 3, [], true);
+      const all = [...first, ...(await allocate('bootstrap', 3, first, true))];
       expect(new Set(all.map(({ listen }) => listen.host)).size).toBe(6);
     });
 

@@ -3,11 +3,20 @@
  * no longer start. A machine is identified by its token, a hash of the cluster UID, slot, generation and
  * attempt. At most one machine ever exists per token, even if several callers launch it or a caller retries.
  *
- * A launcher provides IP addresses in one of two ways:
- * - It has `allocate`. A slot then keeps its address, and each `LaunchRequest` names it.
- * - It has no `allocate`. Each machine then gets its own address, which `launch` returns as `host`.
+ * Each slot gets its IP address in one of two ways, and one cluster may have both:
+ * - `allocate` returns a host for the slot. The slot then keeps that address, and each `LaunchRequest` names it.
+ * - `allocate` returns no host for it, or the launcher has no `allocate`. Each machine of the slot then gets its
+ *   own address, which `launch` returns as `host`.
  */
-import type { Abilities, Address, AgentConfig, ClientSupport, MachinePlacement } from '@skep/contract';
+import type {
+  Abilities,
+  Address,
+  AgentConfig,
+  ClientSupport,
+  ClusterSpec,
+  MachinePlacement,
+  Role,
+} from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
 
@@ -28,13 +37,22 @@ export interface SlotAddresses {
   readonly healthPort: number;
 }
 
+/** `listen` has no host if each machine gets its own address. */
+export type SlotPlace = Omit<SlotAddresses, 'listen'> & Pick<LaunchRequest['config'], 'listen'>;
+
+/** A slot that needs addresses. The runner uses the preferred `zone` if it can. */
+export interface NewSlot {
+  readonly role: Role;
+  readonly zone?: string | undefined;
+}
+
 /** The ports of a machine that has its own IP address. */
 export const slotPorts = { listen: { port: 6_881 }, ringPort: 6_882, healthPort: 6_883 } as const;
 
 export interface LaunchRequest {
   readonly machine: MachineRef;
   /**
-   * The agent's configuration. The launcher adds the directories. If the launcher has no `allocate`, `listen`
+   * The agent's configuration. The launcher adds the directories. If the slot keeps no address, `listen`
    * has no host, and the launcher gives the agent its address in the environment variable `SKEP_ADDRESS`.
    */
   readonly config: Omit<AgentConfig, 'listen' | 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'> & {
@@ -46,6 +64,8 @@ export interface LaunchRequest {
   readonly emptyDisk?: boolean;
   /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
+  /** All instance types and zones that the cluster allows. A runner may choose from them instead. */
+  readonly choices?: ClusterSpec['placement'];
 }
 
 export interface LaunchedMachine {
@@ -53,10 +73,12 @@ export interface LaunchedMachine {
   /** The runner's identifier for the machine: a pid, container ID or instance ID. */
   readonly name: string;
   /**
-   * The machine's IP address, if the launcher has no `allocate`. It never changes, and another machine may get it
+   * The machine's IP address, if its slot keeps none. It never changes, and another machine may get it
    * once this one has exited. `launch` must return it unless the machine has exited. `list` may omit it.
    */
   readonly host?: string;
+  /** Where the machine runs, if the runner chose from `choices`. */
+  readonly placement?: MachinePlacement;
 }
 
 /** Confirmation that a machine is gone. */
@@ -64,7 +86,7 @@ export interface MachineExit {
   readonly machine: MachineRef;
   /** For example, `exit code 1` or `killed by SIGKILL`. */
   readonly evidence: string;
-  /** Set if the platform or another person took the machine away. It may still be shutting down. */
+  /** Set if the platform or another person takes the machine away. It may still run for a while. */
   readonly isEvicted?: true;
 }
 
@@ -103,8 +125,8 @@ export interface Launcher {
   readonly maxConcurrency?: number;
   /**
    * Returns distinct, free addresses for `count` new slots, excluding `taken`. Each slot gets its own IP
-   * address if the runner can provide one, and `ownHosts` requires that. `zones` lists the preferred zone of each
-   * slot, which the runner uses if it can.
+   * address if the runner can provide one, and `ownHosts` requires that. `slots` describes the slots in order, so
+   * that the runner can decide which of them keep an address.
    * Rejects with `no-free-address`.
    */
   allocate?(
@@ -114,9 +136,9 @@ export interface Launcher {
       clusterUid: string;
       ownHosts?: boolean;
       shapesInKernel?: boolean;
-      zones?: readonly (string | undefined)[];
+      slots: readonly NewSlot[];
     },
-  ): Promise<readonly SlotAddresses[]>;
+  ): Promise<readonly SlotPlace[]>;
   /**
    * Creates the token's machine or returns the existing one. If that machine has already exited, reports its
    * exit again. Rejects with `LaunchError`. A `stop` of the same slot waits for this call, so a launcher that
@@ -171,7 +193,7 @@ export function calledOffError({ slot, generation }: MachineRef): LaunchError {
   return new LaunchError('called-off', `${slot}@${generation} was stopped before it was launched`);
 }
 
-/** For a launcher with `allocate`: the configuration, typed with the slot's address that it always has. */
+/** For a launcher whose slots all keep their addresses: the configuration, typed with that address. */
 export function withSlotHost(config: LaunchRequest['config']): typeof config & { readonly listen: Address } {
   return config as typeof config & { readonly listen: Address };
 }

@@ -2,7 +2,7 @@
 import { ClusterSpec, type Report } from '@skep/contract';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineActor } from '../decisions/actor.ts';
-import { decideCreateCluster, slotZones } from '../decisions/cluster-creation.ts';
+import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import type { Decision } from '../decisions/decision.ts';
 import { decideLease } from '../decisions/healing/lease.ts';
 import type { RedeploymentInput } from '../decisions/healing/redeployment.ts';
@@ -54,7 +54,7 @@ export function apply<A>(state: ClusterRecord, decision: Decision<A>): A {
 /** Three bootstrap nodes and two peers, all serving, led by bootstrap-1@1 in term 5. */
 export function serving(overrides: object = {}): ClusterRecord {
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, peers: 2, ...overrides });
-  const addresses = Array.from({ length: slotZones(spec).length }, (_, index) => ({
+  const addresses = Array.from({ length: plannedSlots(spec).length }, (_, index) => ({
     listen: { host: `127.77.0.${index + 1}`, port: 100 + index * 3 },
     ringPort: 101 + index * 3,
     healthPort: 102 + index * 3,

@@ -15,11 +15,14 @@ const Machine = z.object({
   reason: z.string().optional(),
 });
 
+type Slots = z.infer<typeof StandUpAnswer>['slots'];
+
 const POLL_MS = 2_000;
 
 /**
  * Reuses an existing cluster with the same spec. Resolves within `waitMs`, even if the cluster is incomplete.
- * Throws `OrderError` if the control API rejects the order, for example because the name is taken.
+ * Throws `OrderError` if the control API rejects the order, for example because the name is taken. Throws at
+ * once if EC2 refuses a launch, for example because of a quota.
  */
 export async function createCluster(
   components: OrderComponents & { readonly agreements: LaunchAgreements },
@@ -39,16 +42,22 @@ export async function createCluster(
   if (uid === undefined) throw new Error(`the control API created ${spec.name} but returned no uid`);
   for (;;) {
     const slots = await slotStatuses(store, uid);
+    await checkRefusals(agreements, uid, slots);
     const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');
     if (complete || clock.now() + POLL_MS > deadlineMs) return { cluster: spec.name, uid, complete, slots };
     await sleep(clock, POLL_MS);
   }
 }
 
-export async function slotStatuses(
-  store: Store,
-  uid: string,
-): Promise<z.infer<typeof StandUpAnswer>['slots']> {
+async function checkRefusals(agreements: LaunchAgreements, uid: string, slots: Slots): Promise<void> {
+  const reasons = new Set(slots.filter(({ state }) => state === 'failed').map(({ reason }) => reason));
+  if (reasons.size === 0) return;
+  for (const { row } of (await agreements.list(uid)).values()) {
+    if (row.state === 'refused' && reasons.has(row.message)) throw new Error(row.message);
+  }
+}
+
+export async function slotStatuses(store: Store, uid: string): Promise<Slots> {
   const [slotRows, machineRows] = await Promise.all([
     store.list(`cluster/${uid}/slots/`),
     store.list(`cluster/${uid}/machines/`),

@@ -30,7 +30,7 @@ const components = once((): DeployComponents => {
     {
       subnets: environment.SKEP_SUBNETS,
       launchTemplates: environment.SKEP_LAUNCH_TEMPLATES,
-      securityGroupId: environment.SKEP_SECURITY_GROUP,
+      fleet: environment.SKEP_FLEET,
       image: environment.SKEP_IMAGE,
       ...(environment.SKEP_EXPIRES_AT === undefined ? {} : { expiresAt: environment.SKEP_EXPIRES_AT }),
       ...(environment.SKEP_STACK === undefined ? {} : { stack: environment.SKEP_STACK }),

@@ -5,13 +5,13 @@ import { describe, expect, it } from 'vitest';
 import type { Instance, InstanceRuns, Instances, RunOutcome, RunParameters } from '../ec2/instances.ts';
 import { LaunchAgreements } from '../launches/agreement.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
-import { machineOrder, testSubnets } from '../testing/orders.ts';
+import { fleetOrder, machineOrder, testFleet, testSubnets } from '../testing/orders.ts';
 import { Launches, type LaunchOptions } from './launch.ts';
 
 const options: LaunchOptions = {
   subnets: testSubnets,
   launchTemplates: { bootstrap: { id: 'lt-bootstrap', version: '3' }, '*': { id: 'lt-all', version: '1' } },
-  securityGroupId: 'sg-1',
+  fleet: testFleet,
   image: 'registry/skep@sha256:old',
 };
 const order = machineOrder();
@@ -218,7 +218,11 @@ describe('Launches', () => {
     expect(calls[0]).toMatchObject({
       address: '10.0.1.9',
       role: 'bootstrap',
-      frozen: { subnetId: 'subnet-b', launchTemplateId: 'lt-bootstrap', launchTemplateVersion: '3' },
+      frozen: {
+        pools: [{ subnetId: 'subnet-b' }],
+        launchTemplateId: 'lt-bootstrap',
+        launchTemplateVersion: '3',
+      },
     });
   });
 
@@ -236,6 +240,13 @@ describe('Launches', () => {
       {},
       'no-free-address',
       /in none of the deployment's subnets \(10.0.0.0\/24, 10.0.1.0\/24\)/,
+    ],
+    [
+      'a peer in a zone without a subnet',
+      fleetOrder({}, { zones: ['eu-north-1c'] }),
+      {},
+      'refused',
+      /no subnet for peers in eu-north-1c/,
     ],
     [
       'an expired deployment',
@@ -284,6 +295,58 @@ describe('Launches', () => {
   });
 });
 
+describe('a launch through EC2 Fleet', () => {
+  const peer = fleetOrder();
+  const running: Instance = { instanceId: 'i-1', state: 'running', machine: peer.machine, host: '10.0.16.9' };
+
+  it('returns the address once EC2 lists it, and the same address again', async () => {
+    const { launch, listed, calls, host } = world(() => created('i-1'));
+    expect((await launch([peer])).first).toMatchObject({
+      outcome: 'not-launched',
+      message: expect.stringMatching(/does not list its address yet/),
+    });
+    host.clock.setTimer(3_000, () => listed.push(running));
+    expect((await launch([peer])).first).toMatchObject({ outcome: 'launched', host: '10.0.16.9' });
+    expect((await launch([peer])).first).toMatchObject({ outcome: 'launched', host: '10.0.16.9' });
+    expect(calls).toHaveLength(1);
+  });
+
+  it('offers all instance types in all zones, starting with the zone of the slot', async () => {
+    const { launch, calls } = world(() => refused('no-capacity'));
+    await launch([fleetOrder({ slot: 'peer-2' }, { instanceTypes: ['c7g.large', 'm7g.large'] })]);
+    expect(calls[0]!.frozen.pools.map((pool) => `${pool.subnetId} ${pool.instanceType}`)).toEqual([
+      'subnet-pb c7g.large',
+      'subnet-pb m7g.large',
+      'subnet-pa c7g.large',
+      'subnet-pa m7g.large',
+    ]);
+  });
+
+  it.each([
+    ['on-demand', [false, false], ['refused', 'refused']],
+    ['spot', [true, true], ['refused', 'refused']],
+    ['spot-first', [true, false], ['no-capacity', 'refused']],
+  ] as const)(
+    'chooses the market of each attempt, and reports a full quota (%s)',
+    async (market, spot, expected) => {
+      const { launch, calls } = world(() => refused('refused'));
+      const { outcomes } = await launch([peer, fleetOrder({ attempt: 2 })], {
+        fleet: { ...testFleet, market },
+      });
+      expect(calls.map(({ frozen }) => frozen.isSpot)).toEqual(spot);
+      expect(outcomes.map(({ outcome }) => outcome)).toEqual(expected);
+    },
+  );
+
+  it('asks for a new attempt after a refusal, because EC2 would repeat it for the same token', async () => {
+    const { launch, calls, tearDown } = world(() => refused('refused'));
+    expect((await launch([peer])).first.outcome).toBe('refused');
+    expect((await launch([peer])).first.outcome).toBe('no-capacity');
+    expect(calls).toHaveLength(1);
+    expect((await tearDown()).result.state).toBe('gone');
+  });
+});
+
 it.each([
   ['cluster', order.machine.clusterUid],
   ['deployment', undefined],
@@ -294,8 +357,7 @@ it.each([
     launchTemplateId: 'lt-all',
     launchTemplateVersion: '1',
     image: 'registry/skep@sha256:old',
-    subnetId: 'subnet-1',
-    securityGroupId: 'sg-1',
+    pools: [{ subnetId: 'subnet-1' }],
     userDataSha256: '0'.repeat(64),
   };
   expect(await agreements.allow(order.machine, 0, { state: 'launching', untilMs: 60_000, frozen })).toBe(

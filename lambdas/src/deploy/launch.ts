@@ -3,6 +3,7 @@
  * concurrently with other launches and teardowns, and to be killed at any point.
  */
 import {
+  type FleetSettings,
   formatMachineId,
   type LaunchOutcome,
   type MachineOrder,
@@ -29,7 +30,7 @@ import {
   MARGIN_MS,
 } from '../launches/agreement.ts';
 import { awsRetry } from '../retry.ts';
-import { placeOf } from './place.ts';
+import { type Place, placeOf } from './place.ts';
 
 export interface LaunchComponents {
   readonly clock: Clock;
@@ -42,12 +43,13 @@ export interface LaunchComponents {
 }
 
 export interface LaunchOptions {
+  /** Subnets of the slots that keep their addresses. */
   readonly subnets: readonly NodeSubnet[];
+  readonly fleet: FleetSettings;
   /** Templates by role. `*` is the default. */
   readonly launchTemplates: Readonly<
     Partial<Record<Role | '*', { readonly id: string; readonly version: string }>>
   >;
-  readonly securityGroupId: string;
   /** `repository@sha256:…` */
   readonly image: string;
   /** Time after which launches are rejected, in ISO 8601. */
@@ -56,13 +58,17 @@ export interface LaunchOptions {
 }
 
 /**
- * Max concurrent launches. It is low because EC2 throttles RunInstances to about two calls per second, after
- * a burst of five.
+ * Max concurrent launches. EC2 throttles RunInstances after a burst of five calls, and CreateFleet after a burst
+ * of 50.
  */
-const MAX_CONCURRENCY = 8;
+const MAX_CONCURRENT_RUNS = 8;
+const MAX_CONCURRENT_FLEETS = 25;
+/** How long to wait until EC2 lists the addresses that it chose, and how often to look. */
+const ADDRESS_TIMEOUT_MS = 20_000;
+const ADDRESS_POLL_MS = 1_000;
 /** Time limit for launching one machine, including retries. */
 const LAUNCH_TIMEOUT_MS = 25_000;
-/** Timeout of one RunInstances call. */
+/** Timeout of one launch call. */
 const CALL_TIMEOUT_MS = 12_000;
 const MIN_CALL_MS = 1_000;
 
@@ -79,7 +85,7 @@ type Outcome = LaunchOutcome extends infer Each
   : never;
 
 /**
- * Permission to call RunInstances, as committed to the launch row. Calls from other invocations may still be
+ * Permission to call EC2, as committed to the launch row. Calls from other invocations may still be
  * in flight until `othersUntilMs`.
  */
 interface Permission {
@@ -88,7 +94,7 @@ interface Permission {
   readonly othersUntilMs: number;
 }
 
-/** Result of all RunInstances calls for one token. */
+/** Result of all launch calls for one token. */
 interface RunResult {
   readonly last: RunOutcome;
   /** Whether any call had an unknown outcome and may therefore have created an instance. */
@@ -105,8 +111,10 @@ export class Launches {
   }
 
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
-  launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
-    return mapLimit(orders, MAX_CONCURRENCY, async (order) => {
+  async launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
+    const inFleets = orders.filter(({ config }) => config.listen.host === undefined);
+    const limit = inFleets.length === orders.length ? MAX_CONCURRENT_FLEETS : MAX_CONCURRENT_RUNS;
+    const outcomes = await mapLimit(orders, limit, async (order): Promise<LaunchOutcome> => {
       const { token } = order.machine;
       try {
         return { token, ...(await this.#launch(order)) } as LaunchOutcome;
@@ -115,13 +123,51 @@ export class Launches {
         return { token, outcome: 'not-launched', message: `${formatMachineId(order.machine)}: ${message}` };
       }
     });
+    const launched = new Set(
+      outcomes.filter(({ outcome }) => outcome === 'launched').map(({ token }) => token),
+    );
+    const located = await this.#locate(
+      inFleets.map(({ machine }) => machine).filter(({ token }) => launched.has(token)),
+    );
+    return outcomes.map((outcome) => located.get(outcome.token) ?? outcome);
+  }
+
+  /** Waits until EC2 lists the instances with their addresses. Returns the outcomes by token. */
+  async #locate(machines: readonly MachineToken[]): Promise<ReadonlyMap<string, LaunchOutcome>> {
+    const { clock, instances } = this.#components;
+    const deadlineMs = clock.now() + ADDRESS_TIMEOUT_MS;
+    const located = new Map<string, LaunchOutcome>();
+    let open = machines;
+    let problem = 'EC2 does not list its address yet';
+    while (open.length > 0) {
+      const found = await instances.find(open).catch((error: Error) => {
+        problem = `its address could not be read: ${error.message}`;
+        return [];
+      });
+      for (const instance of found) {
+        const { machine, instanceId, host, placement } = instance;
+        if (machine === undefined) continue;
+        const { token } = machine;
+        if (!isAlive(instance)) located.set(token, { token, ...outcomeOf(instance) });
+        else if (host !== undefined)
+          located.set(token, { token, outcome: 'launched', instanceId, host, placement });
+      }
+      open = open.filter(({ token }) => !located.has(token));
+      if (open.length === 0 || clock.now() >= deadlineMs) break;
+      await sleep(clock, ADDRESS_POLL_MS);
+    }
+    for (const machine of open) {
+      const message = `${formatMachineId(machine)} was launched, but ${problem}`;
+      located.set(machine.token, { token: machine.token, outcome: 'not-launched', message });
+    }
+    return located;
   }
 
   async #launch(order: MachineOrder): Promise<Outcome> {
     const { clock, compute, renderUserData } = this.#components;
-    const { subnets, expiresAt, image } = this.#options;
-    const place = placeOf(order, subnets);
-    if (place.kind !== 'subnet') return { outcome: place.kind, message: place.message };
+    const { expiresAt, image } = this.#options;
+    const place = placeOf(order, this.#options);
+    if ('outcome' in place) return place;
     if (expiresAt !== undefined && clock.wallTime() >= Date.parse(expiresAt)) {
       return {
         outcome: 'no-capacity',
@@ -130,7 +176,7 @@ export class Launches {
     }
     const render = (imageToRun: string) => renderUserData({ image: imageToRun, config: order.config });
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
-    const wanted = this.#frozen(order, place.subnetId, hashOf(render(image)));
+    const wanted = this.#frozen(order, place, hashOf(render(image)));
 
     const deadlineMs = clock.now() + LAUNCH_TIMEOUT_MS;
     const permission = await this.#permission(order.machine, wanted, clock.wallTime() + LAUNCH_TIMEOUT_MS);
@@ -145,14 +191,13 @@ export class Launches {
       role: order.config.role,
       frozen,
       address: order.config.listen.host,
-      ...(order.placement?.instanceType === undefined ? {} : { instanceType: order.placement.instanceType }),
       userData,
     };
     return this.#settle(order.machine, permission, await this.#run(parameters, deadlineMs));
   }
 
-  #frozen(order: MachineOrder, subnetId: string, userDataSha256: string): FrozenParameters {
-    const { launchTemplates, securityGroupId, image, expiresAt, stack } = this.#options;
+  #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {
+    const { launchTemplates, image, expiresAt, stack } = this.#options;
     const { role } = order.config;
     const template = launchTemplates[role] ?? launchTemplates['*'];
     if (template === undefined) {
@@ -162,15 +207,14 @@ export class Launches {
       launchTemplateId: template.id,
       launchTemplateVersion: template.version,
       image,
-      subnetId,
-      securityGroupId,
+      ...place,
       userDataSha256,
       ...(expiresAt === undefined ? {} : { expiresAt }),
       ...(stack === undefined ? {} : { stack }),
     };
   }
 
-  /** Records in the launch row that RunInstances may be called until `untilMs`, so that teardown waits. */
+  /** Records in the launch row that EC2 may be called until `untilMs`, so that teardown waits. */
   async #permission(
     machine: MachineToken,
     wanted: FrozenParameters,
@@ -200,8 +244,10 @@ export class Launches {
   /** Returns the outcome for a token that has already been launched or torn down. */
   async #outcomeFromRow(
     machine: MachineToken,
-    row: LaunchRow & { state: 'launched' | 'called-off' | 'ending' | 'gone' },
+    row: LaunchRow & { state: 'launched' | 'refused' | 'called-off' | 'ending' | 'gone' },
   ): Promise<Outcome> {
+    // The caller already knows of the refusal. This outcome makes it start a new attempt.
+    if (row.state === 'refused') return { outcome: 'no-capacity', message: row.message };
     if (row.state === 'called-off') return calledOff(machine, 'it was stopped before it was launched');
     const { instanceId } = row;
     if (row.state !== 'launched') {
@@ -218,7 +264,7 @@ export class Launches {
       : { outcome: 'launched', instanceId: row.instanceId };
   }
 
-  /** Retries RunInstances until the result is final or the deadline passes. */
+  /** Retries the launch call until the result is final or the deadline passes. */
   async #run(parameters: RunParameters, deadlineMs: number): Promise<RunResult> {
     const { clock, random, runs } = this.#components;
     let last: RunOutcome = { kind: 'throttled', message: 'timed out before calling EC2' };
@@ -247,22 +293,29 @@ export class Launches {
         : { outcome: 'not-launched', message: mismatch(machine, permission.frozen, last.message) };
     }
     const message = `${formatMachineId(machine)} could not be launched: ${last.message}`;
-    const isCertain = await this.#recordFailure(machine, permission, result.inDoubt);
+    // Spot has its own quota, so the on-demand attempt may still succeed.
+    const hasFallback = permission.frozen.isSpot === true && this.#options.fleet.market === 'spot-first';
+    const kind = last.kind === 'refused' && hasFallback ? 'no-capacity' : last.kind;
+    const failed: LaunchRow = kind === 'refused' ? { state: 'refused', message } : { state: 'not-made' };
+    const isCertain = await this.#recordFailure(machine, permission, result.inDoubt, failed);
     if (!isCertain)
       return { outcome: 'not-launched', message: `${message}; an earlier call may still succeed` };
-    return last.kind === 'no-capacity' || last.kind === 'no-free-address'
-      ? { outcome: last.kind, message }
-      : { outcome: 'not-launched', message };
+    return { outcome: kind === 'throttled' || kind === 'unknown' ? 'not-launched' : kind, message };
   }
 
   /** Returns true if there is certainly no instance. Otherwise records until when one may still appear. */
-  async #recordFailure(machine: MachineToken, permission: Permission, inDoubt: boolean): Promise<boolean> {
+  async #recordFailure(
+    machine: MachineToken,
+    permission: Permission,
+    inDoubt: boolean,
+    failed: LaunchRow,
+  ): Promise<boolean> {
     const { clock, agreements } = this.#components;
     const { version, frozen, othersUntilMs } = permission;
     const nowMs = clock.wallTime();
     const untilMs = Math.max(othersUntilMs, inDoubt ? nowMs : never);
     const isCertain = nowMs >= untilMs + MARGIN_MS;
-    const row: LaunchRow = isCertain ? { state: 'not-made' } : { state: 'launching', untilMs, frozen };
+    const row: LaunchRow = isCertain ? failed : { state: 'launching', untilMs, frozen };
     // If another launch or a teardown has changed the row, that write wins.
     const isCommitted = await agreements.change(tableKeys.launch(machine), version, row);
     return isCertain && isCommitted;
@@ -307,10 +360,10 @@ function calledOff(machine: MachineToken, why: string): Outcome {
 }
 
 function mismatch(machine: MachineToken, frozen: FrozenParameters, ec2Message?: string): string {
-  const { launchTemplateId, launchTemplateVersion, image, subnetId, userDataSha256 } = frozen;
+  const { launchTemplateId, launchTemplateVersion, image, pools, userDataSha256 } = frozen;
   return [
     `${formatMachineId(machine)}, attempt ${machine.attempt}, was already requested with other parameters`,
-    `original parameters: template ${launchTemplateId} version ${launchTemplateVersion}, image ${image}, subnet ${subnetId}, user data ${userDataSha256}`,
+    `original parameters: template ${launchTemplateId} version ${launchTemplateVersion}, image ${image}, subnet ${pools[0]!.subnetId}, user data ${userDataSha256}`,
     'tear the machine down to allow a new attempt',
     ...(ec2Message === undefined ? [] : [ec2Message]),
   ].join('; ');

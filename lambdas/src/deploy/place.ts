@@ -1,31 +1,66 @@
-/** Chooses a machine's subnet. The slot's address determines the subnet, and therefore the zone. */
-import { type MachineOrder, type NodeSubnet, subnetOf } from '@skep/contract';
+/** Chooses the subnets and instance types in which EC2 may launch a machine. */
+import { type FleetSettings, type MachineOrder, type NodeSubnet, subnetOf } from '@skep/contract';
+import type { FrozenParameters } from '../launches/agreement.ts';
 
-export type Place =
-  | { readonly kind: 'subnet'; readonly subnetId: string }
-  | { readonly kind: 'no-capacity' | 'no-free-address'; readonly message: string };
+export type Place = Pick<FrozenParameters, 'pools' | 'isSpot'>;
+interface NoPlace {
+  readonly outcome: 'no-capacity' | 'no-free-address' | 'refused';
+  readonly message: string;
+}
 
-/**
- * Returns `no-capacity` if the placement requests a different zone, because a slot never changes its address.
- */
 export function placeOf(
-  { config, placement }: Pick<MachineOrder, 'config' | 'placement'>,
+  order: MachineOrder,
+  { subnets, fleet }: { subnets: readonly NodeSubnet[]; fleet: FleetSettings },
+): Place | NoPlace {
+  const { host } = order.config.listen;
+  return host === undefined ? fleetPlace(order, fleet) : keptPlace(order, host, subnets);
+}
+
+/** The address determines the subnet, so the result is `no-capacity` if the placement requests another zone. */
+function keptPlace(
+  { config, placement }: MachineOrder,
+  host: string,
   subnets: readonly NodeSubnet[],
-): Place {
-  const { host } = config.listen;
+): Place | NoPlace {
   const subnet = subnetOf(host, subnets);
   if (subnet === undefined) {
     const cidrs = subnets.map(({ cidr }) => cidr).join(', ');
     return {
-      kind: 'no-free-address',
+      outcome: 'no-free-address',
       message: `${config.slot} has the address ${host}, which is in none of the deployment's subnets (${cidrs}): remove the slot and add another`,
     };
   }
   if (placement?.zone !== undefined && placement.zone !== subnet.zone) {
     return {
-      kind: 'no-capacity',
+      outcome: 'no-capacity',
       message: `${config.slot} keeps its address ${host}, which is in ${subnet.zone}: it cannot move to ${placement.zone}`,
     };
   }
-  return { kind: 'subnet', subnetId: subnet.subnetId };
+  return { pools: [poolOf(subnet, placement?.instanceType)] };
+}
+
+/** Offers every allowed instance type in every allowed zone. The slots take turns in which zone comes first. */
+function fleetPlace(
+  { machine, choices = {} }: MachineOrder,
+  { subnets, market }: FleetSettings,
+): Place | NoPlace {
+  const { instanceTypes = [undefined], zones = subnets.map(({ zone }) => zone) } = choices;
+  const allowed = [...new Set(zones)].flatMap((name) => subnets.find(({ zone }) => zone === name) ?? []);
+  if (allowed.length === 0) {
+    const known = subnets.map(({ zone }) => zone).join(', ');
+    return {
+      outcome: 'refused',
+      message: `The deployment has no subnet for peers in ${zones.join(', ')}. Choose from its zones: ${known}.`,
+    };
+  }
+  const first = (Number(machine.slot.split('-').at(-1)) - 1) % allowed.length;
+  const pools = [...allowed.slice(first), ...allowed.slice(0, first)].flatMap((subnet) =>
+    [...new Set<string | undefined>(instanceTypes)].map((instanceType) => poolOf(subnet, instanceType)),
+  );
+  return { pools, isSpot: market === 'spot' || (market === 'spot-first' && machine.attempt === 1) };
+}
+
+/** Without an instance type, EC2 uses that of the launch template. */
+function poolOf({ subnetId }: NodeSubnet, instanceType: string | undefined): Place['pools'][number] {
+  return { subnetId, ...(instanceType && { instanceType }) };
 }

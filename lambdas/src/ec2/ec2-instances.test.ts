@@ -57,12 +57,12 @@ describe('listing instances', () => {
     expect(requests[1]).toMatchObject({ NextToken: 'more' });
   });
 
-  it('splits tokens into batches that fit in a filter', async () => {
+  it('splits tokens into batches that fit in a request', async () => {
     const { instances, requests } = scriptedInstances(() => page([]));
     await instances.find(Array.from({ length: 450 }, (_, index) => ({ token: String(index) })));
     expect(
       requests.map((sent) => Object.keys(sent).filter((key) => key.startsWith('Filter.2.Value')).length),
-    ).toEqual([200, 200, 50]);
+    ).toEqual([199, 199, 52]);
     for (const sent of requests) expect(sent['Filter.1.Value.1']).toBe('bees');
   });
 });

@@ -13,7 +13,7 @@ import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Instance, InstanceState, Instances } from './instances.ts';
 import { machineOf } from './machine-tags.ts';
 
-/** DescribeInstances limit on the number of values per filter. */
+/** EC2's limit on the values of all filters of one request together. */
 const MAX_FILTER_VALUES = 200;
 const TERMINATE_BATCH_SIZE = 100;
 const liveStates = ['pending', 'running', 'stopping', 'stopped', 'shutting-down'];
@@ -27,32 +27,33 @@ export class Ec2Instances implements Instances {
     this.#deployment = options.deployment;
   }
 
-  async find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]> {
-    const found: Instance[] = [];
-    for (const batch of chunks(machines, MAX_FILTER_VALUES)) {
-      const Values = batch.map(({ token }) => token);
-      found.push(...(await this.#describe([{ Name: `tag:${tagKeys.token}`, Values }])));
-    }
-    return found;
+  find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]> {
+    return this.#describeEach(
+      `tag:${tagKeys.token}`,
+      machines.map(({ token }) => token),
+      [],
+    );
   }
 
   list({ clusterUid, instanceIds }: Parameters<Instances['list']>[0]): Promise<readonly Instance[]> {
-    return this.#describe([
+    const filters = [
       { Name: 'instance-state-name', Values: liveStates },
       // Excludes the control plane's instance, which has the deployment tag but no token.
       { Name: 'tag-key', Values: [tagKeys.token] },
       ...(clusterUid === undefined ? [] : [{ Name: `tag:${tagKeys.uid}`, Values: [clusterUid] }]),
-      ...(instanceIds === undefined ? [] : [{ Name: 'instance-id', Values: [...instanceIds] }]),
-    ]);
+    ];
+    return instanceIds === undefined
+      ? this.#describe(filters)
+      : this.#describeEach('instance-id', instanceIds, filters);
   }
 
-  async terminate(instanceIds: readonly string[]): Promise<readonly string[]> {
+  async terminate(instanceIds: readonly string[], crash = false): Promise<readonly string[]> {
     const errors: string[] = [];
     for (const batch of chunks(instanceIds, TERMINATE_BATCH_SIZE)) {
-      if ((await this.#terminate(batch)) === undefined) continue;
+      if ((await this.#terminate(batch, crash)) === undefined) continue;
       // One bad instance fails the whole batch, so retry them one by one.
       for (const id of batch) {
-        const error = await this.#terminate([id]);
+        const error = await this.#terminate([id], crash);
         if (error !== undefined) errors.push(`${id} could not be terminated: ${error}`);
       }
     }
@@ -74,14 +75,29 @@ export class Ec2Instances implements Instances {
     return this.#ec2.send(new GetConsoleOutputCommand(request));
   }
 
-  async #terminate(ids: readonly string[]): Promise<string | undefined> {
+  async #terminate(ids: readonly string[], crash: boolean): Promise<string | undefined> {
     try {
-      await this.#ec2.send(new TerminateInstancesCommand({ InstanceIds: [...ids] }));
+      await this.#ec2.send(new TerminateInstancesCommand({ InstanceIds: [...ids], SkipOsShutdown: crash }));
       return undefined;
     } catch (error) {
       const { name, message } = error as Error;
       return name === 'InvalidInstanceID.NotFound' && ids.length === 1 ? undefined : `${name}: ${message}`;
     }
+  }
+
+  /** Lists the instances that have one of any number of `values`, in as many requests as necessary. */
+  async #describeEach(
+    Name: string,
+    values: readonly string[],
+    filters: readonly Filter[],
+  ): Promise<Instance[]> {
+    // `#describe` adds one value, for the deployment.
+    const room = MAX_FILTER_VALUES - 1 - filters.flatMap(({ Values = [] }) => Values).length;
+    const found: Instance[] = [];
+    for (const batch of chunks(values, room)) {
+      found.push(...(await this.#describe([...filters, { Name, Values: [...batch] }])));
+    }
+    return found;
   }
 
   async #describe(filters: readonly Filter[]): Promise<Instance[]> {
@@ -100,7 +116,9 @@ export class Ec2Instances implements Instances {
 }
 
 /** Returns undefined if the instance has no id. */
-export function instanceOf({ InstanceId, State, StateReason, Tags = [] }: Ec2Instance): Instance | undefined {
+export function instanceOf(instance: Ec2Instance): Instance | undefined {
+  const { InstanceId, State, StateReason, Tags = [], PrivateIpAddress, InstanceType, Placement } = instance;
+  const zone = Placement?.AvailabilityZone;
   if (InstanceId === undefined) return undefined;
   const machine = machineOf(Tags);
   return {
@@ -108,6 +126,8 @@ export function instanceOf({ InstanceId, State, StateReason, Tags = [] }: Ec2Ins
     state: (State?.Name ?? 'pending') as InstanceState,
     ...(StateReason?.Message === undefined ? {} : { reason: StateReason.Message }),
     ...(machine === undefined ? {} : { machine }),
+    ...(PrivateIpAddress && { host: PrivateIpAddress }),
+    ...(InstanceType && zone && { placement: { instanceType: InstanceType, zone } }),
   };
 }
 

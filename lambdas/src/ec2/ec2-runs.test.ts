@@ -13,13 +13,11 @@ const parameters: RunParameters = {
     launchTemplateId: 'lt-0abc',
     launchTemplateVersion: '7',
     image: 'registry/skep@sha256:0',
-    subnetId: 'subnet-a',
-    securityGroupId: 'sg-1',
+    pools: [{ subnetId: 'subnet-a', instanceType: 'm7g.medium' }],
     userDataSha256: '00',
     expiresAt: '2027-01-01T00:00:00Z',
   },
   address: '10.0.0.7',
-  instanceType: 'm7g.medium',
   userData: '#cloud-config\n# ü\n',
 };
 
@@ -50,11 +48,8 @@ describe('Ec2Runs', () => {
       InstanceType: 'm7g.medium',
       'LaunchTemplate.LaunchTemplateId': 'lt-0abc',
       'LaunchTemplate.Version': '7',
-      'NetworkInterface.1.DeviceIndex': '0',
-      'NetworkInterface.1.SubnetId': 'subnet-a',
-      'NetworkInterface.1.PrivateIpAddress': '10.0.0.7',
-      'NetworkInterface.1.SecurityGroupId.1': 'sg-1',
-      'NetworkInterface.1.DeleteOnTermination': 'true',
+      SubnetId: 'subnet-a',
+      PrivateIpAddress: '10.0.0.7',
       'TagSpecification.1.ResourceType': 'instance',
       'TagSpecification.2.ResourceType': 'volume',
       'TagSpecification.3.ResourceType': 'network-interface',
@@ -84,10 +79,10 @@ describe('Ec2Runs', () => {
     ['InsufficientInstanceCapacity', 500, 'no-capacity'],
     ['InsufficientReservedInstanceCapacity', 400, 'no-capacity'],
     ['SpotMaxPriceTooLow', 400, 'no-capacity'],
-    ['MaxSpotInstanceCountExceeded', 400, 'no-capacity'],
+    ['MaxSpotInstanceCountExceeded', 400, 'refused'],
     ['Unsupported', 400, 'no-capacity'],
-    ['InstanceLimitExceeded', 400, 'no-capacity'],
-    ['VcpuLimitExceeded', 400, 'no-capacity'],
+    ['InstanceLimitExceeded', 400, 'refused'],
+    ['VcpuLimitExceeded', 400, 'refused'],
     ['InvalidIPAddress.InUse', 400, 'no-free-address'],
     ['RequestLimitExceeded', 503, 'throttled'],
     ['Throttling', 400, 'throttled'],
@@ -123,5 +118,60 @@ describe('Ec2Runs', () => {
     await advance(1_000);
     expect(await outcome).toEqual({ kind: 'unknown', message: 'EC2 did not respond within 1000 ms' });
     expect(requests).toHaveLength(1);
+  });
+});
+
+describe('Ec2Runs without an address', () => {
+  const pools = [{ subnetId: 'subnet-a', instanceType: 'm7g.medium' }, { subnetId: 'subnet-b' }];
+  const inFleet = (isSpot: boolean) => ({
+    ...parameters,
+    address: undefined,
+    frozen: { ...parameters.frozen, pools, isSpot },
+  });
+  const fleetResponse = (codes: readonly string[], instances = '') => {
+    const errors = codes.map(
+      (code) => `<item><errorCode>${code}</errorCode><errorMessage>no</errorMessage></item>`,
+    );
+    const body = `<CreateFleetResponse><errorSet>${errors.join('')}</errorSet><fleetInstanceSet>${instances}</fleetInstanceSet></CreateFleetResponse>`;
+    return { status: 200, body };
+  };
+
+  it('asks an instant fleet for one instance, and ignores the errors of other pools', async () => {
+    const made = '<item><instanceIds><item>i-0abc</item></instanceIds></item>';
+    const { runs, requests } = scriptedRuns(() => fleetResponse(['InsufficientInstanceCapacity'], made));
+    expect(await runs.run(inFleet(true), 1_000)).toMatchObject({
+      instance: { instanceId: 'i-0abc', machine },
+    });
+    await runs.run(inFleet(false), 1_000);
+    const config = 'LaunchTemplateConfigs.1';
+    expect(requests[0]).toMatchObject({
+      Action: 'CreateFleet',
+      Type: 'instant',
+      ClientToken: machine.token,
+      'TargetCapacitySpecification.TotalTargetCapacity': '1',
+      'TargetCapacitySpecification.DefaultTargetCapacityType': 'spot',
+      'SpotOptions.AllocationStrategy': 'price-capacity-optimized',
+      [`${config}.LaunchTemplateSpecification.LaunchTemplateSpecificationUserData`]: Buffer.from(
+        parameters.userData,
+      ).toString('base64'),
+      [`${config}.Overrides.1.InstanceType`]: 'm7g.medium',
+      [`${config}.Overrides.2.SubnetId`]: 'subnet-b',
+    });
+    expect(requests[1]).toMatchObject({
+      'TargetCapacitySpecification.DefaultTargetCapacityType': 'on-demand',
+      'OnDemandOptions.AllocationStrategy': 'prioritized',
+      [`${config}.Overrides.2.Priority`]: '1',
+    });
+  });
+
+  it.each([
+    [['InvalidFleetConfiguration', 'UnfulfillableCapacity'], 'no-capacity', /^UnfulfillableCapacity/],
+    [['RequestLimitExceeded'], 'no-capacity', /^RequestLimitExceeded/],
+    [['Unsupported', 'VcpuLimitExceeded'], 'refused', /^VcpuLimitExceeded.*Service Quotas/],
+    [['UnauthorizedOperation'], 'refused', /^UnauthorizedOperation/],
+    [[], 'mismatch', /no instance and no error/],
+  ])('maps the errors %j to %s', async (codes, kind, message) => {
+    const { runs } = scriptedRuns(() => fleetResponse(codes));
+    expect(await runs.run(inFleet(true), 1_000)).toEqual({ kind, message: expect.stringMatching(message) });
   });
 });

@@ -2,7 +2,7 @@
  * Interfaces between the functions' logic and the EC2 SDK. `Ec2Runs`, `Ec2Instances` and
  * `Ec2NetworkInterfaces` implement them. The race tests use `ModelEc2` instead.
  */
-import type { MachineToken } from '@skep/contract';
+import type { MachinePlacement, MachineToken } from '@skep/contract';
 import type { FrozenParameters } from '../launches/agreement.ts';
 
 export type InstanceState = 'pending' | 'running' | 'stopping' | 'stopped' | 'shutting-down' | 'terminated';
@@ -14,23 +14,25 @@ export interface Instance {
   readonly reason?: string;
   /** The machine that the instance's tags identify, if any. */
   readonly machine?: MachineToken;
+  /** The private IP address. EC2 Fleet's response does not contain it, but listings do. */
+  readonly host?: string;
+  readonly placement?: MachinePlacement;
 }
 
 export interface RunParameters {
   readonly machine: MachineToken;
   readonly role: string;
   readonly frozen: FrozenParameters;
-  /** The slot's address, assigned to the instance's network interface. */
-  readonly address: string;
-  readonly instanceType?: string;
+  /** The slot's address. Without one, EC2 Fleet launches the instance. */
+  readonly address?: string | undefined;
   readonly userData: string;
 }
 
 /**
- * Result of one RunInstances call.
+ * Result of one RunInstances or CreateFleet call.
  * - `terminated`: the token already has an instance, which is terminated.
  * - `no-capacity`, `no-free-address`, `refused`: the call created nothing.
- * - `mismatch`: the token was used before with other parameters.
+ * - `mismatch`: the token was used before with other parameters, or EC2 did not repeat its result.
  * - `throttled`: the call created nothing and can be retried.
  * - `unknown`: the call may have created an instance.
  */
@@ -63,8 +65,11 @@ export interface Instances {
   find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]>;
   /** Lists instances that are not terminated, optionally filtered by cluster or id. */
   list(which: { clusterUid?: string; instanceIds?: readonly string[] }): Promise<readonly Instance[]>;
-  /** Returns an error message for each instance that it could not terminate. Idempotent. */
-  terminate(instanceIds: readonly string[]): Promise<readonly string[]>;
+  /**
+   * Returns an error message for each instance that it could not terminate. With `crash`, the operating
+   * system gets no chance to shut down. Idempotent.
+   */
+  terminate(instanceIds: readonly string[], crash?: boolean): Promise<readonly string[]>;
   /** Returns the most recent console output that EC2 has kept. */
   consoleOutput(instanceId: string): Promise<string>;
 }

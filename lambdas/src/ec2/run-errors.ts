@@ -1,10 +1,11 @@
-/** Classifies RunInstances errors by their code. */
+/** Classifies the errors of RunInstances and CreateFleet by their code. */
+import type { CreateFleetError } from '@aws-sdk/client-ec2';
 import type { RunOutcome } from './instances.ts';
 
-type RunErrorKind = Exclude<RunOutcome['kind'], 'instance'>;
+type RunError = Exclude<RunOutcome, { kind: 'instance' }>;
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html */
-const kindByCode: Readonly<Record<string, RunErrorKind>> = {
+const kindByCode: Readonly<Record<string, RunError['kind']>> = {
   IdempotentInstanceTerminated: 'terminated',
   IdempotentParameterMismatch: 'mismatch',
 
@@ -13,16 +14,12 @@ const kindByCode: Readonly<Record<string, RunErrorKind>> = {
   InsufficientHostCapacity: 'no-capacity',
   InsufficientReservedInstanceCapacity: 'no-capacity',
   InsufficientVolumeCapacity: 'no-capacity',
-  InstanceLimitExceeded: 'no-capacity',
-  MaxSpotInstanceCountExceeded: 'no-capacity',
   SpotMaxPriceTooLow: 'no-capacity',
   Unsupported: 'no-capacity',
-  VcpuLimitExceeded: 'no-capacity',
-  VolumeLimitExceeded: 'no-capacity',
+  UnfulfillableCapacity: 'no-capacity',
 
   InsufficientFreeAddressesInSubnet: 'no-free-address',
   'InvalidIPAddress.InUse': 'no-free-address',
-  NetworkInterfaceLimitExceeded: 'no-free-address',
   PrivateIpAddressLimitExceeded: 'no-free-address',
 
   EC2ThrottledException: 'throttled',
@@ -40,10 +37,38 @@ const kindByCode: Readonly<Record<string, RunErrorKind>> = {
   Unavailable: 'unknown',
 };
 
+const quotaCodes = new Set([
+  'InstanceLimitExceeded',
+  'MaxSpotInstanceCountExceeded',
+  'NetworkInterfaceLimitExceeded',
+  'VcpuLimitExceeded',
+  'VolumeLimitExceeded',
+]);
+const QUOTA_ADVICE = 'Use fewer or smaller machines, or request a higher quota in Service Quotas.';
+
 /**
  * Omit `httpStatus` if there was no response. For an unlisted code, only a 4xx status proves that the call
  * had no effect.
  */
-export function classifyRunError(code: string, httpStatus = 0): RunErrorKind {
-  return kindByCode[code] ?? (httpStatus >= 400 && httpStatus < 500 ? 'refused' : 'unknown');
+export function classifyRunError(code: string, text = '', httpStatus = 0): RunError {
+  const message = `${code}: ${text}`;
+  if (quotaCodes.has(code))
+    return { kind: 'refused', message: `${message.replace(/\.$/, '')}. ${QUOTA_ADVICE}` };
+  return {
+    kind: kindByCode[code] ?? (httpStatus >= 400 && httpStatus < 500 ? 'refused' : 'unknown'),
+    message,
+  };
+}
+
+/**
+ * Combines a fleet's errors, of which there is one per instance type and subnet. The same token would get the
+ * same errors again, so a temporary error counts as `no-capacity`, which starts a new attempt.
+ */
+export function classifyFleetErrors(errors: readonly CreateFleetError[]): RunError {
+  const classified = errors.map(({ ErrorCode = '', ErrorMessage }) =>
+    classifyRunError(ErrorCode, ErrorMessage, 400),
+  );
+  const quota = classified[errors.findIndex(({ ErrorCode = '' }) => quotaCodes.has(ErrorCode))];
+  const temporary = classified.find(({ kind }) => kind !== 'refused');
+  return quota ?? (temporary === undefined ? classified[0]! : { ...temporary, kind: 'no-capacity' });
 }

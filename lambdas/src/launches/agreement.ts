@@ -1,6 +1,6 @@
 /**
  * Coordinates deploy and teardown through one table row per machine token, updated by compare-and-set.
- * Deploy calls RunInstances only after writing `launching`. Teardown writes `gone` only when no such call can
+ * Deploy asks EC2 for an instance only after writing `launching`. Teardown writes `gone` only when no such call can
  * still create an instance. Both can therefore run concurrently, be killed at any point and be retried.
  *
  *   (none) ──▶ launching ──▶ launched          deploy
@@ -9,6 +9,8 @@
  *     │           │         │    │
  *     │           ▼         │    ▼
  *     └──▶ called-off ◀─────┘  ending ──▶ gone teardown
+ *
+ * Deploy writes `refused` instead of `not-made` if a person must act. Like `called-off`, that state is final.
  */
 import { type MachineToken, tableKeys } from '@skep/contract';
 import type { Json, Store, Write } from '@skep/control-api';
@@ -19,8 +21,10 @@ export const FrozenParameters = z.object({
   launchTemplateId: z.string(),
   launchTemplateVersion: z.string(),
   image: z.string(),
-  subnetId: z.string(),
-  securityGroupId: z.string(),
+  /** The places for the instance, best first. A machine with a given address has exactly one. */
+  pools: z.array(z.object({ subnetId: z.string(), instanceType: z.string().optional() })).min(1),
+  /** Whether EC2 Fleet launches a Spot instance. For RunInstances, the launch template decides that. */
+  isSpot: z.boolean().optional(),
   expiresAt: z.string().optional(),
   stack: z.string().optional(),
   /** Hex digest. The user data itself contains secrets and is not stored. */
@@ -28,7 +32,7 @@ export const FrozenParameters = z.object({
 });
 export type FrozenParameters = z.infer<typeof FrozenParameters>;
 
-/** Deadline of all permitted RunInstances calls, in milliseconds since the epoch. */
+/** Deadline of all permitted launch calls, in milliseconds since the epoch. */
 const untilMs = z.number();
 const instanceId = z.string();
 
@@ -37,6 +41,8 @@ export const LaunchRow = z.discriminatedUnion('state', [
   z.object({ state: z.literal('launched'), untilMs, instanceId }),
   /** EC2 rejected every call and none is in flight, so a retry may use new parameters. */
   z.object({ state: z.literal('not-made') }),
+  /** EC2 Fleet would repeat its refusal for this token forever, so only a new attempt can succeed. */
+  z.object({ state: z.literal('refused'), message: z.string() }),
   z.object({ state: z.literal('called-off') }),
   z.object({ state: z.literal('ending'), untilMs, instanceId: instanceId.optional() }),
   z.object({ state: z.literal('gone'), instanceId: instanceId.optional() }),
@@ -78,7 +84,7 @@ export class LaunchAgreements {
   }
 
   /**
-   * Permits RunInstances calls until `row.untilMs`. Returns false on a version conflict, or if the cluster or
+   * Permits launch calls until `row.untilMs`. Returns false on a version conflict, or if the cluster or
    * deployment is closed. The check and the write are one commit, so teardown cannot miss a launch.
    */
   allow(machine: MachineToken, version: number, row: LaunchRow & { state: 'launching' }): Promise<boolean> {
@@ -140,6 +146,7 @@ export function ended(row: LaunchRow | undefined): LaunchRow {
       return { state: 'ending', untilMs: row.untilMs };
     case 'launched':
       return { state: 'ending', untilMs: row.untilMs, instanceId: row.instanceId };
+    case 'refused':
     case 'ending':
     case 'gone':
       return row;
@@ -156,7 +163,7 @@ export function isProvenGone(
   nowMs: number,
 ): boolean {
   if (seen.length > 0) return seen.every(({ terminated }) => terminated);
-  if (row.state === 'called-off' || row.state === 'gone') return true;
+  if (row.state === 'called-off' || row.state === 'refused' || row.state === 'gone') return true;
   // An empty list is proof only after all calls have finished and EC2's listings have caught up.
   return row.state === 'ending' && nowMs >= row.untilMs + MARGIN_MS;
 }

@@ -1,10 +1,12 @@
 /**
  * Runs deploy and teardown of one machine in every interleaving. The EC2 model loses responses, applies calls
- * late and lists instances late. Invariant: no instance runs after teardown has returned `gone`.
+ * late and lists instances late. Invariant: no instance runs after teardown has returned `gone`,
+ * and no token ever has two instances.
  */
-import type { LaunchOutcome, MachineToken } from '@skep/contract';
+import type { LaunchOutcome, MachineOrder, MachineToken } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { Launches } from '../deploy/launch.ts';
+import type { RunParameters } from '../ec2/instances.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
 import { GatedStore } from '../testing/gated-store.ts';
@@ -16,10 +18,9 @@ import {
   type Schedule,
 } from '../testing/interleaving.ts';
 import { type CallBehaviour, ModelEc2 } from '../testing/model-ec2.ts';
-import { hashing, machineOrder, testSubnets, testUid } from '../testing/orders.ts';
+import { fleetOrder, hashing, machineOrder, testFleet, testSubnets, testUid } from '../testing/orders.ts';
 import { LaunchAgreements, type LaunchRow } from './agreement.ts';
 
-const order = machineOrder();
 const allBehaviours: CallBehaviour[] = [
   'answered',
   'response lost',
@@ -30,6 +31,9 @@ const allBehaviours: CallBehaviour[] = [
 const LONG_MS = 800_000;
 
 interface Race {
+  readonly order: MachineOrder;
+  /** A faulty change to each call to EC2. */
+  readonly spoil?: (parameters: RunParameters) => RunParameters;
   readonly deploys: number;
   readonly teardown: 'machine' | 'cluster';
   readonly behaviours: readonly CallBehaviour[];
@@ -43,7 +47,12 @@ interface Race {
 async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
   const world = new InterleavedWorld(schedule, setup);
   const ec2 = new ModelEc2(world, setup.behaviours);
-  const { deployBy = LaunchAgreements, tearDownBy = LaunchAgreements } = setup;
+  const {
+    order,
+    spoil = (parameters) => parameters,
+    deployBy = LaunchAgreements,
+    tearDownBy = LaunchAgreements,
+  } = setup;
   const store = new GatedStore(world);
   const { clock } = world;
   const launches = new Launches(
@@ -52,14 +61,14 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
       random: { float: () => 0.5, bytes: (length) => new Uint8Array(length) },
       compute: hashing,
       agreements: new deployBy({ store }),
-      runs: ec2,
+      runs: { run: (parameters, timeoutMs) => ec2.run(spoil(parameters), timeoutMs) },
       instances: ec2,
       renderUserData: ({ image }) => image,
     },
     {
       subnets: testSubnets,
       launchTemplates: { '*': { id: 'lt-1', version: '1' } },
-      securityGroupId: 'sg-1',
+      fleet: { ...testFleet, market: 'spot' },
       image: 'registry/skep@sha256:0',
     },
   );
@@ -85,6 +94,10 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
   };
   const trace = await world.run([...deploying, tearingDown()]);
   expect(isGone).toBe(true);
+  if (ec2.tokens().length > 1) throw new Error(`two instances for one token, schedule ${schedule.name}`);
+  const running = launched.filter((each) => each.outcome === 'launched');
+  if (order.config.listen.host === undefined && running.some(({ host }) => host === undefined))
+    throw new Error(`launched without an address, schedule ${schedule.name}`);
   if (ec2.living().length > 0) {
     throw new Error(
       `${ec2.living()} appeared after gone, schedule ${schedule.name}: ${JSON.stringify(launched)}`,
@@ -93,7 +106,13 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
   return trace;
 }
 
-const one = { deploys: 1, behaviours: allBehaviours, jumps: 1 };
+const one = { order: machineOrder(), deploys: 1, behaviours: allBehaviours, jumps: 1 };
+const fleets = {
+  order: fleetOrder(),
+  deploys: 3,
+  behaviours: [...allBehaviours, 'no quota' as const],
+  jumps: 2,
+};
 
 describe('concurrent deploy and teardown', () => {
   it.each(['machine', 'cluster'] as const)(
@@ -114,6 +133,14 @@ describe('concurrent deploy and teardown', () => {
     },
     300_000,
   );
+
+  it.each(['machine', 'cluster'] as const)(
+    'make at most one instance per token through EC2 Fleet, and leave none (%s)',
+    async (teardown) => {
+      for (let seed = 1; seed <= 1_500; seed++) await race(randomSchedule(seed), { ...fleets, teardown });
+    },
+    300_000,
+  );
 });
 
 /** Each test removes one rule of the protocol to show that the rule is needed. */
@@ -131,6 +158,19 @@ describe('an instance leaks', () => {
         race(schedule, { ...one, teardown: 'machine', deployBy: WithoutPermissionRow }),
       ),
     ).rejects.toThrow(broken);
+  });
+
+  it('if each call to EC2 Fleet has its own client token', async () => {
+    let calls = 0;
+    const spoil = (parameters: RunParameters) => {
+      calls += 1;
+      return { ...parameters, machine: { ...parameters.machine, token: `call-${calls}` } };
+    };
+    const search = async () => {
+      for (let seed = 1; seed <= 100; seed++)
+        await race(randomSchedule(seed), { ...fleets, teardown: 'cluster', spoil });
+    };
+    await expect(search()).rejects.toThrow(/two instances for one token|alive at gone/);
   });
 
   it('if teardown does not wait for calls in flight', async () => {

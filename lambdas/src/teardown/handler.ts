@@ -30,7 +30,7 @@ export async function handler(event: unknown, context: LambdaContext): Promise<T
   const { machines, cluster } = teardowns();
   const answer =
     request.scope === 'machines'
-      ? await machines.end(request.machines, waitMs)
+      ? await machines.end(request.machines, waitMs, request.crash)
       : await cluster.end(request.clusterUid, waitMs);
   return TeardownAnswer.parse(answer);
 }

@@ -3,7 +3,7 @@ import type { Clock } from '@skep/p2p-core/host';
 import { type Instance, isTerminated } from '../ec2/instances.ts';
 import { ended, isProvenGone, type LaunchAgreements, type VersionedRow } from '../launches/agreement.ts';
 
-/** Blocks new RunInstances calls for a token. Idempotent. */
+/** Blocks new launch calls for a token. Idempotent. */
 export async function endLaunch(agreements: LaunchAgreements, key: string): Promise<VersionedRow> {
   for (;;) {
     const current = await agreements.read(key);

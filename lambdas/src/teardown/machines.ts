@@ -26,13 +26,13 @@ export class MachineTeardown {
   }
 
   /** Waits up to `waitMs` until all the machines are gone: not running and unable to start. Idempotent. */
-  async end(machines: readonly MachineToken[], waitMs: number): Promise<TeardownAnswer> {
+  async end(machines: readonly MachineToken[], waitMs: number, crash = false): Promise<TeardownAnswer> {
     const { clock } = this.#components;
     const deadlineMs = clock.now() + waitMs;
     const gone: string[] = [];
     let left = machines;
     for (;;) {
-      const states = await this.#endOnce(left);
+      const states = await this.#endOnce(left, crash);
       gone.push(...left.filter((_, index) => states[index] === 'gone').map(({ token }) => token));
       const remaining = left.flatMap((machine, index) => {
         const state = states[index]!;
@@ -47,7 +47,7 @@ export class MachineTeardown {
   }
 
   /** Runs one teardown pass. Returns `gone` or a status message for each machine. */
-  async #endOnce(machines: readonly MachineToken[]): Promise<string[]> {
+  async #endOnce(machines: readonly MachineToken[], crash: boolean): Promise<string[]> {
     const { instances } = this.#components;
     // Block launches before listing. If the list misses a new instance, its launch row makes teardown wait.
     const current = await Promise.all(
@@ -55,7 +55,7 @@ export class MachineTeardown {
     );
     const found = await instances.find(machines);
     const living = found.filter((instance) => !isEnding(instance)).map(({ instanceId }) => instanceId);
-    const errors = living.length === 0 ? [] : await instances.terminate(living);
+    const errors = living.length === 0 ? [] : await instances.terminate(living, crash);
     return Promise.all(
       machines.map(async (machine, index) => {
         const own = found.filter(({ machine: other }) => other?.token === machine.token);

@@ -1,6 +1,6 @@
 /** Test fixtures for the control API's launch requests. */
 import { createHash } from 'node:crypto';
-import type { MachineOrder } from '@skep/contract';
+import type { FleetSettings, MachineOrder } from '@skep/contract';
 import { machineRef } from '@skep/control-api';
 
 export const testUid = 'c'.repeat(32);
@@ -8,6 +8,13 @@ export const testSubnets = [
   { subnetId: 'subnet-a', zone: 'eu-north-1a', cidr: '10.0.0.0/24' },
   { subnetId: 'subnet-b', zone: 'eu-north-1b', cidr: '10.0.1.0/24' },
 ];
+export const testFleet: FleetSettings = {
+  subnets: [
+    { subnetId: 'subnet-pa', zone: 'eu-north-1a', cidr: '10.0.16.0/20' },
+    { subnetId: 'subnet-pb', zone: 'eu-north-1b', cidr: '10.0.32.0/20' },
+  ],
+  market: 'on-demand',
+};
 export const hashing = {
   hash: (algorithm: string, bytes: Uint8Array) =>
     new Uint8Array(createHash(algorithm).update(bytes).digest()),
@@ -39,4 +46,13 @@ export function machineOrder(
     },
     ...(rest.placement === undefined ? {} : { placement: rest.placement }),
   };
+}
+
+/** An order without an address, which EC2 Fleet launches. */
+export function fleetOrder(
+  machine: Parameters<typeof machineOrder>[0] = {},
+  choices?: MachineOrder['choices'],
+): MachineOrder {
+  const order = machineOrder(machine);
+  return { ...order, config: { ...order.config, listen: { port: 6_881 } }, ...(choices && { choices }) };
 }

@@ -1,7 +1,8 @@
 /** The EC2 actions that the front proxy handles itself. */
 
 import type * as z from 'zod';
-import { type Filterable, matches } from './filters.ts';
+import { checkFilters, type Filterable, matches } from './filters.ts';
+import { Fleets } from './fleets.ts';
 import { holdsItsAddress, type Instance, type Instances } from './instances.ts';
 import {
   type Answer,
@@ -12,6 +13,7 @@ import {
   writeResponse,
 } from './query-protocol.ts';
 import {
+  CreateFleet,
   DeleteNetworkInterface,
   DescribeInstances,
   DescribeNetworkInterfaces,
@@ -50,13 +52,15 @@ export class Ec2 {
   constructor({ instances }: { instances: Instances }, { account }: Ec2Options) {
     this.#instances = instances;
     this.#account = account;
+    const fleets = new Fleets({ instances });
     this.#actions = {
+      CreateFleet: (parameters) => fleets.create(read(CreateFleet, parameters)),
       RunInstances: async (parameters) => {
         const instance = await instances.run(read(RunInstances, parameters));
         return this.#reservation(instance);
       },
       DescribeInstances: (parameters) => this.#describeInstances(read(DescribeInstances, parameters)),
-      TerminateInstances: (parameters) => this.#terminate(read(TerminateInstances, parameters).InstanceId),
+      TerminateInstances: (parameters) => this.#terminate(read(TerminateInstances, parameters)),
       GetConsoleOutput: (parameters) => this.#consoleOutput(read(GetConsoleOutput, parameters).InstanceId),
       DescribeNetworkInterfaces: (parameters) =>
         this.#describeInterfaces(read(DescribeNetworkInterfaces, parameters)),
@@ -81,15 +85,16 @@ export class Ec2 {
   }
 
   #describeInstances({ InstanceId, Filter }: z.infer<typeof DescribeInstances>): Content {
+    checkFilters(Filter);
     const named =
       InstanceId.length === 0 ? this.#instances.all() : InstanceId.map((id) => this.#instances.get(id));
     const found = named.filter((each) => matches(Filter, each.launch.instanceTags, filterableInstance(each)));
     return { reservationSet: found.map((each) => this.#reservation(each)) };
   }
 
-  #terminate(ids: readonly string[]): Content {
+  #terminate({ InstanceId: ids, SkipOsShutdown }: z.infer<typeof TerminateInstances>): Content {
     const before = ids.map((id) => this.#instances.get(id).state);
-    this.#instances.terminate(ids);
+    this.#instances.terminate(ids, SkipOsShutdown);
     return {
       instancesSet: ids.map((instanceId, at) => ({
         instanceId,
@@ -110,6 +115,7 @@ export class Ec2 {
   }
 
   #describeInterfaces({ NetworkInterfaceId, Filter }: z.infer<typeof DescribeNetworkInterfaces>): Content {
+    checkFilters(Filter);
     for (const id of NetworkInterfaceId) this.#interface(id);
     const found = this.#interfaces().filter(
       (each) =>

@@ -8,10 +8,23 @@ import type { Filters, Tag } from './requests.ts';
 /** A resource's values by filter name. */
 export type Filterable = Readonly<Record<string, string | readonly string[] | undefined>>;
 
+const MAX_VALUES = 200;
+
+/** The limit applies to all filters of a request together. */
+export function checkFilters(filters: Filters): void {
+  if (filters.flatMap(({ Value }) => Value).length <= MAX_VALUES) return;
+  throw new Ec2Error(
+    'FilterLimitExceeded',
+    `The maximum number of filter values specified on a single call is ${MAX_VALUES}`,
+  );
+}
+
 export function matches(filters: Filters, tags: readonly Tag[], fields: Filterable): boolean {
   return filters.every(({ Name, Value }) => {
     const have = valuesOf(Name, tags, fields);
-    return Value.some((wanted) => have.some((each) => like(wanted).test(each)));
+    return Value.some((wanted) =>
+      have.some((each) => each === wanted || (/[*?]/.test(wanted) && like(wanted).test(each))),
+    );
   });
 }
 

@@ -29,11 +29,14 @@ export interface Instance {
   readonly state: InstanceState;
   /** Why it stopped or was terminated. */
   readonly reason?: StateReason;
+  /** Whether it was terminated with `SkipOsShutdown`. Otherwise, a real agent gets SIGTERM first. */
+  readonly skippedShutdown?: boolean;
 }
 
 interface InstanceRecord extends Instance {
   state: InstanceState;
   reason?: StateReason;
+  skippedShutdown?: boolean;
   guest?: Guest;
   /** Console output, saved before the guest is removed. */
   console?: string;
@@ -100,8 +103,11 @@ export class Instances {
   }
 
   /** Starts terminating the instances. Idempotent. Throws without changing anything if an id is unknown. */
-  terminate(instanceIds: readonly string[]): void {
-    for (const instance of instanceIds.map((id) => this.#get(id))) this.#end(instance, userInitiated);
+  terminate(instanceIds: readonly string[], skipShutdown = false): void {
+    for (const instance of instanceIds.map((id) => this.#get(id))) {
+      instance.skippedShutdown ??= skipShutdown;
+      this.#end(instance, userInitiated);
+    }
   }
 
   async consoleOutput(instanceId: string): Promise<string> {

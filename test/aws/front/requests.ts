@@ -45,12 +45,43 @@ export const RunInstances = z.object({
 });
 export type RunInstances = z.infer<typeof RunInstances>;
 
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateFleet.html */
+export const CreateFleet = z.object({
+  Type: z.literal('instant'),
+  ClientToken: z.string().max(64),
+  TargetCapacitySpecification: z.object({
+    TotalTargetCapacity: z.literal('1'),
+    DefaultTargetCapacityType: z.enum(['spot', 'on-demand']),
+  }),
+  LaunchTemplateConfigs: z.tuple([
+    z.object({
+      LaunchTemplateSpecification: z.object({
+        LaunchTemplateId: z.string(),
+        Version: z.string(),
+        LaunchTemplateSpecificationUserData: z.base64().optional(),
+      }),
+      Overrides: z.array(
+        z.object({
+          SubnetId: z.string(),
+          InstanceType: z.string().optional(),
+          Priority: z.coerce.number().default(0),
+        }),
+      ),
+    }),
+  ]),
+  TagSpecification: RunInstances.shape.TagSpecification,
+});
+export type CreateFleet = z.infer<typeof CreateFleet>;
+
 export const DescribeInstances = z.object({
   InstanceId: z.array(z.string()).default([]),
   Filter: Filters,
 });
 
-export const TerminateInstances = z.object({ InstanceId: z.array(z.string()).min(1) });
+export const TerminateInstances = z.object({
+  InstanceId: z.array(z.string()).min(1),
+  SkipOsShutdown: z.stringbool().default(false),
+});
 
 export const GetConsoleOutput = z.object({ InstanceId: z.string() });
 

@@ -8,6 +8,7 @@ COPY . /opt/instance/
 RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/docker.ts /usr/local/bin/docker \
   && ln -s /opt/instance/aws.ts /usr/local/bin/aws \
+  && ln -s /opt/instance/curl.ts /usr/local/bin/curl \
   && ln -s /opt/instance/systemctl.ts /usr/local/bin/systemctl \
   && ln -s /opt/instance/poweroff /usr/local/bin/poweroff \
   && mkdir -p /run/systemd/system

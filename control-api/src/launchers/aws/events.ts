@@ -1,6 +1,6 @@
 /**
- * Reads EC2 events about stopped and terminated instances from an SQS queue that EventBridge fills. Events
- * can be late, duplicated, reordered or lost, so the launcher confirms each one by listing the instance.
+ * Reads EC2 events about stopped, terminated and interrupted instances from an SQS queue that EventBridge fills.
+ * Events can be late, duplicated, reordered or lost, so the launcher confirms each exit by listing the instance.
  */
 import {
   DeleteMessageBatchCommand,
@@ -18,6 +18,13 @@ const StateChange = z.object({
   source: z.literal('aws.ec2'),
   'detail-type': z.literal('EC2 Instance State-change Notification'),
   detail: z.object({ 'instance-id': z.string().regex(/^i-[0-9a-f]+$/), state: z.string() }),
+});
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/spot-instance-termination-notices.html */
+const SpotWarning = z.object({
+  source: z.literal('aws.ec2'),
+  'detail-type': z.literal('EC2 Spot Instance Interruption Warning'),
+  detail: z.object({ 'instance-id': z.string() }),
 });
 
 const exitStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
@@ -43,6 +50,8 @@ export interface InstanceEventsComponents {
   readonly sqs: SQSClient;
   /** Checks these instances. If it rejects, the messages stay in the queue and are redelivered. */
   readonly onExits: (instanceIds: readonly string[]) => Promise<void>;
+  /** EC2 will take this Spot instance back in two minutes. */
+  readonly onInterruption: (instanceId: string) => void;
 }
 
 export interface InstanceEventsOptions {
@@ -84,7 +93,7 @@ export class InstanceEvents {
   }
 
   async #receive(): Promise<void> {
-    const { sqs, onExits } = this.#components;
+    const { sqs, onExits, onInterruption } = this.#components;
     const { queueUrl } = this.#options;
     const { Messages = [] } = await sqs.send(
       new ReceiveMessageCommand({
@@ -96,6 +105,10 @@ export class InstanceEvents {
       { abortSignal: this.#closing.signal },
     );
     if (Messages.length === 0) return;
+    for (const { Body = '' } of Messages) {
+      const warning = SpotWarning.safeParse(jsonOf(Body)).data;
+      if (warning !== undefined) onInterruption(warning.detail['instance-id']);
+    }
     const ended = Messages.flatMap(({ Body = '' }) => exitedInstanceId(Body) ?? []);
     if (ended.length > 0) await onExits([...new Set(ended)]);
     await sqs.send(new DeleteMessageBatchCommand({ QueueUrl: queueUrl, Entries: entriesOf(Messages) }));

@@ -96,7 +96,7 @@ function world({
   launcher.watch((exit) => exits.push(exit));
   const request = (slot: string): LaunchRequest => {
     const machine = machineRef(compute, { clusterUid, slot, generation: 1, attempt: 1 });
-    return { machine, config: {} as LaunchRequest['config'], ephemeral: false };
+    return { machine, config: { listen: { host: '10.0.0.4' } } as LaunchRequest['config'], ephemeral: false };
   };
   return {
     ...virtual,
@@ -115,6 +115,16 @@ function world({
           source: 'aws.ec2',
           'detail-type': 'EC2 Instance State-change Notification',
           detail: { 'instance-id': instanceId, state },
+        }),
+      );
+    },
+    emitWarning(instanceId: string) {
+      const detail = { 'instance-id': instanceId, 'instance-action': 'terminate' };
+      messages.push(
+        JSON.stringify({
+          source: 'aws.ec2',
+          'detail-type': 'EC2 Spot Instance Interruption Warning',
+          detail,
         }),
       );
     },
@@ -162,6 +172,7 @@ describe('AwsLauncher', () => {
     ['called-off', { outcome: 'called-off', message: 'stopped' }],
     ['no-capacity', { outcome: 'no-capacity', message: 'full' }],
     ['no-free-address', { outcome: 'no-free-address', message: 'taken' }],
+    ['refused', { outcome: 'refused', message: 'no quota' }],
     ['not-launched', { outcome: 'not-launched', message: 'busy' }],
   ] as const)('rejects with the code and message of the outcome %s', async (code, outcome) => {
     const { launcher, request, complete } = world({ launchAnswer: () => outcome });
@@ -204,6 +215,24 @@ describe('AwsLauncher', () => {
     await advance(1_000);
     expect(exits).toEqual([{ machine: asked.machine, evidence: 'its instance i-00000001 is shutting-down' }]);
     expect(deleted).toEqual(['receipt-0', 'receipt-1']);
+  });
+
+  it('reports a Spot warning as an eviction while the instance still runs', async () => {
+    const { launcher, request, complete, exits, emitWarning, listing, advance } = world();
+    const asked = request('peer-1');
+    await complete(launcher.launch(asked));
+    listing([{ machine: asked.machine, instanceId: idOf('peer-1'), state: 'running' }]);
+    for (const slot of ['peer-9', 'peer-1', 'peer-1']) emitWarning(idOf(slot));
+    await advance(100);
+    expect(exits).toEqual([
+      { machine: asked.machine, evidence: 'EC2 is reclaiming its Spot instance i-00000001', isEvicted: true },
+    ]);
+  });
+
+  it('allocates addresses for all slots but peers', async () => {
+    const slots = [{ role: 'bootstrap' }, { role: 'peer' }, { role: 'index' }] as const;
+    const places = await world().launcher.allocate(3, [], { slots });
+    expect(places.map(({ listen }) => listen.host)).toEqual(['10.0.0.4', undefined, '10.0.0.5']);
   });
 
   it('does not report an exit until the instance list confirms it', async () => {

@@ -2,6 +2,9 @@
  * Runs machines as EC2 instances. The launcher calls the deployment's Lambda functions, because only they
  * have the EC2 permissions, and learns of exits from EC2 events. It has no durable state, so it can restart
  * or run next to another launcher at any time.
+ *
+ * Bootstrap and index slots keep their addresses. Peers are launched through EC2 Fleet, which is faster and can
+ * choose among instance types and zones, but cannot launch at a given address.
  */
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
@@ -30,8 +33,10 @@ import {
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
+  type NewSlot,
   type SlotAddresses,
-  withSlotHost,
+  type SlotPlace,
+  slotPorts,
 } from '../../ports/launcher.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { AwsAddresses } from './addresses.ts';
@@ -67,10 +72,11 @@ const BATCH_DELAY_MS = 5;
 /** Max launches per Lambda call. Further launches go into parallel calls. */
 const MAX_LAUNCH_BATCH = 25;
 /**
- * EC2 allows two RunInstances calls per second:
+ * EC2 allows two RunInstances calls and five CreateFleet calls per second:
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  */
-const LAUNCH_EVERY_MS = 500;
+const RUN_EVERY_MS = 500;
+const FLEET_EVERY_MS = 200;
 const MAX_STOP_BATCH = 100;
 /** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
 const STOP_WAIT_MS = 8_000;
@@ -97,7 +103,8 @@ export class AwsLauncher implements Launcher {
   readonly #functions: AwsFunctions;
   readonly #addresses: AwsAddresses;
   readonly #events: InstanceEvents;
-  readonly #launches: Batcher<LaunchRequest, LaunchOutcome>;
+  readonly #runs: Batcher<LaunchRequest, LaunchOutcome>;
+  readonly #fleets: Batcher<LaunchRequest, LaunchOutcome>;
   readonly #stops: Batcher<MachineRef, boolean>;
   /** Machines that are believed to be alive, by token. `#tokens` maps instance IDs to these tokens. */
   readonly #known = new WatchedMachines<Known>();
@@ -114,16 +121,24 @@ export class AwsLauncher implements Launcher {
     this.#options = options;
     this.#functions = new AwsFunctions(components);
     this.#addresses = new AwsAddresses({ clock }, options);
-    this.#launches = new Batcher(
-      { clock, keyOf: ({ machine }) => machine.token, runBatch: (requests) => this.#launchAll(requests) },
-      { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_LAUNCH_BATCH, everyMs: LAUNCH_EVERY_MS },
-    );
+    const launches = (everyMs: number) =>
+      new Batcher<LaunchRequest, LaunchOutcome>(
+        { clock, keyOf: ({ machine }) => machine.token, runBatch: (requests) => this.#launchAll(requests) },
+        { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_LAUNCH_BATCH, everyMs },
+      );
+    this.#runs = launches(RUN_EVERY_MS);
+    this.#fleets = launches(FLEET_EVERY_MS);
     this.#stops = new Batcher(
       { clock, keyOf: ({ token }) => token, runBatch: (machines) => this.#stopAll(machines) },
       { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_STOP_BATCH },
     );
     this.#events = new InstanceEvents(
-      { clock, sqs, onExits: (instanceIds) => this.#onExits(instanceIds) },
+      {
+        clock,
+        sqs,
+        onExits: (instanceIds) => this.#onExits(instanceIds),
+        onInterruption: (instanceId) => this.#onInterruption(instanceId),
+      },
       { queueUrl: options.eventsQueue, onError: (message) => this.#reportError(message) },
     );
     this.#sweepLater();
@@ -138,24 +153,29 @@ export class AwsLauncher implements Launcher {
   }
 
   async allocate(
-    count: number,
+    _count: number,
     taken: readonly SlotAddresses[],
-    { zones = [] }: { zones?: readonly (string | undefined)[] },
-  ): Promise<readonly SlotAddresses[]> {
-    return this.#addresses.allocate(count, taken, zones);
+    { slots }: { slots: readonly NewSlot[] },
+  ): Promise<readonly SlotPlace[]> {
+    const zones = slots.filter(({ role }) => role !== 'peer').map(({ zone }) => zone);
+    const kept = [...this.#addresses.allocate(zones.length, taken, zones)];
+    return slots.map(({ role }) => (role === 'peer' ? slotPorts : kept.shift()!));
   }
 
   /** Every machine starts with an empty disk, which is deleted with the instance. */
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
-    const outcome = await this.#launches.add(request).catch((error: Error) => {
+    const launches = request.config.listen.host === undefined ? this.#fleets : this.#runs;
+    const outcome = await launches.add(request).catch((error: Error) => {
       throw new LaunchError('not-launched', error.message, { cause: error });
     });
     switch (outcome.outcome) {
-      case 'launched':
-        this.#adopt(machine, outcome.instanceId);
-        if (this.#unknownExits.delete(outcome.instanceId)) this.#checkInBackground(outcome.instanceId);
-        return { machine, name: outcome.instanceId };
+      case 'launched': {
+        const { instanceId, host, placement } = outcome;
+        this.#adopt(machine, instanceId);
+        if (this.#unknownExits.delete(instanceId)) this.#checkInBackground(instanceId);
+        return { machine, name: instanceId, ...(host && { host }), ...(placement && { placement }) };
+      }
       case 'exited': {
         const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';
         // Adopt the machine first, because only exits of watched machines are reported.
@@ -181,7 +201,7 @@ export class AwsLauncher implements Launcher {
     // Skip teardown if the machine does not exist, because teardown would cancel its future launch.
     if (!this.#known.has(machine.token)) await this.list(machine.clusterUid);
     if (this.#known.has(machine.token))
-      await this.#tearDown({ scope: 'machines', machines: [machine], waitMs: 0 });
+      await this.#tearDown({ scope: 'machines', machines: [machine], crash: true, waitMs: 0 });
   }
 
   clientSupport(): ClientSupport {
@@ -274,6 +294,12 @@ export class AwsLauncher implements Launcher {
     await this.#check(instanceIds.filter((instanceId) => this.#tokens.has(instanceId)));
   }
 
+  /** Reports the exit at once, so that the replacement starts before EC2 takes the instance. */
+  #onInterruption(instanceId: string): void {
+    const token = this.#tokens.get(instanceId);
+    if (token !== undefined) this.#exited(token, `EC2 is reclaiming its Spot instance ${instanceId}`, true);
+  }
+
   #checkInBackground(instanceId: string): void {
     this.#check([instanceId]).catch((error: Error) => {
       this.#reportError(`cannot check whether ${instanceId} has exited (${error.message}); will retry`);
@@ -334,11 +360,11 @@ export class AwsLauncher implements Launcher {
     this.#tokens.set(instanceId, machine.token);
   }
 
-  #exited(token: string, evidence: string): void {
+  #exited(token: string, evidence: string, isEvicted?: true): void {
     const known = this.#known.get(token);
     if (known === undefined) return;
     this.#tokens.delete(known.instanceId);
-    this.#known.exited(known.machine, evidence);
+    this.#known.exited(known.machine, evidence, isEvicted);
   }
 
   #reportErrorOnce(message: string): void {
@@ -352,10 +378,11 @@ export class AwsLauncher implements Launcher {
   }
 }
 
-function orderOf({ machine, config, placement, emptyDisk }: LaunchRequest): MachineOrder {
+function orderOf({ machine, config, placement, choices, emptyDisk }: LaunchRequest): MachineOrder {
   return {
     machine,
-    config: withSlotHost(config),
+    config,
+    ...(choices === undefined ? {} : { choices }),
     ...(placement === undefined ? {} : { placement }),
     ...(emptyDisk === undefined ? {} : { emptyDisk }),
   };

@@ -112,7 +112,7 @@ export class ProcessLauncher implements Launcher {
   allocate(
     count: number,
     taken: readonly SlotAddresses[],
-    { ownHosts = false, shapesInKernel }: Parameters<Required<Launcher>['allocate']>[2],
+    { ownHosts = false, shapesInKernel }: Omit<Parameters<Required<Launcher>['allocate']>[2], 'slots'>,
   ): Promise<readonly SlotAddresses[]> {
     if (shapesInKernel) return this.#addresses.allocateInNamespaces(count, taken);
     const { firstNode } = this.#options;

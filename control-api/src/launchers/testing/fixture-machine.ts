@@ -35,7 +35,9 @@ export async function requestFor(
     listen = undefined as LaunchRequest['config']['listen'] | undefined,
   } = {},
 ): Promise<LaunchRequest> {
-  const [addresses] = (await launcher.allocate?.(1, [], { clusterUid })) ?? [slotPorts];
+  const [addresses] = (await launcher.allocate?.(1, [], { clusterUid, slots: [{ role: 'peer' }] })) ?? [
+    slotPorts,
+  ];
   const machine = machineRef(compute, { clusterUid, slot, generation, attempt: 1 });
   return {
     machine,
