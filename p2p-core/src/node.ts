@@ -7,10 +7,8 @@
  *     await torrent.waitFor((status) => status.state === 'seeding');
  *     await node.close();
  *
- * A node runs many torrents. They share its TCP port, peer id, rate limits, reputation and DHT. The DHT and
- * uTP use the UDP port with the same number.
+ * A node's torrents share its port (TCP, and UDP for the DHT and uTP), peer id, rate limits, reputation and DHT.
  */
-
 import { concatBytes, fromHex, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';

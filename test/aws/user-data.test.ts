@@ -1,9 +1,10 @@
 /** Boots a node's user data with real cloud-init, systemd and Docker. */
-import { type ApiClient, createApiClient } from '@skep/contract';
+import { type ApiClient, createApiClient, runnerAbilities } from '@skep/contract';
 import {
   type ControlApi,
   createControlApi,
   type LaunchRequest,
+  type MachineRef,
   MemoryStore,
   type SlotAddresses,
   withSlotHost,
@@ -14,6 +15,7 @@ import type { HttpServer } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { askFreezer } from '../../control-api/src/launchers/aws/freezer.ts';
 import { productImage } from '../containers/image.ts';
 import { Machine, until } from './machine/machines.ts';
 import { Registry } from './machine/registry.ts';
@@ -23,28 +25,40 @@ const TIMEOUT_MS = 600_000;
 const CLUSTER = 'bees';
 const ADMIN_TOKEN = 'admin-token-of-the-tests';
 const AGENT_CONFIG = '/var/lib/skep/machine/agent.json';
+const host = createNodeHost();
+const { clock } = host;
 const CLAIM = '/var/lib/skep/machine/machine.json';
 
-/** Allocates one fixed address. The test starts the machine itself from the recorded launch request. */
-class OneAddress extends MemoryLauncher {
-  readonly #host: string;
-  constructor(host: string) {
+/** Allocates fixed addresses. The test starts the machines itself from the recorded launch requests. */
+class FixedAddresses extends MemoryLauncher {
+  readonly abilities = runnerAbilities.aws;
+  readonly #hosts: readonly string[];
+  constructor(hosts: readonly string[]) {
     super();
-    this.#host = host;
+    this.#hosts = hosts;
   }
+
+  clientSupport = () => ({ loopback: false });
 
   override async allocate(): Promise<readonly SlotAddresses[]> {
-    return [{ listen: { host: this.#host, port: 6881 }, ringPort: 6882, healthPort: 6883 }];
+    return this.#hosts.map((host) => ({ listen: { host, port: 6881 }, ringPort: 6882, healthPort: 6883 }));
   }
 
-  launched(): LaunchRequest | undefined {
-    return this.living('bootstrap-1');
+  override async pause(machine: MachineRef, host?: string): Promise<void> {
+    await askFreezer(clock, host!, 'pause', machine);
+  }
+
+  override async resume(machine: MachineRef, host?: string): Promise<void> {
+    await askFreezer(clock, host!, 'resume', machine);
+  }
+
+  launched(slot = 'bootstrap-1'): LaunchRequest | undefined {
+    return this.living(slot);
   }
 }
 
 describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
   const name = `skep-user-data-${process.pid}`;
-  const host = createNodeHost();
   const machines: Machine[] = [];
   let network: VpcNetwork;
   let registry: Registry;
@@ -52,7 +66,8 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
   let server: HttpServer;
   let api: ControlApi;
   let client: ApiClient;
-  let launcher: OneAddress;
+  let launcher: FixedAddresses;
+  let peer: Machine;
   let node: Machine;
   let withoutImage: Machine;
 
@@ -67,7 +82,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     network = await createVpcNetwork({ docker: new Docker() }, name);
     registry = await Registry.start();
     image = registry.push(productImage(), network.gateway);
-    launcher = new OneAddress(address(10));
+    launcher = new FixedAddresses([address(10), address(12)]);
     const store = new MemoryStore();
     api = await createControlApi(
       { host, store, journal: store, launcher },
@@ -83,13 +98,22 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     await api.start();
     const baseUrl = `http://${network.gateway}:${server.local.port}`;
     client = createApiClient({ baseUrl, token: ADMIN_TOKEN, fetch });
-    await client.createCluster({ body: { name: CLUSTER, bootstrap: 1, peers: 0 } });
+    const groups = {
+      web: { image, command: 'python3 -m http.server 80', ready: { tcp: 80, withinMs: 280_000 } },
+    };
+    const patience = { graceMs: TIMEOUT_MS, orphanMs: TIMEOUT_MS };
+    await client.createCluster({ body: { name: CLUSTER, bootstrap: 1, peers: 1, groups, ...patience } });
     await until(
-      () => launcher.launched() !== undefined,
+      () => launcher.machines.size === 2,
       () => 'nothing was launched',
     );
     const config = withSlotHost(launcher.launched()!.config);
     node = machine('node', address(10), renderNodeUserData({ image, config }));
+    peer = machine(
+      'peer',
+      address(12),
+      renderNodeUserData({ image, config: withSlotHost(launcher.launched('peer-1')!.config) }),
+    );
     const missing = image.replace(/[0-9a-f]{64}$/, '0'.repeat(64));
     withoutImage = machine('hopeless', address(11), renderNodeUserData({ image: missing, config }));
   }, TIMEOUT_MS);
@@ -148,6 +172,55 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       .filter((path) => path !== '' && !path.startsWith('/var/lib/docker/'))
       .filter((path) => !/^(600|400) /.test(node.run('stat', '--format', '%a %n', path)));
     expect(readable).toEqual([]);
+  });
+
+  const params = { cluster: CLUSTER };
+  const peerView = async () => (await client.listNodes({ params })).find(({ role }) => role === 'peer')!;
+  const inspect = (container: string) => JSON.parse(peer.run('docker', 'inspect', `skep-${container}`))[0];
+  /** Whether the other machine can connect to the peer's program. */
+  const isReachable = () =>
+    node.run('bash', '-c', `timeout 2 bash -c '</dev/tcp/${address(12)}/80' && echo yes || true`) === 'yes\n';
+
+  it('runs the image of a group, without rights, secrets or the metadata service', async () => {
+    await until(
+      async () => (await peerView()).state === 'serving',
+      () => peer.console(),
+    );
+    expect(['agent', 'program', 'network'].map((name) => inspect(name).HostConfig.CapAdd?.join())).toEqual([
+      undefined,
+      undefined,
+      expect.stringMatching(/^(CAP_)?NET_ADMIN$/),
+    ]);
+    // The image's own command follows the script.
+    expect(inspect('program').Config.Cmd.slice(2)).toEqual(['tini', '--', 'agent']);
+    // This address stands for the metadata service. Root reaches the program there, so only the rule can refuse.
+    peer.run('ip', 'address', 'add', '169.254.169.254/32', 'dev', 'lo');
+    const connect = '(</dev/tcp/169.254.169.254/80) 2>/dev/null && echo metadata';
+    expect(peer.run('bash', '-c', connect)).toBe('metadata\n');
+    const secrets = 'find /run/skep /data/agent /proc/[0-9]*/root/run/skep -type f 2>/dev/null';
+    const seenBy = (name: string) =>
+      peer.run('docker', 'exec', `skep-${name}`, 'bash', '-c', `${connect}; ${secrets}; true`);
+    expect(seenBy('agent')).toContain('/data/agent/');
+    expect(seenBy('program')).toBe('');
+    expect((await peerView()).instance?.cpuMs).toBeGreaterThan(0);
+  });
+
+  it('applies a partition in the kernel, and pauses the node meanwhile', async () => {
+    const inject = (kind: 'partition' | 'pause') =>
+      client.injectFault({ params, body: { kind, nodes: ['peer-1'], forMs: TIMEOUT_MS } });
+    const arePaused = (wanted: boolean) => () =>
+      ['agent', 'program'].every((name) => inspect(name).State.Paused === wanted);
+    expect(isReachable()).toBe(true);
+    const partition = await inject('partition');
+    await until(
+      () => !isReachable(),
+      () => peer.console(),
+    );
+    const pause = await inject('pause');
+    await until(arePaused(true), () => peer.run('journalctl', '--no-pager', '--lines', '30'));
+    for (const { id } of [pause, partition]) await client.cancelFault({ params: { ...params, fault: id } });
+    await until(arePaused(false), () => 'the node is still paused');
+    await until(isReachable, () => peer.console());
   });
 
   it('powers off when the cluster is deleted', async () => {

@@ -2,10 +2,12 @@
 import type { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { ReceiveMessageCommand, type SQSClient } from '@aws-sdk/client-sqs';
 import type { LaunchOutcome, ListedInstance, MachineToken } from '@skep/contract';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type LaunchRequest, type MachineExit, machineRef } from '../../ports/launcher.ts';
 import { createVirtualHost } from '../../testing/virtual-host.ts';
 import { AwsLauncher } from './launcher.ts';
+
+vi.mock('./freezer.ts', () => ({ askFreezer: async () => false }));
 
 const clusterUid = 'c'.repeat(32);
 
@@ -143,6 +145,14 @@ function world({
 const idOf = (slot: string) => `i-${slot.split('-')[1]!.padStart(8, '0')}`;
 
 describe('AwsLauncher', () => {
+  it('terminates a machine that does not confirm a pause, and reports it as taken away', async () => {
+    const { launcher, request, complete, calls, exits } = world();
+    const { machine } = await complete(launcher.launch(request('peer-1')));
+    await complete(launcher.pause(machine, '127.0.0.1'));
+    expect(calls.at(-1)).toMatchObject({ name: 'teardown', asked: { machines: [machine] } });
+    expect(exits).toMatchObject([{ isEvicted: true, evidence: expect.stringContaining('did not pause') }]);
+  });
+
   it('batches and deduplicates concurrent launches', async () => {
     const { launcher, calls, request, complete } = world();
     const requests = Array.from({ length: 60 }, (_, index) => request(`peer-${index + 1}`));
