@@ -32,3 +32,12 @@ expect:
     - { metric: redeployments, atLeast: 3, atMost: 3 }
 
 limit: 3m
+
+# EC2 needs a minute or more to replace a machine, so frozen nodes may wake before they are replaced.
+# The expectation `healed` still requires a replacement for each crashed node.
+byRunner:
+  aws:
+    expect.downloads.within: 5m
+    expect.healed.within: 5m
+    expect.metrics.0.atLeast: 1
+    limit: 8m

@@ -32,3 +32,11 @@ expect:
   invariants: true
 
 limit: 50s
+
+# EC2 needs a minute or more to replace a machine. Each index node must be back before the next one goes.
+byRunner:
+  aws:
+    timeline.2.at: 190s
+    timeline.3.at: 370s
+    expect.metrics.2.atMost: 3m
+    limit: 10m

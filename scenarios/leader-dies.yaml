@@ -34,3 +34,7 @@ expect:
   invariants: true
 
 limit: 6m
+
+# EC2 needs a minute or more to replace a machine.
+byRunner:
+  aws: { expect.healed.within: 4m }

@@ -3,17 +3,26 @@ import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { GetObjectCommand, PutObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
+import {
+  GetObjectCommand,
+  PutObjectCommand,
+  paginateListObjectsV2,
+  S3Client,
+  type S3ClientConfig,
+} from '@aws-sdk/client-s3';
 import type { Archive } from '@skep/experiments/node';
 
 /** Must match the permissions in infra/lib/control-state.ts. */
-const PREFIX = 'studies/';
+export const PREFIX = 'studies/';
 /** The SDK retries an upload only if it has the whole body in memory. */
 const MAX_BUFFERED_BYTES = 16_000_000;
 
 /** Mirrors `directory` in the bucket. The methods reject with the errors of the SDK or the file system. */
-export function s3Archive(Bucket: string, directory: string): Archive {
-  const client = new S3Client({ requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 } });
+export function s3Archive(Bucket: string, directory: string, settings: S3ClientConfig = {}): Archive {
+  const client = new S3Client({
+    ...settings,
+    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
+  });
 
   async function download(Key: string, path: string): Promise<void> {
     const draft = join(dirname(path), `.${basename(path)}.partial-s3`);

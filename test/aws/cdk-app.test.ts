@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { stackOutputs } from 'skep/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { pathOf } from './emulator.ts';
 
 const program = join(import.meta.dirname, '../../infra/bin/skep.ts');
 const TIMEOUT_MS = 180_000;
@@ -13,7 +14,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'skep-synthesis-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
 interface Run {
-  readonly context: Record<string, string>;
+  readonly context: Record<string, unknown>;
   readonly cwd?: string;
   readonly environment?: Record<string, string>;
 }
@@ -85,6 +86,38 @@ describe('the app', () => {
       );
       expect(loaded).toMatchObject({ stdout: 'function\n', stderr: '' });
     }
+  });
+
+  it('produces templates that pass cfn-lint (from test/aws/install-emulators)', {
+    timeout: TIMEOUT_MS,
+  }, () => {
+    const subnet = (name: string, zone: string) => ({ subnetId: `subnet-0123456789abcdef${name}`, zone });
+    const other = synthesise({
+      context: {
+        'aws:cdk:bundling-stacks': [],
+        architecture: 'x86_64',
+        spot: 'true',
+        network: {
+          vpcId: 'vpc-0123456789abcdef0',
+          nodeSubnets: [{ ...subnet('0', 'eu-central-1a'), cidr: '10.0.0.0/20' }],
+          controlSubnets: [subnet('1', 'eu-central-1a'), subnet('2', 'eu-central-1b')],
+        },
+        domain: {
+          name: 'skep.example.org',
+          hostedZoneId: 'Z0123456789',
+          certificateArn:
+            'arn:aws:acm:eu-central-1:123456789012:certificate/12345678-1234-1234-1234-123456789012',
+        },
+      },
+    });
+    expect(other.status, other.stderr).toBe(0);
+    const templates = [first, other].map(({ directory }) => join(directory, 'Skep.template.json'));
+    const { status, stdout, stderr, error } = spawnSync(
+      pathOf('cfn-lint'),
+      ['--regions', 'eu-central-1', '--non-zero-exit-code', 'error', '--template', ...templates],
+      { encoding: 'utf8' },
+    );
+    expect(status, error?.message ?? stdout + stderr).toBe(0);
   });
 
   it('defines the stack outputs that the CLI reads', () => {

@@ -1,14 +1,17 @@
 /**
- * Runs `skep aws deploy`, `demo --runner aws`, `run --runner aws`, `connect`, `test`, `build` and `destroy`
- * against an emulated account. fake-tunnel.js replaces Session Manager.
+ * Runs `npm run aws:acceptance` against an emulated account. While the script pauses, the other tests use its
+ * stack for `demo --runner aws`, `run --runner aws` and `build`. fake-tunnel.js replaces Session Manager.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
 const STACK = 'Bees';
+const ACCEPTANCE = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
 const SET_UP_MS = 600_000;
 const STEP_MS = 600_000;
 const SCENARIO = `name: small
@@ -20,7 +23,8 @@ expect: { downloads: { within: 2m } }
 
 describe('the AWS commands (need a Docker engine and test/aws/install-emulators)', () => {
   let user: EmulatedUser;
-  const running: Running[] = [];
+  const running: Pick<Running, 'child' | 'finished'>[] = [];
+  let acceptance: ReturnType<typeof startAcceptance>;
 
   beforeAll(async () => {
     user = await emulatedUser();
@@ -40,16 +44,33 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
     return JSON.parse(stdout);
   };
 
-  it(
-    'deploy requires a bootstrapped account and a confirmation',
-    async () => {
-      const early = await skep('aws', 'deploy', '--stack', STACK, '--yes', ...user.context);
-      expect(early).toMatchObject({
-        code: 5,
-        stderr: expect.stringMatching(/npx cdk bootstrap aws:\/\/000000000000\/eu-central-1/),
+  /** The script works in the state directory, so its report and its folder `runs` are there. */
+  function startAcceptance(...args: string[]) {
+    mkdirSync(user.state, { recursive: true });
+    const child = spawn(process.execPath, [ACCEPTANCE, '--stack', STACK, '--yes', ...user.context, ...args], {
+      cwd: user.state,
+      env: { ...process.env, ...user.environment },
+    });
+    let stdout = '';
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on('data', (text) => {
+        stdout += text;
       });
-      const unconfirmed = await skep('aws', 'deploy', '--stack', STACK, ...user.context);
-      expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/Use --yes/) });
+    }
+    const finished = once(child, 'close').then(([code]) => ({ code, stdout, stderr: '' }));
+    running.push({ child, finished });
+    const report = () => readFileSync(join(user.state, 'aws-acceptance.md'), 'utf8');
+    return { child, finished, report, output: () => stdout };
+  }
+
+  it(
+    'the acceptance run cleans up and reports if the account is not bootstrapped',
+    async () => {
+      const { finished, report } = startAcceptance();
+      const { code, stdout } = await finished;
+      expect(stdout).toContain('npx cdk bootstrap aws://000000000000/eu-central-1');
+      expect(report()).toMatch(/Deploy \| failed.*Destroy, and look for leftovers \| passed/s);
+      expect(code).toBe(1);
     },
     STEP_MS,
   );
@@ -57,6 +78,7 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   it(
     'deploy stops the CDK on Ctrl-C and reports the state of the stack',
     async () => {
+      await user.bootstrap();
       const deploying = startCli(
         ['aws', 'deploy', '--stack', STACK, '--yes', ...user.context],
         user.state,
@@ -78,26 +100,20 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   );
 
   it(
-    'deploy shows the cost, then creates a stack without a cluster',
+    'the acceptance run shows the cost, deploys, replaces the leader, calls the functions and runs a study',
     async () => {
-      await user.bootstrap();
-      const { code, stdout, stderr } = await skep(
-        ...['aws', 'deploy', '--stack', STACK, '--yes', '--json', '--ttl', '2h', ...user.context],
-        ...['--context', 'cluster=false'],
-      );
-      expect({ code, stderr }).toMatchObject({
-        code: 0,
-        stderr: expect.stringMatching(/^total +\$0\.\d+/m),
-      });
-      const deployed = JSON.parse(stdout);
-      expect(deployed).toMatchObject({
-        stack: STACK,
-        region: 'eu-central-1',
-        outputs: { BuildFunction: expect.any(String), SourceHash: expect.any(String) },
-      });
-      expect(Date.parse(deployed.expiresAt)).toBeGreaterThan(Date.now());
+      acceptance = startAcceptance('--pause');
+      const { finished, output, report } = acceptance;
+      await Promise.race([
+        finished,
+        expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
+      ]);
+      expect(report(), output()).toMatch(/Run a study \| passed/);
+      expect(report(), report()).not.toContain('| failed |');
+      expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
+      expect(user.machines()).toEqual([]);
     },
-    STEP_MS,
+    2 * STEP_MS,
   );
 
   it(
@@ -127,7 +143,7 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
     const before = user.machines().length;
     writeFileSync(file, text);
     const run = startCli(
-      ['run', file, '--runner', 'aws', '--stack', STACK, '--out', user.state, ...args],
+      ['run', file, '--runner', 'aws', '--stack', STACK, '--out', join(user.state, 'runs'), ...args],
       user.state,
       user.environment,
     );
@@ -150,7 +166,7 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
         .toBe(true);
       await user.terminateControlApi();
 
-      const folder = join(user.state, 'small-study-aws');
+      const folder = join(user.state, 'runs/small-study-aws');
       const { code, stdout, stderr } = await skep('run', folder, '--stack', STACK);
       expect(code, stdout + stderr).toBe(0);
       expect(stderr.match(/run \d began again/g)).toEqual(['run 2 began again']);
@@ -174,43 +190,33 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   );
 
   it(
-    'connect, test and build work on the deployed stack',
+    'build finds the image of the deployed stack',
     async () => {
-      const connected = startCli(
-        ['aws', 'connect', '--stack', STACK, '--json'],
-        user.state,
-        user.environment,
-      );
-      running.push(connected);
-      const { api } = JSON.parse(await connected.line());
-      await user.createCluster(api, { name: 'bees', bootstrap: 1, peers: 1 });
-      const status = await runJson('status');
-      expect(status.clusters).toMatchObject([
-        { name: 'bees', nodes: [{ state: 'serving' }, { state: 'serving' }] },
-      ]);
-      const tested = await runJson('test', '--stack', STACK, '--cluster', 'bees');
-      expect(tested.results.map(({ slot }: { slot: string }) => slot)).toEqual(['bootstrap-1', 'peer-1']);
       expect(await runJson('aws', 'build', '--stack', STACK, '--wait')).toMatchObject({
         state: 'built',
         image: expect.stringMatching(/@sha256:[0-9a-f]{64}$/),
       });
-      connected.child.kill('SIGINT');
-      expect((await connected.finished).code).toBe(0);
     },
     STEP_MS,
   );
 
   it(
-    'destroy removes the stack, its cluster and a study in progress, and finds no leftovers',
+    'the acceptance run saves missing results, destroys the stack with a study in progress, and finds no leftovers',
     async () => {
       (await startRun(`${SCENARIO}for: 4m`, '--repeats', '2')).child.kill('SIGKILL');
-      expect(await runJson('aws', 'destroy', '--stack', STACK, '--yes')).toMatchObject({
-        stack: STACK,
-        left: [],
-      });
+      rmSync(join(user.state, 'runs/small-study-aws'), { recursive: true });
+      acceptance.child.stdin.write('\n');
+      const { code, stdout } = await acceptance.finished;
+      expect(code, stdout).toBe(0);
+      expect(acceptance.report()).toContain(`Destroyed ${STACK}`);
       expect(user.machines()).toEqual([]);
-      expect(existsSync(join(user.state, 'deployments', `${STACK}.json`))).toBe(false);
+      const saved = globSync(`runs/${STACK}/results/*/runs/*/samples.ndjson`, { cwd: user.state });
+      expect(saved.map((path) => path.split('/').at(-2)).sort()).toEqual([
+        '0001-small-seed-1',
+        '0002-small-seed-2',
+      ]);
       expect(await skep('aws', 'destroy', '--stack', STACK, '--yes')).toMatchObject({ code: 3 });
+      expect(existsSync(join(user.state, 'deployments', `${STACK}.json`))).toBe(false);
     },
     STEP_MS,
   );

@@ -3,13 +3,12 @@
  * connects to the control API's instance.
  */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { EC2Client, TerminateInstancesCommand } from '@aws-sdk/client-ec2';
-import { createApiClient, tagKeys } from '@skep/contract';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { tagKeys } from '@skep/contract';
 import { until } from '../chaos/waiting.ts';
 import { productImage } from '../containers/image.ts';
 import { startAccount } from './account.ts';
@@ -31,8 +30,6 @@ export interface EmulatedUser {
   machines(): string[];
   /** Terminates the control API's instance, and waits until it is gone. */
   terminateControlApi(): Promise<void>;
-  /** Creates a cluster through the control API at `api` and waits until all nodes are serving. */
-  createCluster(api: string, spec: { name: string; bootstrap: number; peers: number }): Promise<void>;
   /** Stops the account and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;
 }
@@ -91,22 +88,6 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       await until('the instance to end', () => !living().some((each) => each.instanceId === instanceId), {
         timeoutMs: SERVING_MS,
       });
-    },
-    async createCluster(baseUrl, spec) {
-      const host = createNodeHost();
-      try {
-        const token = readFileSync(join(state, 'connect-token'), 'utf8').trim();
-        const fetch = (...call: Parameters<typeof host.http.fetch>) => host.http.fetch(...call);
-        const api = createApiClient({ baseUrl, token, fetch });
-        await api.createCluster({ body: spec });
-        const serve = async () => {
-          const { nodes } = await api.getCluster({ params: { cluster: spec.name } });
-          return nodes.every((node) => node.state === 'serving');
-        };
-        await until('all nodes to serve', serve, { timeoutMs: SERVING_MS, everyMs: 500 });
-      } finally {
-        await host.close();
-      }
     },
     async stop() {
       await session.close();

@@ -33,7 +33,8 @@ const POLL_MS = 50;
 const KEPT_CHARACTERS = 8_000;
 const LOOPBACK = '127.0.0.1';
 
-function pathOf(command: string): string {
+/** The path of a command that `install-emulators` installs. */
+export function pathOf(command: string): string {
   return join(import.meta.dirname, '.emulators', 'bin', command);
 }
 

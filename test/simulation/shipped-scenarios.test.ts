@@ -23,3 +23,30 @@ it.each([
   const { code, stdout } = await runCli(args, join(directory, 'state'));
   expect(code, stdout).toBe(0);
 });
+
+const rehearse = (name: string, ...args: string[]) =>
+  runCli(
+    ['run', join(scenarios, `${name}.yaml`), '--runner', 'aws', '--dry-run', '--out', unused, ...args],
+    unused,
+  );
+/** A dry run writes nothing. */
+const unused = join(tmpdir(), 'skep-rehearsal');
+
+it.each(['leader-dies', 'all-bootstraps-die'])(
+  '%s passes at the speeds of EC2',
+  { timeout: 180_000 },
+  async (name) => {
+    const { stdout } = await rehearse(name, '--repeats', '1', '--json');
+    const verdicts = JSON.parse(stdout).rehearsals.map(({ verdict }: { verdict: string }) => verdict);
+    expect(new Set(verdicts), stdout).toEqual(new Set(['passed']));
+  },
+);
+
+it('index-heals passes at the speeds of EC2, and a failed rehearsal only warns', {
+  timeout: 180_000,
+}, async () => {
+  const { code, stdout } = await rehearse('index-heals', '--vary', 'expect.metrics.2.atMost=3m,10s');
+  expect(stdout).toMatch(/money +about.*\n +rehearsal +atMost=3m: passed.*\n +rehearsal +atMost=10s: failed/);
+  expect(stdout).toMatch(/indexHealingTime: .*at most 10s\nWarning: /);
+  expect(code).toBe(0);
+});

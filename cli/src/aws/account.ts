@@ -25,6 +25,8 @@ export interface Stack {
   /** The stack's ARN. Unlike its name, the ARN is never reused. */
   readonly id: string;
   readonly status: string;
+  /** The bucket for results. Undefined if the stack was never complete. */
+  readonly bucket: string | undefined;
 }
 
 export interface InvokeOptions<T> {
@@ -73,7 +75,9 @@ export class AwsAccount {
   /** Finds a stack by name or id. Returns undefined if it does not exist or was deleted. */
   async stack(name: string): Promise<Stack | undefined> {
     const found = await this.#describe(name);
-    return found === undefined ? undefined : { id: found.StackId ?? '', status: found.StackStatus ?? '' };
+    if (found === undefined) return undefined;
+    const bucket = found.Outputs?.find(({ OutputKey }) => OutputKey === 'BundlesBucket')?.OutputValue;
+    return { id: found.StackId ?? '', status: found.StackStatus ?? '', bucket };
   }
 
   async outputs(stack: string): Promise<StackOutputs> {

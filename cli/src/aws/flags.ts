@@ -25,12 +25,12 @@ export function withRegionOption(command: Command): Command {
 }
 
 export function withStackOptions(command: Command): Command {
-  return withJson(addAccount(addStack(command, DEFAULT_STACK)));
+  return withJson(withAccountOptions(addStack(command, DEFAULT_STACK)));
 }
 
 /** Like `withStackOptions`, but without --json and without a default stack. */
 export function withOptionalStack(command: Command): Command {
-  return addAccount(addStack(command, undefined));
+  return withAccountOptions(addStack(command, undefined));
 }
 
 function withJson(command: Command): Command {
@@ -41,7 +41,7 @@ function addStack(command: Command, byDefault: string | undefined): Command {
   return command.option('--stack <name>', 'name of the CloudFormation stack', parseStackName, byDefault);
 }
 
-function addAccount(command: Command): Command {
+export function withAccountOptions(command: Command): Command {
   return addRegion(command).option('--profile <name>', 'AWS profile (default: $AWS_PROFILE)', parseProfile);
 }
 

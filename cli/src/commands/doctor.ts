@@ -2,16 +2,22 @@
 import { clientPrograms } from '@skep/contract';
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../arguments.ts';
-import type { Context, Perform } from '../context.ts';
+import { type AwsFlags, withAccountOptions } from '../aws/flags.ts';
+import type { Perform } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
+import { usageError } from '../failure.ts';
 import type { RunnerFlags } from '../runners/choice.ts';
 import { runnersFor, withKubernetesOptions } from '../runners/registry.ts';
-import { aptInstall, type Finding, type Requirement, succeeds } from '../runners/requirement.ts';
-import { formatTable } from '../terminal/format.ts';
-import { within } from '../timing.ts';
+import {
+  aptInstall,
+  checkAll,
+  checkLines,
+  isReady,
+  type Requirement,
+  succeeds,
+} from '../runners/requirement.ts';
 
-interface DoctorFlags extends RunnerFlags {
-  readonly json?: boolean;
+interface DoctorFlags extends RunnerFlags, AwsFlags {
   readonly timeout: number;
 }
 
@@ -23,7 +29,7 @@ const subjects = [...runnersFor('run'), { name: 'clients', requirements: () => c
 const basicRunners = ['sim', 'process'];
 
 export function doctorCommand(perform: Perform): Command {
-  return withKubernetesOptions(new Command('doctor'))
+  return withAccountOptions(withKubernetesOptions(new Command('doctor')))
     .description('Check what each runner needs, and print the commands that install the missing parts')
     .addArgument(
       new Argument('[name...]', 'check only these runners, or the other BitTorrent clients').choices(
@@ -36,17 +42,19 @@ export function doctorCommand(perform: Perform): Command {
     .addHelpText(
       'after',
       '\nThe exit status is 1 if a named runner or client is not ready. Without names, only sim and process count.' +
+        '\nIf you name aws, the command also asks AWS whether the default cluster fits into your account.' +
         `\n${EXIT_CODE_HELP}`,
     )
     .action((names: string[], flags: DoctorFlags) =>
       perform(flags, async (context) => {
+        if ((flags.region ?? flags.profile) !== undefined && !names.includes('aws'))
+          throw usageError('--region and --profile apply only to AWS. Use `skep doctor aws`.');
         const chosen = subjects.filter(({ name }) => names.length === 0 || names.includes(name));
         const results = await Promise.all(
           chosen.map(async ({ name, requirements }) => {
             const wanted = requirements({ ...flags, runner: names.includes(name) ? name : undefined });
-            const checks = await Promise.all(wanted.map((each) => check(context, each, flags)));
-            const ready = checks.every(({ state, onlyFor }) => state === 'ok' || onlyFor !== undefined);
-            return { name, ready, checks };
+            const checks = await checkAll(context, wanted, flags.timeout * 1000);
+            return { name, ready: checks.every(isReady), checks };
           }),
         );
         const required = names.length > 0 ? names : basicRunners;
@@ -55,7 +63,7 @@ export function doctorCommand(perform: Perform): Command {
         output.result({ ok, results });
         for (const { name, ready, checks } of results) {
           output.line(`${name}: ${ready ? 'ready' : 'not ready'}`);
-          for (const line of formatTable(['', ''], checks.flatMap(rowsOf)).slice(1)) output.line(`  ${line}`);
+          for (const line of checkLines(checks)) output.line(line);
         }
         return ok ? exitCodes.ok : exitCodes.failed;
       }),
@@ -66,24 +74,4 @@ export function doctorCommand(perform: Perform): Command {
 function parseImage(text: string): string {
   if (/^\w[\w.:/@-]*$/.test(text)) return text;
   throw new InvalidArgumentError('Use the name of an image, such as skep:latest.');
-}
-
-async function check({ host, env, interrupts }: Context, requirement: Requirement, { timeout }: DoctorFlags) {
-  const { name, onlyFor, fix } = requirement;
-  const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: timeout * 1000 };
-  const finding = await within({ ...limits, awaited: () => 'the check' }, (signal) =>
-    requirement.check(env, signal),
-  ).catch((error: Error): Finding => {
-    interrupts.signal.throwIfAborted();
-    return { state: 'unknown', note: error.message };
-  });
-  return { name, onlyFor, ...finding, ...(finding.state === 'missing' && { fix }) };
-}
-
-function rowsOf({ name, onlyFor, state, note, fix }: Awaited<ReturnType<typeof check>>): string[][] {
-  const advice = [note, fix && `Run: ${fix}`].filter((text) => text !== undefined);
-  return [
-    [state, onlyFor ? `${name} (needed only for ${onlyFor})` : name],
-    ...advice.map((text) => ['', text]),
-  ];
 }

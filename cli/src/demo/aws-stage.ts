@@ -1,3 +1,4 @@
+import { requireAccount } from '../aws/account-checks.ts';
 import { costSettings } from '../aws/app-context.ts';
 import { AwsSession, TEMPORARY_STACK_HOURS } from '../aws/aws-session.ts';
 import { printCost } from '../aws/cost/cost-table.ts';
@@ -11,7 +12,7 @@ import type { Staged, StageFlags, StageOptions } from './stages.ts';
 /** Instances take minutes to start. */
 const INSTANCE_MS = 600_000;
 
-/** Rejects with CliError if the user declines the cost. */
+/** Rejects with CliError if the user declines the cost, or if the account cannot hold the demo. */
 export async function awsStage(context: Context, { flags, note }: StageOptions): Promise<Staged> {
   const tail = Buffer.from(context.host.random.bytes(3)).toString('hex');
   // The random suffix lets several demos share a deployment.
@@ -40,11 +41,13 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
 async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const { bootstrap, index, peers } = flags;
   const spec = await readSpec(context.host, undefined, { bootstrap, index, peers });
-  const { region } = await resolveDeployment(context, { ...flags, stack: '' });
-  printCost(
-    context.output,
-    deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(flags.appContext ?? {}) }),
-  );
+  const deployment = await resolveDeployment(context, { ...flags, stack: '' });
+  const { account, stack, region } = deployment;
+  const { appContext = {} } = flags;
+  const size = deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(appContext) });
+  printCost(context.output, size);
+  context.output.note(`Signed in as ${(await account.identity()).caller}`);
+  await requireAccount(context, deployment, { stack, size, context: appContext });
   await confirm(context, {
     text: `Deploy these resources to ${region} for the demo, and destroy them afterwards?`,
     yes: flags.yes === true,

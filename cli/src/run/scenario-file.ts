@@ -124,10 +124,11 @@ function brokenStrategies({ cluster, sources }: ScenarioPlan): ScenarioIssue[] {
   });
 }
 
-function unknownRunners({ runners = [] }: ScenarioPlan): ScenarioIssue[] {
+function unknownRunners({ runners = [], byRunner = {} }: ScenarioPlan): ScenarioIssue[] {
   const names = runnersFor('run').map(({ name }) => name);
   const message = `Unknown runner. Choose one of ${names.join(', ')}.`;
-  return runners.flatMap((name, index) =>
-    names.includes(name) ? [] : [{ path: ['runners', index], message }],
-  );
+  return [
+    ...runners.map((name, index) => ({ name, path: ['runners', index] })),
+    ...Object.keys(byRunner).map((name) => ({ name, path: ['byRunner', name] })),
+  ].flatMap(({ name, path }) => (names.includes(name) ? [] : [{ path, message }]));
 }

@@ -7,7 +7,7 @@ import { runInSim } from '@skep/sim';
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => {});
 process.on('disconnect', () => process.exit());
 
-process.on('message', async ({ plan, seed }: SimRequest) => {
+process.on('message', async ({ plan, seed, fleet }: SimRequest) => {
   let batch: SimUpdate = { events: [], samples: [] };
   const send = (rest: Partial<SimUpdate>) => {
     process.send!({ ...batch, ...rest });
@@ -15,6 +15,7 @@ process.on('message', async ({ plan, seed }: SimRequest) => {
   };
   const record = await runInSim(plan, {
     seed,
+    fleet,
     version,
     signal: new AbortController().signal,
     onEvent: (event) => batch.events.push(event),

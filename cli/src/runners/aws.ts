@@ -1,5 +1,10 @@
-import { DEFAULT_STACK } from '../aws/flags.ts';
+import { ClusterSpec } from '@skep/contract';
+import { AwsAccount } from '../aws/account.ts';
+import { type AccountCheck, accountChecks } from '../aws/account-checks.ts';
+import { deploymentSize } from '../aws/cost/deployment-size.ts';
+import { type AwsFlags, DEFAULT_STACK } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
+import { CliError } from '../failure.ts';
 import { isInstalled } from '../programs.ts';
 import type { RunOptions } from '../run/run-options.ts';
 import { estimateOnAws, priceOnAws } from './estimates.ts';
@@ -28,23 +33,54 @@ const requirements: readonly Requirement[] = [
     fix: `curl -fO https://s3.amazonaws.com/${PLUGIN_FOLDER}/${PLUGIN_PACKAGE} && sudo dpkg -i ${PLUGIN_PACKAGE}`,
     check: succeeds('command -v session-manager-plugin'),
   },
-  {
-    name: 'an AWS profile or access key (not verified with AWS)',
-    onlyFor: 'computers without an IAM role',
-    fix: 'aws configure',
-    check: succeeds(
-      '[ -n "$AWS_ACCESS_KEY_ID$AWS_CONFIG_FILE$AWS_SHARED_CREDENTIALS_FILE" ] || ' +
-        '[ -s ~/.aws/config ] || [ -s ~/.aws/credentials ]',
-    ),
-  },
 ];
+
+const credentials: AccountCheck = {
+  name: 'AWS credentials and a region',
+  check: (account) =>
+    account.identity().then(
+      ({ caller, region }) => ({ state: 'ok', note: `Signed in as ${caller}, in ${region}.` }),
+      (error) => {
+        if (!(error instanceof CliError) || error.code === 'unreachable') throw error;
+        return { state: 'missing', note: error.message };
+      },
+    ),
+};
+
+/** Asks AWS whether the default cluster fits into the account. */
+function accountRequirements({ region, profile }: AwsFlags): Requirement[] {
+  const size = deploymentSize(ClusterSpec.parse({ name: 'skep' }), { region: region ?? '' });
+  const usual = { stack: DEFAULT_STACK, size, context: {} };
+  return [credentials, ...accountChecks].map((each) => {
+    const isUsual = each.applies?.(usual) ?? true;
+    return {
+      name: each.name,
+      onlyFor: isUsual ? undefined : 'spot=true',
+      mayBeUnknown: each !== credentials,
+      async check(env, signal) {
+        const { isOffline } = await import('@skep/p2p-core/host/node');
+        if (isOffline(env) && !env.AWS_ENDPOINT_URL?.startsWith('http://127.0.0.1:'))
+          return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
+        const account = new AwsAccount({ region, profile, signal });
+        return each.check(account, isUsual ? usual : { ...usual, context: { spot: 'true' } });
+      },
+    };
+  });
+}
+
+const askedByName: Requirement = {
+  name: 'the AWS account',
+  mayBeUnknown: true,
+  check: async () => ({ state: 'unknown', note: 'Not checked. `skep doctor aws` asks AWS.' }),
+};
 
 export const awsRunner: Runner = {
   name: 'aws',
   nodeIs: 'an EC2 instance',
-  requirements: () => requirements,
+  requirements: (flags) => [...requirements, ...(flags.runner ? accountRequirements(flags) : [askedByName])],
   estimate: estimateOnAws,
   price: priceOnAws,
+  fleet: 'aws',
   usesStack: true,
   ...remoteRuns(sessionOf),
   demo: async (context, options) => (await import('../demo/aws-stage.ts')).awsStage(context, options),

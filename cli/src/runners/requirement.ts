@@ -1,18 +1,61 @@
 /** The requirements that `skep doctor` checks. */
 import { spawn } from 'node:child_process';
 import type { Context } from '../context.ts';
+import { formatTable } from '../terminal/format.ts';
+import { within } from '../timing.ts';
 
-/** `unknown`: the check was skipped or timed out. */
-export type Finding = { readonly state: 'ok' | 'missing' | 'unknown'; readonly note?: string };
+export interface Finding {
+  /** `unknown`: the check was skipped, timed out or got no answer. */
+  readonly state: 'ok' | 'missing' | 'unknown';
+  readonly note?: string;
+  /** Replaces the requirement's `fix`. */
+  readonly fix?: string;
+}
 
 export interface Requirement {
   readonly name: string;
   /** Set if only some features need the requirement. Completes "needed only for …". */
   readonly onlyFor?: string;
   /** The shell command that meets the requirement on Debian. */
-  readonly fix: string;
+  readonly fix?: string;
+  /** Whether `unknown` counts as ready, because users may lack the permission to check. */
+  readonly mayBeUnknown?: boolean;
   /** Must not contact another computer if SKEP_OFFLINE is set. `signal` aborts after a timeout. */
   check(env: Context['env'], signal: AbortSignal): Promise<Finding>;
+}
+
+type Check = Finding & Omit<Requirement, 'check'>;
+
+/** Runs the checks side by side. Rejects only with `Interrupted`. */
+export function checkAll(
+  { host, env, interrupts }: Context,
+  requirements: readonly Requirement[],
+  timeoutMs: number,
+): Promise<Check[]> {
+  const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs, awaited: () => 'the check' };
+  return Promise.all(
+    requirements.map(async ({ check, fix, ...requirement }) => {
+      const finding = await within(limits, (signal) => check(env, signal)).catch((error: Error): Finding => {
+        interrupts.signal.throwIfAborted();
+        return { state: 'unknown', note: error.message };
+      });
+      return { ...requirement, ...(finding.state === 'missing' && { fix }), ...finding };
+    }),
+  );
+}
+
+export function isReady({ state, onlyFor, mayBeUnknown = false }: Check): boolean {
+  return state === 'ok' || onlyFor !== undefined || (state === 'unknown' && mayBeUnknown);
+}
+
+export function checkLines(checks: readonly Check[]): string[] {
+  const rows = checks.flatMap(({ name, onlyFor, state, note, fix }) => [
+    [state, onlyFor ? `${name} (needed only for ${onlyFor})` : name],
+    ...[note, fix && `Run: ${fix}`].filter((text) => text !== undefined).map((text) => ['', text]),
+  ]);
+  return formatTable(['', ''], rows)
+    .slice(1)
+    .map((line) => `  ${line}`);
 }
 
 export const aptInstall = (packages: string): string => `sudo apt-get install ${packages}`;

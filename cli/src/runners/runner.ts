@@ -1,7 +1,7 @@
 import type { RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, Workload } from '@skep/experiments';
-import type { StudyFolder } from '@skep/experiments/node';
-import type { RegionFlags } from '../aws/flags.ts';
+import type { SimRequest, StudyFolder } from '@skep/experiments/node';
+import type { AwsFlags, RegionFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import type { Staged, StageOptions } from '../demo/stages.ts';
 import type { RunOptions, RunWorker, StudyRunOptions } from '../run/run-options.ts';
@@ -27,7 +27,7 @@ export interface Runner {
   /** Whether the runner accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
-  requirements(flags: RunnerFlags): readonly Requirement[];
+  requirements(flags: RunnerFlags & AwsFlags): readonly Requirement[];
   /** Implemented by runners whose peers can run other BitTorrent clients. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Whether the image of a group is known to be missing. */
@@ -38,6 +38,8 @@ export interface Runner {
   estimate(workload: Workload): RunEstimate;
   /** US dollars for a run that takes `timeMs`. Absent if runs are free. */
   price?(context: Context, workload: Workload, timeMs: number, flags: RegionFlags): Promise<number>;
+  /** The simulator's preset for this runner. If set, `skep run` rehearses each variant with it first. */
+  readonly fleet?: SimRequest['fleet'];
   /** Creates one of several workers. Only a runner whose runs cannot disturb each other has this method. */
   worker?(): Promise<RunWorker>;
   /** Takes all `runs` of a study at once, in place of a call of `run` for each. Saves them with `folder.begin`. */

@@ -3,21 +3,42 @@
 import { workloadOf } from '@skep/experiments';
 import { StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
+import { CliError } from '../failure.ts';
 import { countOf, formatBytes, formatDuration, formatTable, printable } from '../terminal/format.ts';
 import type { Assignment } from './assignment.ts';
+import { rehearsalLines, rehearse } from './rehearsal.ts';
 
-/** Writes no file and starts nothing. Runs that the study's folder already has cost nothing. */
+/** Writes no file and starts no node. */
 export async function printPlan(context: Context, assignment: Assignment): Promise<void> {
-  const { output } = context;
+  const { result, lines, outlook } = await planOf(context, assignment);
+  context.output.result(result);
+  for (const line of [...lines, ...outlook, 'These are rough estimates. Remove --dry-run to start.'])
+    context.output.line(line);
+}
+
+/** Prints the cost and the rehearsal's verdict before runs that cost money. Neither can prevent the runs. */
+export async function printOutlook(context: Context, assignment: Assignment): Promise<void> {
+  if (assignment.runner.price === undefined) return;
+  const { result, outlook } = await planOf(context, assignment);
+  if (result.runs > 0) for (const line of outlook) context.output.note(line);
+}
+
+/** Runs that the study's folder already has cost nothing. */
+async function planOf(context: Context, assignment: Assignment) {
   const { study, runs, runner, path, flags, estimates } = assignment;
   const folder = flags.fresh ? undefined : StudyFolder.find(path, study);
   const todo = runs.filter((run) => !folder?.isDecided(run));
   const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));
+  let priceProblem: string | undefined;
   const variants = await Promise.all(
     [...Map.groupBy(todo, ({ variant }) => variant)].map(async ([variant, { length }]) => {
       const workload = workloadOf(variant.plan);
       const estimate = estimates.get(variant)!;
-      const price = async (timeMs: number) => (await runner.price?.(context, workload, timeMs, flags)) ?? 0;
+      const price = async (timeMs: number) =>
+        (await runner.price?.(context, workload, timeMs, flags).catch((error) => {
+          if (flags.dryRun || !(error instanceof CliError)) throw error;
+          priceProblem = `unknown. ${error.message}`;
+        })) ?? 0;
       const perRun = {
         ...estimate,
         resultBytes: workload.resultBytes,
@@ -39,15 +60,8 @@ export async function printPlan(context: Context, assignment: Assignment): Promi
     dollarsAtLimit: total('dollarsAtLimit'),
   };
   const reused = runs.length - todo.length;
-  output.result({
-    scenario: study.name,
-    runner: runner.name,
-    runs: todo.length,
-    reused,
-    jobs,
-    ...cost,
-    variants,
-  });
+  const rehearsals = runner.fleet && (await rehearse(context, todo, runner.fleet));
+  const result = { scenario: study.name, runner: runner.name, runs: todo.length, reused, jobs, ...cost };
 
   const rows = variants.map(({ name, runs, nodes, perRun }) => [
     ...[printable(name), String(runs), String(nodes)],
@@ -62,8 +76,10 @@ export async function printPlan(context: Context, assignment: Assignment): Promi
     `  time          about ${formatDuration(cost.timeMs)}`,
     `  memory        about ${formatBytes(cost.memoryBytes)} on this computer`,
     `  disk          about ${formatBytes(cost.resultBytes)} of results${scratch}`,
-    `  money         ${runner.price === undefined ? 'none' : money}`,
-    'These are rough estimates. Remove --dry-run to start.',
   ];
-  for (const line of lines) output.line(line);
+  const outlook = [
+    `  money         ${runner.price === undefined ? 'none' : (priceProblem ?? money)}`,
+    ...rehearsalLines(rehearsals ?? [], runner.name),
+  ];
+  return { result: { ...result, variants, rehearsals }, lines, outlook };
 }

@@ -23,9 +23,11 @@ export function startCli(
   state: string,
   env: Record<string, string> = {},
   commandPrefix: readonly string[] = [],
+  { detached = false } = {},
 ): Running {
   const [program, ...rest] = [...commandPrefix, process.execPath, shim, ...args];
   const child = spawn(program!, rest, {
+    detached,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, NO_COLOR: '1', SKEP_STATE: state, SKEP_TOKEN: '', SKEP_DEBUG: '', ...env },
   });

@@ -30,6 +30,10 @@ export const studyFields = {
       'parameters. A parameter can also have named steps that each set several fields. A list gives one ' +
       'variant per entry. The first variant is the baseline.',
   ),
+  byRunner: z
+    .record(z.string(), Settings)
+    .optional()
+    .describe('Values by field path for one runner, such as `aws: { limit: 10m }`. Variants override them.'),
   repeats: z
     .int()
     .min(1)

@@ -13,6 +13,8 @@ type SimProgress = Partial<ExperimentProgress> & { readonly virtualMs: number };
 export interface SimRequest {
   readonly plan: ScenarioPlan;
   readonly seed: string;
+  /** The simulator's preset for the speeds of a real runner's machines. */
+  readonly fleet?: 'aws';
 }
 
 export interface SimUpdate {
@@ -48,7 +50,7 @@ export class SimWorker {
   }
 
   /** Rejects if the signal aborts or the process dies. The next run then starts another process. */
-  async run({ plan, seed }: SimRequest, listener: SimListener, signal: AbortSignal): Promise<RunRecord> {
+  async run(request: SimRequest, listener: SimListener, signal: AbortSignal): Promise<RunRecord> {
     signal.throwIfAborted();
     if (!this.#child?.connected) this.#child = this.#start();
     const child = this.#child;
@@ -68,7 +70,7 @@ export class SimWorker {
     child.on('message', onUpdate).on('close', onClose).on('error', reject).stderr?.on('data', onErrorText);
     signal.addEventListener('abort', stop);
     // If sending fails, the process has died, and `onClose` says why.
-    child.send({ plan, seed } satisfies SimRequest, () => {});
+    child.send(request, () => {});
     return promise.finally(() => {
       child
         .off('message', onUpdate)

@@ -28,6 +28,16 @@ describe('variants', () => {
     }
   });
 
+  it('byRunner applies only on its runner, and a variant overrides it', () => {
+    const text = 'byRunner: { aws: { limit: 20m } }\nvary: [{ name: a }, { name: b, set: { limit: 1m } }]';
+    const variants = (runner: string) => plan(text, { runner }).variants;
+    expect(variants('sim').map(({ plan }) => plan.limitMs)).toEqual([600_000, 60_000]);
+    expect(variants('aws').map(({ plan }) => plan.limitMs)).toEqual([1_200_000, 60_000]);
+    const alone = planStudy(variants('aws')[1]!.scenario, { seed: '1', runner: 'aws', version: '1' });
+    expect(alone.variants[0]!.plan.limitMs).toBe(60_000);
+    expect(() => plan('byRunner: { aws: { limit: 5 } }', { runner: 'aws' })).toThrow(/limit/);
+  });
+
   it('named steps keep the order of the file, even if their names are numbers', () => {
     expect(names('vary: { size: { 9: { cluster.peers: 9 }, 4: {} } }')).toEqual(['size=9', 'size=4']);
   });

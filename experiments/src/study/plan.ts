@@ -14,7 +14,7 @@ import {
 import { stringify } from 'yaml';
 import * as z from 'zod';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
-import { type Choice, variantsOf, withSetting } from './variants.ts';
+import { type Choice, settingsOf, variantsOf, withSetting } from './variants.ts';
 
 const MAX_RUNS = 100_000;
 /** Limits the text of all variants together, and with it the time to check them. */
@@ -81,7 +81,10 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
     ...unknownVariants(plan, choices),
     ...(options.check?.(plan, variant) ?? []),
   ];
-  const checked = choices.map((choice) => checkVariant(source, choice, { ...options, check }));
+  const ofRunner = settingsOf(fields.data.byRunner?.[options.runner] ?? {}, ['byRunner', options.runner]);
+  const checked = choices.map((choice) =>
+    checkVariant(source, { ...choice, settings: [...ofRunner, ...choice.settings] }, { ...options, check }),
+  );
   const mistakes = mergeMistakes(checked);
   if (mistakes.length > 0) throw new ScenarioError(mistakes);
 
@@ -210,7 +213,7 @@ function mergeMistakes(variants: readonly CheckedVariant[]): Mistake[] {
     .sort((one, other) => (one.line ?? 0) - (other.line ?? 0));
 }
 
-/** Leaves out the fields that need more than one run. */
+/** Leaves out the fields that need more than one run, and `byRunner`, whose values are already set. */
 function textOfOneRun(value: unknown): string {
   const scenario = value as { expect: object };
   const expect = { ...scenario.expect, variants: undefined };
@@ -218,6 +221,7 @@ function textOfOneRun(value: unknown): string {
     ...scenario,
     vary: undefined,
     repeats: undefined,
+    byRunner: undefined,
     expect,
   };
   return stringify(alone, { aliasDuplicateObjects: false, blockQuote: 'literal' });

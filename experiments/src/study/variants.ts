@@ -6,7 +6,7 @@ const MAX_VARIANTS = 1_000;
 const MAX_NAME_LENGTH = 200;
 const MAX_VALUE_LENGTH = 40;
 /** Fields that describe the whole study. */
-const fixedFields = ['name', 'question', 'vary', 'repeats'];
+const fixedFields = ['name', 'question', 'vary', 'repeats', 'byRunner'];
 
 export interface Setting {
   readonly path: readonly string[];
@@ -75,7 +75,7 @@ function axesOf(source: ScenarioSource, vary: Vary, added: VaryParameters): Choi
   return [listed, ...axes];
 }
 
-function settingsOf(set: Record<string, unknown>, origin: FieldPath | undefined): Setting[] {
+export function settingsOf(set: Record<string, unknown>, origin: FieldPath | undefined): Setting[] {
   return Object.entries(set).map(([key, value]) => ({
     path: pathOf(key),
     value,

@@ -20,13 +20,15 @@ import {
   runExperiment,
 } from '@skep/experiments';
 import { CONTROL_ADDRESS } from '../cluster/control-plane.ts';
-import { ClusterWorld, safetyInvariants } from '../cluster/index.ts';
+import { ClusterWorld, fleetPresets, safetyInvariants } from '../cluster/index.ts';
 import type { TraceEntry } from '../host/index.ts';
 import { linkOptions, networkOptions } from './network.ts';
 
 export interface SimRunOptions {
   readonly seed: string;
   readonly version: string;
+  /** Imitates the machines of a real runner. It replaces the scenario's `sim` settings. */
+  readonly fleet?: keyof typeof fleetPresets;
   /** Aborts the run, which then rejects with the signal's reason. */
   readonly signal: AbortSignal;
   /** All callbacks run between batches of simulated events, so they may do real I/O. */
@@ -77,6 +79,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
       version: options.version,
       cluster: CLUSTER_NAME,
       ephemeral: false,
+      slowMachines: options.fleet === 'aws',
       signal: new AbortController().signal,
     },
   );
@@ -118,6 +121,7 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
     fleet: {
       ...(boot === undefined ? {} : { bootMs: [boot.minMs, boot.maxMs] as const }),
       launchFailureRate,
+      ...(options.fleet && fleetPresets[options.fleet]),
       ...linkOptions(plan.network),
     },
     invariants: safetyInvariants(),

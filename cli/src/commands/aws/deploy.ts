@@ -1,6 +1,7 @@
 import { abilityRefusal, groupRefusal, runnerAbilities } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../arguments.ts';
+import { requireAccount } from '../../aws/account-checks.ts';
 import { type AppContext, costSettings, parseContext } from '../../aws/app-context.ts';
 import { findCdk } from '../../aws/cdk.ts';
 import type { Cost } from '../../aws/cost/cost.ts';
@@ -61,9 +62,11 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     controlInstanceType,
     ...settings,
   });
-  const cost = printCost(output, hasCluster ? size : { ...size, nodes: [] });
+  const deployed = hasCluster ? size : { ...size, nodes: [] };
+  const cost = printCost(output, deployed);
   const identity = await account.identity();
   output.note(`Signed in as ${identity.caller}`);
+  await requireAccount(context, deployment, { stack, size: deployed, context: appContext });
   await confirm(context, {
     text: `Deploy the stack ${stack} to ${region} in account ${identity.account}?`,
     yes: flags.yes === true,

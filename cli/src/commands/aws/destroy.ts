@@ -1,25 +1,35 @@
-import { Command } from 'commander';
-import { parseInteger } from '../../arguments.ts';
-import { resolveDeployment } from '../../aws/deployment.ts';
+import { Command, Option } from 'commander';
+import { absolutePath, parseInteger } from '../../arguments.ts';
+import { resolveDeployment, type TargetDeployment } from '../../aws/deployment.ts';
 import { forgetDeployment } from '../../aws/deployments.ts';
 import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
 import { destroyStack } from '../../aws/stack-lifecycle.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, notFoundError } from '../../failure.ts';
+import { CliError, describeFailure, notFoundError } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration } from '../../terminal/format.ts';
 
 interface DestroyFlags extends StackFlags {
   readonly yes?: boolean;
+  readonly out?: string;
+  readonly discardResults?: boolean;
   readonly timeout: number;
 }
 
 export function destroyCommand(perform: Perform): Command {
   return withStackOptions(new Command('destroy'))
-    .description('Destroy an AWS deployment and check that no resources remain')
+    .description(
+      'Download the missing results of an AWS deployment, destroy it, and check that nothing remains',
+    )
     .option('-y, --yes', 'do not ask for confirmation')
+    .option(
+      '--out <dir>',
+      'folder with your results, which gets the missing ones (default: runs)',
+      absolutePath,
+    )
+    .addOption(new Option('--discard-results', 'do not download any results').conflicts('out'))
     .option(
       '--timeout <seconds>',
       'maximum time to wait for leftover resources to disappear',
@@ -46,6 +56,8 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
     text: `Destroy the stack ${stack} in ${region} (account ${identity.account}), including all machines and data?`,
     yes: flags.yes === true,
   });
+  const saved =
+    found.bucket && !flags.discardResults ? await save(context, deployment, found.bucket, flags) : [];
   const startedMs = host.clock.now();
   const { machines, others } = await destroyStack(context, {
     deployment,
@@ -62,8 +74,31 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
       `The stack ${stack} was destroyed, but AWS still lists ${left.join(', ')}. Delete these resources manually if they still exist.`,
     );
   }
-  output.result({ stack, region, account: identity.account, tookMs, left });
+  output.result({ stack, region, account: identity.account, tookMs, left, saved });
   output.line(
     `Destroyed ${stack} in ${formatDuration(tookMs)}. No resources with its tag remain in ${region}.`,
   );
+}
+
+async function save(
+  { output, interrupts }: Context,
+  deployment: TargetDeployment,
+  bucket: string,
+  { out = absolutePath('runs') }: DestroyFlags,
+): Promise<string[]> {
+  const { saveResults } = await import('../../aws/bucket-results.ts');
+  try {
+    const saved = await saveResults(deployment, bucket, out);
+    interrupts.signal.throwIfAborted();
+    for (const folder of saved) output.note(`Downloaded a study that was missing here to ${folder}`);
+    return saved;
+  } catch (error) {
+    interrupts.signal.throwIfAborted();
+    throw new CliError(
+      'not-saved',
+      exitCodes.failed,
+      `The results could not be downloaded, so nothing was destroyed. ${describeFailure(error).message} ` +
+        'To destroy the stack with its results, add --discard-results.',
+    );
+  }
 }

@@ -6,7 +6,7 @@ import type { Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 import { assign, type RunFlags } from '../../study/assignment.ts';
-import { printPlan } from '../../study/dry-run.ts';
+import { printOutlook, printPlan } from '../../study/dry-run.ts';
 import { runSingle } from '../../study/run-single.ts';
 import { runStudy } from '../../study/run-study.ts';
 import { parseShard } from '../../study/shard.ts';
@@ -16,6 +16,7 @@ const HELP = `
 One run leaves the bundle NAME-SEED-RUNNER. Several runs are a study, in NAME-study-RUNNER.
 Start a study again to continue it, to retry its inconclusive runs or to add repeats.
 On kubernetes and aws (default stack: Skep), the control API performs the runs. Ctrl-C cancels them.
+Before runs on aws, the simulator rehearses each variant. A failed rehearsal is only a warning.
 
 Exits with 0 if all expectations are met, 1 if any is not, and 9 if a run could not be completed.`;
 
@@ -58,9 +59,12 @@ export function runCommand(perform: Perform): Command {
     .action((source: string, flags: RunFlags) =>
       perform(flags, async (context) => {
         const assignment = await assign(context, source, flags);
-        if (!flags.dryRun) return (assignment.isSingle ? runSingle : runStudy)(context, assignment);
-        await printPlan(context, assignment);
-        return exitCodes.ok;
+        if (flags.dryRun) {
+          await printPlan(context, assignment);
+          return exitCodes.ok;
+        }
+        await printOutlook(context, assignment);
+        return (assignment.isSingle ? runSingle : runStudy)(context, assignment);
       }),
     );
 }

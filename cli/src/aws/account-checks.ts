@@ -1,0 +1,226 @@
+/** Checks whether an account can hold a deployment. Without this, CloudFormation fails only after many minutes. */
+import type { _InstanceType, Instance } from '@aws-sdk/client-ec2';
+import { tagKeys } from '@skep/contract';
+import { jsonOf } from '@skep/contract/unknown-values';
+import * as z from 'zod';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import { checkAll, checkLines, type Finding, isReady } from '../runners/requirement.ts';
+import { countOf } from '../terminal/format.ts';
+import type { AwsAccount } from './account.ts';
+import { type AppContext, costSettings } from './app-context.ts';
+import type { DeploymentSize } from './cost/cost.ts';
+import type { TargetDeployment } from './deployment.ts';
+
+export interface AccountNeeds {
+  /** The stack's present instances count as free, because the deployment keeps or replaces them. */
+  readonly stack: string;
+  readonly size: Pick<DeploymentSize, 'controlInstanceType' | 'nodes' | 'zones'>;
+  readonly context: AppContext;
+}
+
+export interface AccountCheck {
+  readonly name: string;
+  /** Whether the deployment needs it. By default, every deployment does. */
+  applies?(needs: AccountNeeds): boolean;
+  /** Rejects with `CliError` if AWS does not answer. */
+  check(account: AwsAccount, needs: AccountNeeds): Promise<Finding>;
+}
+
+interface Quota {
+  readonly service: string;
+  readonly code: string;
+  /** The smallest value to ask for. Service Quotas rejects a request that does not exceed the default. */
+  readonly request: number;
+}
+
+const quotas = {
+  onDemand: { service: 'ec2', code: 'L-1216C47A', request: 32 },
+  spot: { service: 'ec2', code: 'L-34B43A08', request: 32 },
+  lambda: { service: 'lambda', code: 'L-B99A9384', request: 1_001 },
+  arm64: { service: 'codebuild', code: 'L-5ED1D25B', request: 2 },
+  x86_64: { service: 'codebuild', code: 'L-9D07B6EF', request: 2 },
+} satisfies Record<string, Quota>;
+
+/** The instance families that count against the two vCPU quotas. Each other family has its own quota. */
+const standardFamily = /^(?!dl|hpc|inf|mac|trn)[acdhimrtz]/;
+/** The functions call each other and run on schedules, so several run at once. A new account allows 10. */
+const MIN_CONCURRENT_FUNCTIONS = 10;
+/** Usable addresses in each node subnet of a new VPC. Must match infra/lib/network.ts. */
+const ADDRESSES_PER_ZONE = 4_091;
+const CHECK_MS = 20_000;
+const OwnNetwork = z.object({ nodeSubnets: z.array(z.object({ subnetId: z.string() })).min(1) });
+
+export const accountChecks: readonly AccountCheck[] = [
+  { name: 'the CDK bootstrap', check: checkBootstrap },
+  { name: 'on-demand vCPUs', check: (account, needs) => checkVcpus(account, needs, 'onDemand') },
+  {
+    name: 'Spot vCPUs',
+    applies: (needs) => instancesOf(needs, 'spot').length > 0,
+    check: (account, needs) => checkVcpus(account, needs, 'spot'),
+  },
+  { name: 'concurrent Lambda functions', check: checkLambda },
+  { name: 'concurrent CodeBuild builds', check: checkBuilds },
+  { name: 'free addresses', check: checkAddresses },
+];
+
+/** Prints the checks. Rejects with `CliError` if one fails, but not if AWS refuses to answer it. */
+export async function requireAccount(
+  context: Context,
+  { account, region }: TargetDeployment,
+  needs: AccountNeeds,
+): Promise<void> {
+  const requirements = accountChecks
+    .filter(({ applies }) => applies?.(needs) ?? true)
+    .map(({ name, check }) => ({ name, mayBeUnknown: true, check: () => check(account, needs) }));
+  const checks = await checkAll(context, requirements, CHECK_MS);
+  for (const line of checkLines(checks)) context.output.note(line);
+  const lacking = checks.filter((each) => !isReady(each)).map(({ name }) => name);
+  if (lacking.length === 0) return;
+  throw new CliError(
+    'account-not-ready',
+    exitCodes.refused,
+    `In ${region}, the account lacks ${lacking.join(' and ')}. Nothing was deployed. Follow the advice above, then try again.`,
+    { details: { checks } },
+  );
+}
+
+/** Reads the parameter that the CDK reads, because the bootstrap stack can have any name. */
+async function checkBootstrap(account: AwsAccount): Promise<Finding> {
+  const { SSMClient, GetParametersCommand } = await import('@aws-sdk/client-ssm');
+  const request = new GetParametersCommand({ Names: ['/cdk-bootstrap/hnb659fds/version'] });
+  const { Parameters = [] } = await account.ask((abortSignal) =>
+    new SSMClient(account.settings).send(request, { abortSignal }),
+  );
+  if (Parameters.length > 0) return { state: 'ok' };
+  const { account: id, region } = await account.identity();
+  return { state: 'missing', fix: `npx cdk bootstrap aws://${id}/${region}` };
+}
+
+type Market = 'onDemand' | 'spot';
+
+/** Returns the type of each instance that the deployment takes from one vCPU quota. */
+function instancesOf({ size, context: { spot = '' } }: AccountNeeds, market: Market): string[] {
+  const isSpot = (role: string) => z.stringbool().safeParse(spot).data ?? spot.includes(role);
+  const nodes = size.nodes
+    .filter(({ role }) => isSpot(role) === (market === 'spot'))
+    .flatMap(({ count, instanceType }) => Array<string>(count).fill(instanceType));
+  return market === 'spot' ? nodes : [size.controlInstanceType, ...nodes];
+}
+
+async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Market): Promise<Finding> {
+  const [limit, running] = await Promise.all([limitOf(account, quotas[market]), runningInstances(account)]);
+  const all = instancesOf(needs, market);
+  const wanted = all.filter((type) => standardFamily.test(type));
+  const others = running
+    .filter((each) => !isOwn(each, needs) && (each.InstanceLifecycle === 'spot') === (market === 'spot'))
+    .map(({ InstanceType = '' }) => InstanceType)
+    .filter((type) => standardFamily.test(type));
+  const vcpus = await vcpusOf(account, [...wanted, ...others]);
+  const sum = (types: readonly string[]) => types.reduce((total, type) => total + (vcpus.get(type) ?? 0), 0);
+  const [needed, used] = [sum(wanted), sum(others)];
+  let free = limit - used;
+  const fitting = wanted.filter((type) => {
+    free -= sum([type]);
+    return free >= 0;
+  });
+  const note = `The quota is ${limit}, and other instances use ${used}. Skep needs ${needed} for ${countOf(wanted.length, 'instance')}.`;
+  if (fitting.length < wanted.length) {
+    const fits = `Only ${fitting.length} would fit${market === 'spot' ? '' : ", counting the control API's"}.`;
+    return shortage(account, quotas[market], used + needed, `${note} ${fits}`);
+  }
+  const unchecked = all.find((type) => !standardFamily.test(type));
+  if (unchecked !== undefined)
+    return { state: 'unknown', note: `${note} ${unchecked} has its own quota, which Skep does not check.` };
+  const last = wanted.at(-1)!;
+  return { state: 'ok', note: `${note} There is room for ${Math.floor(free / sum([last]))} more ${last}.` };
+}
+
+async function checkLambda(account: AwsAccount): Promise<Finding> {
+  const { LambdaClient, GetAccountSettingsCommand } = await import('@aws-sdk/client-lambda');
+  const { AccountLimit } = await account.ask((abortSignal) =>
+    new LambdaClient(account.settings).send(new GetAccountSettingsCommand({}), { abortSignal }),
+  );
+  const free = AccountLimit?.UnreservedConcurrentExecutions;
+  if (free === undefined) return { state: 'unknown', note: 'AWS did not report the quota.' };
+  const note = `The account allows ${free}. Skep needs ${MIN_CONCURRENT_FUNCTIONS}.`;
+  return free >= MIN_CONCURRENT_FUNCTIONS ? { state: 'ok', note } : shortage(account, quotas.lambda, 0, note);
+}
+
+async function checkBuilds(account: AwsAccount, { context }: AccountNeeds): Promise<Finding> {
+  const quota = quotas[costSettings(context).architecture];
+  const limit = await limitOf(account, quota);
+  const note = `The quota is ${limit}. Skep needs 1 to build its image.`;
+  return limit >= 1 ? { state: 'ok', note } : shortage(account, quota, 1, note);
+}
+
+async function checkAddresses(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
+  const { size, context } = needs;
+  const nodes = size.nodes.reduce((sum, { count }) => sum + count, 0);
+  const free =
+    context.network === undefined ? size.zones * ADDRESSES_PER_ZONE : await freeAddresses(account, needs);
+  const note = `The node subnets have room for ${countOf(free, 'node')}. The cluster has ${nodes}.`;
+  return free >= nodes
+    ? { state: 'ok', note }
+    : { state: 'missing', note: `${note} Use fewer nodes, or more or larger subnets.` };
+}
+
+async function freeAddresses(account: AwsAccount, needs: AccountNeeds): Promise<number> {
+  const { data } = OwnNetwork.safeParse(jsonOf(needs.context.network ?? ''));
+  if (data === undefined) throw new Error('The context value network names no node subnets.');
+  const SubnetIds = data.nodeSubnets.map(({ subnetId }) => subnetId);
+  const { EC2Client, DescribeSubnetsCommand } = await import('@aws-sdk/client-ec2');
+  const { Subnets = [] } = await account.ask((abortSignal) =>
+    new EC2Client(account.settings).send(new DescribeSubnetsCommand({ SubnetIds }), { abortSignal }),
+  );
+  const own = (await runningInstances(account)).filter(
+    (each) => isOwn(each, needs) && SubnetIds.includes(each.SubnetId ?? ''),
+  );
+  return Subnets.reduce((sum, { AvailableIpAddressCount = 0 }) => sum + AvailableIpAddressCount, own.length);
+}
+
+async function shortage(account: AwsAccount, quota: Quota, needed: number, note: string): Promise<Finding> {
+  const { profile } = account.settings;
+  const fix =
+    `aws service-quotas request-service-quota-increase --service-code ${quota.service} --quota-code ${quota.code} ` +
+    `--desired-value ${Math.max(needed, quota.request)} --region ${await account.region()}`;
+  return { state: 'missing', note, fix: profile === undefined ? fix : `${fix} --profile ${profile}` };
+}
+
+async function limitOf(account: AwsAccount, { service, code }: Quota): Promise<number> {
+  const { ServiceQuotasClient, GetServiceQuotaCommand } = await import('@aws-sdk/client-service-quotas');
+  const request = new GetServiceQuotaCommand({ ServiceCode: service, QuotaCode: code });
+  const { Quota } = await account.ask((abortSignal) =>
+    new ServiceQuotasClient(account.settings).send(request, { abortSignal }),
+  );
+  if (Quota?.Value === undefined) throw new Error('AWS did not report the quota.');
+  return Quota.Value;
+}
+
+function isOwn({ Tags = [] }: Instance, { stack }: AccountNeeds): boolean {
+  return Tags.some(({ Key, Value }) => Key === tagKeys.deployment && Value === stack);
+}
+
+async function runningInstances(account: AwsAccount): Promise<Instance[]> {
+  const { EC2Client, paginateDescribeInstances } = await import('@aws-sdk/client-ec2');
+  const client = new EC2Client(account.settings);
+  const Filters = [{ Name: 'instance-state-name', Values: ['pending', 'running'] }];
+  const pages = await account.ask((abortSignal) =>
+    Array.fromAsync(paginateDescribeInstances({ client }, { Filters }, { abortSignal })),
+  );
+  return pages.flatMap(({ Reservations = [] }) => Reservations).flatMap(({ Instances = [] }) => Instances);
+}
+
+async function vcpusOf(account: AwsAccount, types: readonly string[]) {
+  const { EC2Client, paginateDescribeInstanceTypes } = await import('@aws-sdk/client-ec2');
+  const client = new EC2Client(account.settings);
+  const InstanceTypes = [...new Set(types)] as _InstanceType[];
+  const pages = await account.ask((abortSignal) =>
+    Array.fromAsync(paginateDescribeInstanceTypes({ client }, { InstanceTypes }, { abortSignal })),
+  );
+  const found = pages.flatMap((page) => page.InstanceTypes ?? []);
+  return new Map<unknown, number | undefined>(
+    found.map((each) => [each.InstanceType, each.VCpuInfo?.DefaultVCpus]),
+  );
+}

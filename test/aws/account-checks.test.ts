@@ -1,0 +1,104 @@
+/** Tests the checks of `skep doctor aws` and `skep aws deploy`. Moto is the account, with the quotas of a new one. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { CreateSubnetCommand, CreateVpcCommand, EC2Client, RunInstancesCommand } from '@aws-sdk/client-ec2';
+import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
+import { tagKeys } from '@skep/contract';
+import { runCli } from 'skep/testing';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import type { Emulator } from './emulator.ts';
+import { startMoto } from './moto.ts';
+import { clientOf } from './outputs-stack.ts';
+import { installFakeTunnel } from './tunnel-programs.ts';
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
+
+const state = mkdtempSync(join(tmpdir(), 'skep-checks-'));
+let moto: Emulator;
+/** Values by quota code. The user may not read the others. */
+let quotas: Record<string, number>;
+const server = createServer(async (request, response) => {
+  const isLambda = request.url?.includes('account-settings');
+  const value = quotas[isLambda ? 'lambda' : ((await json(request)) as { QuotaCode: string }).QuotaCode];
+  if (value === undefined) response.writeHead(403, { 'x-amzn-errortype': 'AccessDeniedException' }).end('{}');
+  else
+    response.end(
+      JSON.stringify({ Quota: { Value: value }, AccountLimit: { UnreservedConcurrentExecutions: value } }),
+    );
+});
+
+beforeAll(async () => {
+  moto = await startMoto();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+});
+afterAll(async () => {
+  server.close();
+  await moto?.stop();
+  rmSync(state, { recursive: true, force: true });
+});
+
+function skep(...args: string[]) {
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return runCli(args, state, {
+    ...moto.environment,
+    AWS_ENDPOINT_URL_SERVICE_QUOTAS: url,
+    AWS_ENDPOINT_URL_LAMBDA: url,
+    PATH: `${installFakeTunnel(mkdtempSync(join(state, 'bin-')))}:${process.env.PATH}`,
+  });
+}
+
+it('a new account fails before the confirmation, and learns what fits and how to get more', async () => {
+  quotas = { 'L-1216C47A': 5, 'L-5ED1D25B': 0, lambda: 5 };
+  const { code, stderr } = await skep('aws', 'deploy');
+  expect(stderr).toContain('Run: npx cdk bootstrap aws://123456789012/eu-central-1');
+  expect(stderr).toContain('Skep needs 18 for 9 instances. Only 2 would fit');
+  for (const request of ['L-1216C47A --desired-value 32', 'L-5ED1D25B', 'L-B99A9384'])
+    expect(stderr).toMatch(
+      new RegExp(`Run: aws service-quotas request-service-quota-increase .* ${request} `),
+    );
+  expect(code).toBe(5);
+});
+
+it('a quota that the user may not read is unknown, and does not block', async () => {
+  quotas = {};
+  const parameter = { Name: '/cdk-bootstrap/hnb659fds/version', Type: 'String', Value: '30' } as const;
+  await new SSMClient(clientOf(moto)).send(new PutParameterCommand(parameter));
+  const [doctor, deploy] = await Promise.all([
+    skep('doctor', 'aws', '--timeout', '60'),
+    skep('aws', 'deploy'),
+  ]);
+  expect(doctor).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/unknown +on-demand vCPUs\n +AWS denied/),
+  });
+  expect(deploy).toMatchObject({ code: 2, stderr: expect.stringContaining('Use --yes') });
+});
+
+it('counts the instances of others, Spot by itself, and the free addresses of an existing VPC', async () => {
+  quotas = { 'L-1216C47A': 8, 'L-34B43A08': 9 };
+  const ec2 = new EC2Client(clientOf(moto));
+  const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock: '10.9.0.0/16' }));
+  const { Subnet } = await ec2.send(new CreateSubnetCommand({ VpcId: Vpc!.VpcId, CidrBlock: '10.9.0.0/28' }));
+  const SubnetId = Subnet!.SubnetId;
+  for (const [Value, count] of [
+    ['Skep', 1],
+    ['Wasps', 4],
+  ] as const) {
+    await ec2.send(
+      new RunInstancesCommand({
+        ...{ ImageId: 'ami-12345678', InstanceType: 'c5.large', MinCount: count, MaxCount: count, SubnetId },
+        TagSpecifications: [{ ResourceType: 'instance', Tags: [{ Key: tagKeys.deployment, Value }] }],
+      }),
+    );
+  }
+  const network = JSON.stringify({ nodeSubnets: [{ subnetId: SubnetId }] });
+  const { stderr } = await skep('aws', 'deploy', '--context', 'spot=peer', '--context', `network=${network}`);
+  expect(stderr).toMatch(/missing +on-demand vCPUs\n.*other instances use 8. Skep needs 10 for 5 instances/);
+  expect(stderr).toMatch(/ok +Spot vCPUs\n.*other instances use 0. Skep needs 8 for 4 instances/);
+  expect(stderr).toMatch(/missing +free addresses\n.*room for 7 nodes. The cluster has 8/);
+});

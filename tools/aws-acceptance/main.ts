@@ -1,0 +1,262 @@
+/**
+ * `npm run aws:acceptance` tries Skep on an AWS account once, from the deployment to its removal. It writes
+ * one report with timings and logs. test/aws/command-line.test.ts runs it against the emulator.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import {
+  type ClusterView,
+  createApiClient,
+  ListAnswer,
+  parseMachineId,
+  TeardownAnswer,
+} from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { AwsAccount } from 'skep/aws/account';
+import { requireSessionManager } from 'skep/aws/session-manager';
+import type { StackOutputs } from 'skep/aws/stack-outputs';
+import { type Running, startCli } from 'skep/testing';
+import { Report } from './report.ts';
+import { stackLogs } from './stack-logs.ts';
+
+const USAGE = `Usage: npm run aws:acceptance -- [options]
+
+  --region REGION, --profile NAME   select the account
+  --stack NAME                      name of the new stack (default: SkepAcceptance- and a random suffix)
+  --context KEY=VALUE               option for skep aws deploy; repeatable
+  --report FILE                     default: aws-acceptance.md
+  --pause                           wait for Enter before destroying the stack
+  --yes                             do not ask for confirmation`;
+
+const CLUSTER = 'acceptance';
+/** The smallest ring that survives its leader. With the control API, it needs as many instances as the study. */
+const SPEC = `{ name: ${CLUSTER}, bootstrap: 3, index: 0, peers: 0 }`;
+const SCENARIO = `name: acceptance
+cluster: { bootstrap: 1, peers: 2 }
+content: [{ name: a.bin, bytes: 2 MiB }]
+expect: { downloads: { within: 2m } }
+`;
+/** Limits the cost if this computer fails before it can clean up. */
+const TTL = '2h';
+const STEP_MS = 2_400_000;
+const WAIT_MS = 600_000;
+const NOT_FOUND = 3;
+
+const { values: flags } = parseArgs({
+  options: {
+    region: { type: 'string' },
+    profile: { type: 'string' },
+    stack: { type: 'string', default: `SkepAcceptance-${randomBytes(3).toString('hex')}` },
+    context: { type: 'string', multiple: true, default: [] },
+    report: { type: 'string', default: 'aws-acceptance.md' },
+    pause: { type: 'boolean' },
+    yes: { type: 'boolean' },
+    help: { type: 'boolean' },
+  },
+});
+if (flags.help) {
+  console.log(USAGE);
+  process.exit();
+}
+
+const { region, profile, stack } = flags;
+const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
+const inAccount = [...option('region', region), ...option('profile', profile)];
+const inStack = ['--stack', stack, ...inAccount];
+// A state directory of its own keeps the commands away from the user's other clusters.
+const state = mkdtempSync(join(tmpdir(), 'skep-acceptance-'));
+const [spec, scenario] = [join(state, 'cluster.yaml'), join(state, 'scenario.yaml')];
+const report = new Report(resolve(flags.report));
+const host = createNodeHost();
+const interrupt = new AbortController();
+/** Aborts the current step. The steps that clean up ignore interrupts. */
+let signal = interrupt.signal;
+let tunnel: Running | undefined;
+const account = () => new AwsAccount({ region, profile, signal });
+
+for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+  process.on(name, () => {
+    console.log('Interrupted. The script ends as soon as it has removed everything that it deployed.');
+    interrupt.abort(new Error('The user interrupted the script.'));
+  });
+// The cleanup must go on after the terminal has closed.
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+
+/** Runs a step, and returns whether it passed. */
+async function step(name: string, work: () => Promise<unknown>, { cleansUp = false } = {}): Promise<boolean> {
+  signal = AbortSignal.any([AbortSignal.timeout(STEP_MS), ...(cleansUp ? [] : [interrupt.signal])]);
+  console.log(`\n== ${name}`);
+  return report.step(name, work);
+}
+
+/** Starts `skep` in its own process group, so that Ctrl-C cannot stop the command that cleans up. */
+function start(args: readonly string[]): Running {
+  signal.throwIfAborted();
+  report.log(`$ skep ${args.join(' ')}`);
+  return startCli(args, state, {}, [], { detached: true });
+}
+
+/** Runs `skep` and resolves with its standard output. Rejects unless it exits with an `accepted` status. */
+async function skep(args: readonly string[], { accepted = [0], quiet = false } = {}): Promise<string> {
+  const { child, finished } = start(args);
+  const stop = () => child.kill('SIGINT');
+  signal.addEventListener('abort', stop);
+  if (!quiet) child.stderr?.on('data', (text) => process.stdout.write(text));
+  const { code, stdout, stderr } = await finished;
+  signal.removeEventListener('abort', stop);
+  report.log(stderr + stdout);
+  if (!quiet) process.stdout.write(stdout);
+  signal.throwIfAborted();
+  if (code === null || !accepted.includes(code)) throw new Error(`skep ${args[0]} exited with ${code}.`);
+  return stdout;
+}
+
+/** Resolves with the next line of input, or with nothing if the input ends or the user interrupts. */
+async function ask(question: string): Promise<string> {
+  console.log(question);
+  const lines = createInterface({ input: process.stdin, signal: interrupt.signal });
+  const answer = await new Promise<string>((done) => lines.once('line', done).once('close', () => done('')));
+  lines.close();
+  return answer;
+}
+
+/** Opens the tunnel, and returns a function that waits until the cluster meets a condition. */
+async function connect() {
+  tunnel = start(['aws', 'connect', ...inStack, '--timeout', `${WAIT_MS / 1_000}`, '--json']);
+  const stop = () => tunnel?.child.kill('SIGINT');
+  signal.addEventListener('abort', stop);
+  const line = await tunnel.line().finally(() => signal.removeEventListener('abort', stop));
+  const { api: baseUrl, tokenFile } = JSON.parse(line);
+  if (tokenFile === undefined) throw new Error(line);
+  const token = readFileSync(tokenFile, 'utf8').trim();
+  report.hide(token);
+  const api = createApiClient({ baseUrl, token, fetch: (url, init) => host.http.fetch(url, init) });
+  return async (awaited: string, isMet: (view: ClusterView) => boolean): Promise<ClusterView> => {
+    const startedMs = performance.now();
+    for (; performance.now() - startedMs < WAIT_MS; await sleep(500, undefined, { signal })) {
+      const view = await api
+        .getCluster({ params: { cluster: CLUSTER } })
+        .catch((error) => report.log(messageOf(error)));
+      if (!view || !isMet(view)) continue;
+      report.log(`Waited ${((performance.now() - startedMs) / 1_000).toFixed(1)} s for ${awaited}.`);
+      return view;
+    }
+    throw new Error(`Timed out waiting for ${awaited}.`);
+  };
+}
+
+async function saveClusterLogs(): Promise<void> {
+  const anyway = { accepted: Array.from({ length: 10 }, (_, code) => code), quiet: true };
+  await skep(['events'], anyway);
+  for (const number of [1, 2, 3]) await skep(['logs', `bootstrap-${number}`, '--tail', '16K'], anyway);
+}
+
+/** The steps that use the deployment. A failed step does not stop the next, so one run shows most faults. */
+async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof connect>>): Promise<void> {
+  await step('Kill the leader', async () => {
+    const { lease } = await until('a leader', ({ lease }) => lease.held);
+    const { slot, generation } = parseMachineId(lease.holder)!;
+    await skep(['kill', slot]);
+    await until(
+      'another leader',
+      (view) => view.lease.held && view.lease.term > lease.term && view.lease.holder !== lease.holder,
+    );
+    await until('the replacement', ({ nodes }) =>
+      nodes.every((node) => node.state === 'serving' && (node.slot !== slot || node.generation > generation)),
+    );
+  });
+  await step('Call the deploy function', async () => {
+    const answer = await account().invoke(
+      outputs.DeployFunction,
+      { action: 'list' },
+      { answer: ListAnswer, timeoutMs: WAIT_MS },
+    );
+    const running = answer.instances.filter(({ state }) => state === 'running');
+    report.log(running.map(({ machine, instanceId }) => `${machine.slot} ${instanceId}`).join('\n'));
+    if (running.length !== 3)
+      throw new Error(`The function lists ${running.length} running nodes instead of 3.`);
+  });
+  await step('Call the run-tests function', () => skep(['test', ...inStack, '--cluster', CLUSTER]));
+  await step("Save the cluster's logs", saveClusterLogs);
+  await step('Call the teardown function', async () => {
+    const { uid } = await until('the cluster', () => true);
+    const request = { scope: 'cluster', clusterUid: uid, waitMs: WAIT_MS };
+    const { state, left } = await account().invoke(outputs.TeardownFunction, request, {
+      answer: TeardownAnswer,
+      timeoutMs: WAIT_MS + 60_000,
+    });
+    if (state !== 'gone') throw new Error(`The function left ${left.join(', ')}.`);
+    await skep(['down', CLUSTER, '--timeout', `${WAIT_MS / 1_000}`]);
+  });
+  await step('Run a study', () =>
+    skep(['run', scenario, '--runner', 'aws', ...inStack, '--repeats', '2', '--fresh']),
+  );
+}
+
+async function deployAndExercise(): Promise<void> {
+  const context = flags.context.flatMap((each) => option('context', each));
+  if (
+    !(await step('Deploy', () =>
+      skep(['aws', 'deploy', spec, ...inStack, '--ttl', TTL, '--yes', ...context]),
+    ))
+  )
+    return;
+  let parts: Parameters<typeof exercise> | undefined;
+  await step('Connect', async () => {
+    parts = [await account().outputs(stack), await connect()];
+  });
+  if (parts !== undefined) await exercise(...parts);
+  if (flags.pause && !interrupt.signal.aborted) await ask(`Press Enter to destroy ${stack}.`);
+}
+
+async function cleanUp(): Promise<void> {
+  tunnel?.child.kill('SIGINT');
+  const saveLogs = async () => {
+    const cdkLog = join(state, 'deployments', `${stack}.log`);
+    if (existsSync(cdkLog)) report.log(readFileSync(cdkLog, 'utf8'));
+    report.log((await tunnel?.finished)?.stderr ?? '');
+    for await (const text of stackLogs(account(), stack)) report.log(text);
+  };
+  await step("Save the stack's logs", saveLogs, { cleansUp: true });
+  const destroy = (...more: string[]) =>
+    skep(['aws', 'destroy', ...inStack, '--yes', ...more], { accepted: [0, NOT_FOUND] });
+  const destroyAnyway = () =>
+    destroy().catch(async (error) => {
+      await destroy('--discard-results');
+      throw error;
+    });
+  if (!(await step('Destroy, and look for leftovers', destroyAnyway, { cleansUp: true })))
+    console.log(`Resources may remain. Run: npx skep aws destroy ${inStack.join(' ')}`);
+}
+
+try {
+  writeFileSync(spec, SPEC);
+  writeFileSync(scenario, SCENARIO);
+  const mayDeploy = await step('Show the cost', async () => {
+    // The price table may lack the region. The user can still decide to go on.
+    const priced = await account()
+      .region()
+      .catch(() => undefined);
+    await skep(['aws', 'cost', spec, '--ttl', TTL, ...option('region', priced)], { accepted: [0, 2] });
+    const identity = await account().identity();
+    report.hide(identity.caller, identity.account);
+    requireSessionManager(process.env.PATH ?? '');
+    if ((await account().stack(stack)) !== undefined)
+      throw new Error(`The stack ${stack} exists. Choose another --stack.`);
+    const question = `Deploy ${stack} to ${identity.region} in account ${identity.account}, and destroy it afterwards? [y/N]`;
+    if (!flags.yes && !/^y(es)?$/i.test((await ask(question)).trim()))
+      throw new Error('Cancelled. Nothing was deployed.');
+  });
+  if (mayDeploy) await deployAndExercise().finally(cleanUp);
+} finally {
+  await host.close();
+  rmSync(state, { recursive: true, force: true });
+}
+console.log(`\n${report.table()}\nThe report is ${report.path}`);
+process.exit(report.passed ? 0 : 1);
