@@ -19,6 +19,7 @@ import { installFakeTunnel } from './tunnel-programs.ts';
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 
 const state = mkdtempSync(join(tmpdir(), 'skep-checks-'));
+const programs = installFakeTunnel(join(state, 'bin'));
 let moto: Emulator;
 /** Values by quota code. The user may not read the others. */
 let quotas: Record<string, number>;
@@ -48,7 +49,7 @@ function skep(...args: string[]) {
     ...moto.environment,
     AWS_ENDPOINT_URL_SERVICE_QUOTAS: url,
     AWS_ENDPOINT_URL_LAMBDA: url,
-    PATH: `${installFakeTunnel(mkdtempSync(join(state, 'bin-')))}:${process.env.PATH}`,
+    PATH: `${programs}:${process.env.PATH}`,
   });
 }
 
@@ -80,7 +81,7 @@ it('a quota that the user may not read is unknown, and does not block', async ()
 });
 
 it('counts the instances of others, Spot by itself, and the free addresses of an existing VPC', async () => {
-  quotas = { 'L-1216C47A': 8, 'L-34B43A08': 9 };
+  quotas = { 'L-1216C47A': 8, 'L-34B43A08': 10 };
   const ec2 = new EC2Client(clientOf(moto));
   const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock: '10.9.0.0/16' }));
   const { Subnet } = await ec2.send(new CreateSubnetCommand({ VpcId: Vpc!.VpcId, CidrBlock: '10.9.0.0/28' }));
@@ -98,7 +99,7 @@ it('counts the instances of others, Spot by itself, and the free addresses of an
   }
   const network = JSON.stringify({ nodeSubnets: [{ subnetId: SubnetId }] });
   const { stderr } = await skep('aws', 'deploy', '--context', 'spot=peer', '--context', `network=${network}`);
-  expect(stderr).toMatch(/missing +on-demand vCPUs\n.*other instances use 8. Skep needs 10 for 5 instances/);
-  expect(stderr).toMatch(/ok +Spot vCPUs\n.*other instances use 0. Skep needs 8 for 4 instances/);
+  expect(stderr).toMatch(/missing +on-demand vCPUs\n.*other instances use 8. Skep needs 8 for 4 instances/);
+  expect(stderr).toMatch(/ok +Spot vCPUs\n.*other instances use 0. Skep needs 10 for 5 instances/);
   expect(stderr).toMatch(/missing +free addresses\n.*room for 7 nodes. The cluster has 8/);
 });

@@ -81,7 +81,7 @@ export async function requireAccount(
   throw new CliError(
     'account-not-ready',
     exitCodes.refused,
-    `In ${region}, the account lacks ${lacking.join(' and ')}. Nothing was deployed. Follow the advice above, then try again.`,
+    `In ${region}, the account lacks ${new Intl.ListFormat('en').format(lacking)}. Nothing was deployed. Follow the advice above, then try again.`,
     { details: { checks } },
   );
 }
