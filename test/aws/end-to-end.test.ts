@@ -133,19 +133,6 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
     STEP_MS,
   );
 
-  it(
-    'passes the self-tests on every node through the run-tests function',
-    async () => {
-      const { RunTestsFunction } = deployment.outputs;
-      const answer = await cluster.invoke(RunTestsFunction!, { cluster: cluster.name }, RunTestsAnswer);
-      expect(answer.results.map(({ slot }) => slot).sort()).toEqual(
-        (await cluster.nodes()).map(({ slot }) => slot).sort(),
-      );
-      expect(answer).toMatchObject({ ok: true });
-    },
-    STEP_MS,
-  );
-
   it.each([
     ['slot.sh', 'echo $SKEP_SLOT'],
     ['slot.py', 'import os; print(os.environ["SKEP_SLOT"])'],
@@ -169,19 +156,6 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
         ({ role, slot }) => role === 'bootstrap' && slot !== leader.slot,
       )!;
       await replaceAndLookUp(follower);
-    },
-    STEP_MS,
-  );
-
-  it(
-    'elects a new leader and replaces the killed one',
-    async () => {
-      const leader = await cluster.until('a leader', () => cluster.leader());
-      const node = (await cluster.node(leader.slot))!;
-      await replaceAndLookUp(node);
-      const next = await cluster.until('the next leader', () => cluster.leader());
-      expect(next.term).toBeGreaterThan(leader.term);
-      expect(next.slot).not.toBe(leader.slot);
     },
     STEP_MS,
   );

@@ -32,7 +32,7 @@ const rehearse = (name: string, ...args: string[]) =>
 /** A dry run writes nothing. */
 const unused = join(tmpdir(), 'skep-rehearsal');
 
-it.each(['leader-dies'])(
+it.each(['leader-dies', 'all-bootstraps-die'])(
   '%s passes at the speeds of EC2',
   { timeout: 180_000 },
   async (name) => {
