@@ -88,7 +88,7 @@ it('counts the instances of others, Spot by itself, and the free addresses of an
   const SubnetId = Subnet!.SubnetId;
   for (const [Value, count] of [
     ['Skep', 1],
-    ['Wasps', 4],
+    ['Wasps', 7],
   ] as const) {
     await ec2.send(
       new RunInstancesCommand({
@@ -97,9 +97,23 @@ it('counts the instances of others, Spot by itself, and the free addresses of an
       }),
     );
   }
-  const network = JSON.stringify({ nodeSubnets: [{ subnetId: SubnetId }] });
-  const { stderr } = await skep('aws', 'deploy', '--context', 'spot=peer', '--context', `network=${network}`);
-  expect(stderr).toMatch(/missing +on-demand vCPUs\n.*other instances use 8. Skep needs 8 for 4 instances/);
+  const network = JSON.stringify({
+    nodeSubnets: [{ subnetId: SubnetId }],
+    peerSubnets: [{ subnetId: SubnetId }],
+  });
+  const { stderr } = await skep(
+    'aws',
+    'deploy',
+    '--context',
+    'image=x',
+    '--context',
+    'spot=peer',
+    '--context',
+    `network=${network}`,
+  );
+  expect(stderr).toMatch(/missing +on-demand vCPUs\n.*other instances use 14. Skep needs 8 for 4 instances/);
   expect(stderr).toMatch(/ok +Spot vCPUs\n.*other instances use 0. Skep needs 10 for 5 instances/);
-  expect(stderr).toMatch(/missing +free addresses\n.*room for 7 nodes. The cluster has 8/);
+  expect(stderr).toMatch(/ok +free addresses for the ring.*\n.*room for 4 nodes. Skep needs 3/);
+  expect(stderr).toMatch(/missing +free addresses for peers\n.*room for 4 nodes. Skep needs 5/);
+  expect(stderr).not.toContain('CodeBuild');
 });

@@ -97,9 +97,14 @@ describe('the app', () => {
         'aws:cdk:bundling-stacks': [],
         architecture: 'x86_64',
         spot: 'true',
+        onDemandFallback: 'true',
+        volumeThroughput: '500',
+        alertEmail: 'ada@example.org',
+        budgetUsd: '20',
         network: {
           vpcId: 'vpc-0123456789abcdef0',
           nodeSubnets: [{ ...subnet('0', 'eu-central-1a'), cidr: '10.0.0.0/20' }],
+          peerSubnets: [{ ...subnet('3', 'eu-central-1a'), cidr: '10.0.16.0/20' }],
           controlSubnets: [subnet('1', 'eu-central-1a'), subnet('2', 'eu-central-1b')],
         },
         domain: {

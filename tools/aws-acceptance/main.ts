@@ -68,6 +68,7 @@ if (flags.help) {
 const { region, profile, stack } = flags;
 const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
 const inAccount = [...option('region', region), ...option('profile', profile)];
+const context = flags.context.flatMap((each) => option('context', each));
 const inStack = ['--stack', stack, ...inAccount];
 // A state directory of its own keeps the commands away from the user's other clusters.
 const state = mkdtempSync(join(tmpdir(), 'skep-acceptance-'));
@@ -175,7 +176,7 @@ async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof 
     const answer = await account().invoke(
       outputs.DeployFunction,
       { action: 'list' },
-      { answer: ListAnswer, timeoutMs: WAIT_MS },
+      { stack, answer: ListAnswer, timeoutMs: WAIT_MS },
     );
     const running = answer.instances.filter(({ state }) => state === 'running');
     report.log(running.map(({ machine, instanceId }) => `${machine.slot} ${instanceId}`).join('\n'));
@@ -188,6 +189,7 @@ async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof 
     const { uid } = await until('the cluster', () => true);
     const request = { scope: 'cluster', clusterUid: uid, waitMs: WAIT_MS };
     const { state, left } = await account().invoke(outputs.TeardownFunction, request, {
+      stack,
       answer: TeardownAnswer,
       timeoutMs: WAIT_MS + 60_000,
     });
@@ -200,7 +202,6 @@ async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof 
 }
 
 async function deployAndExercise(): Promise<void> {
-  const context = flags.context.flatMap((each) => option('context', each));
   if (
     !(await step('Deploy', () =>
       skep(['aws', 'deploy', spec, ...inStack, '--ttl', TTL, '--yes', ...context]),
@@ -221,7 +222,7 @@ async function cleanUp(): Promise<void> {
     const cdkLog = join(state, 'deployments', `${stack}.log`);
     if (existsSync(cdkLog)) report.log(readFileSync(cdkLog, 'utf8'));
     report.log((await tunnel?.finished)?.stderr ?? '');
-    for await (const text of stackLogs(account(), stack)) report.log(text);
+    report.log(await stackLogs(account(), stack));
   };
   await step("Save the stack's logs", saveLogs, { cleansUp: true });
   const destroy = (...more: string[]) =>
@@ -243,7 +244,9 @@ try {
     const priced = await account()
       .region()
       .catch(() => undefined);
-    await skep(['aws', 'cost', spec, '--ttl', TTL, ...option('region', priced)], { accepted: [0, 2] });
+    await skep(['aws', 'cost', spec, '--ttl', TTL, ...context, ...option('region', priced)], {
+      accepted: [0, 2],
+    });
     const identity = await account().identity();
     report.hide(identity.caller, identity.account);
     requireSessionManager(process.env.PATH ?? '');

@@ -24,6 +24,8 @@ export interface AccountCheck {
   readonly name: string;
   /** Whether the deployment needs it. By default, every deployment does. */
   applies?(needs: AccountNeeds): boolean;
+  /** Set if the deployment can do without it. See `Requirement.onlyFor`. */
+  onlyFor?(needs: AccountNeeds): string | undefined;
   /** Rejects with `CliError` if AWS does not answer. */
   check(account: AwsAccount, needs: AccountNeeds): Promise<Finding>;
 }
@@ -47,10 +49,11 @@ const quotas = {
 const standardFamily = /^(?!dl|hpc|inf|mac|trn)[acdhimrtz]/;
 /** The functions call each other and run on schedules, so several run at once. A new account allows 10. */
 const MIN_CONCURRENT_FUNCTIONS = 10;
-/** Usable addresses in each node subnet of a new VPC. Must match infra/lib/network.ts. */
-const ADDRESSES_PER_ZONE = 4_091;
+/** Usable addresses in each subnet of a new VPC. Must match infra/lib/network.ts. */
+const addressesPerZone = { nodeSubnets: 1_019, peerSubnets: 4_091 };
 const CHECK_MS = 20_000;
-const OwnNetwork = z.object({ nodeSubnets: z.array(z.object({ subnetId: z.string() })).min(1) });
+const SubnetList = z.array(z.object({ subnetId: z.string() })).min(1);
+const OwnNetwork = z.object({ nodeSubnets: SubnetList, peerSubnets: SubnetList });
 
 export const accountChecks: readonly AccountCheck[] = [
   { name: 'the CDK bootstrap', check: checkBootstrap },
@@ -58,11 +61,24 @@ export const accountChecks: readonly AccountCheck[] = [
   {
     name: 'Spot vCPUs',
     applies: (needs) => instancesOf(needs, 'spot').length > 0,
+    onlyFor: ({ context }) =>
+      context.spot === 'peer' && isOn(context.onDemandFallback) ? 'lower prices' : undefined,
     check: (account, needs) => checkVcpus(account, needs, 'spot'),
   },
   { name: 'concurrent Lambda functions', check: checkLambda },
-  { name: 'concurrent CodeBuild builds', check: checkBuilds },
-  { name: 'free addresses', check: checkAddresses },
+  {
+    name: 'concurrent CodeBuild builds',
+    applies: ({ context }) => context.image === undefined,
+    check: checkBuilds,
+  },
+  {
+    name: 'free addresses for the ring and the index',
+    check: (account, needs) => checkAddresses(account, needs, 'nodeSubnets'),
+  },
+  {
+    name: 'free addresses for peers',
+    check: (account, needs) => checkAddresses(account, needs, 'peerSubnets'),
+  },
 ];
 
 /** Prints the checks. Rejects with `CliError` if one fails, but not if AWS refuses to answer it. */
@@ -73,7 +89,12 @@ export async function requireAccount(
 ): Promise<void> {
   const requirements = accountChecks
     .filter(({ applies }) => applies?.(needs) ?? true)
-    .map(({ name, check }) => ({ name, mayBeUnknown: true, check: () => check(account, needs) }));
+    .map(({ name, onlyFor, check }) => ({
+      name,
+      onlyFor: onlyFor?.(needs),
+      mayBeUnknown: true,
+      check: () => check(account, needs),
+    }));
   const checks = await checkAll(context, requirements, CHECK_MS);
   for (const line of checkLines(checks)) context.output.note(line);
   const lacking = checks.filter((each) => !isReady(each)).map(({ name }) => name);
@@ -98,11 +119,13 @@ async function checkBootstrap(account: AwsAccount): Promise<Finding> {
   return { state: 'missing', fix: `npx cdk bootstrap aws://${id}/${region}` };
 }
 
+const isOn = (value: string | undefined) => z.stringbool().safeParse(value).data;
+
 type Market = 'onDemand' | 'spot';
 
 /** Returns the type of each instance that the deployment takes from one vCPU quota. */
 function instancesOf({ size, context: { spot = '' } }: AccountNeeds, market: Market): string[] {
-  const isSpot = (role: string) => z.stringbool().safeParse(spot).data ?? spot.includes(role);
+  const isSpot = (role: string) => isOn(spot) ?? spot.includes(role);
   const nodes = size.nodes
     .filter(({ role }) => isSpot(role) === (market === 'spot'))
     .flatMap(({ count, instanceType }) => Array<string>(count).fill(instanceType));
@@ -149,27 +172,33 @@ async function checkLambda(account: AwsAccount): Promise<Finding> {
 }
 
 async function checkBuilds(account: AwsAccount, { context }: AccountNeeds): Promise<Finding> {
-  const quota = quotas[costSettings(context).architecture];
+  const quota = quotas[costSettings(context).architecture ?? 'arm64'];
   const limit = await limitOf(account, quota);
-  const note = `The quota is ${limit}. Skep needs 1 to build its image.`;
+  const note = `The quota is ${limit}. Skep needs 1 to build its image, unless you use --context image=IMAGE.`;
   return limit >= 1 ? { state: 'ok', note } : shortage(account, quota, 1, note);
 }
 
-async function checkAddresses(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
+type Subnets = keyof typeof addressesPerZone;
+
+async function checkAddresses(account: AwsAccount, needs: AccountNeeds, subnets: Subnets): Promise<Finding> {
   const { size, context } = needs;
-  const nodes = size.nodes.reduce((sum, { count }) => sum + count, 0);
+  const nodes = size.nodes
+    .filter(({ role }) => (role === 'peer') === (subnets === 'peerSubnets'))
+    .reduce((sum, { count }) => sum + count, 0);
   const free =
-    context.network === undefined ? size.zones * ADDRESSES_PER_ZONE : await freeAddresses(account, needs);
-  const note = `The node subnets have room for ${countOf(free, 'node')}. The cluster has ${nodes}.`;
+    context.network === undefined
+      ? size.zones * addressesPerZone[subnets]
+      : await freeAddresses(account, needs, subnets);
+  const note = `The subnets have room for ${countOf(free, 'node')}. Skep needs ${nodes}.`;
   return free >= nodes
     ? { state: 'ok', note }
     : { state: 'missing', note: `${note} Use fewer nodes, or more or larger subnets.` };
 }
 
-async function freeAddresses(account: AwsAccount, needs: AccountNeeds): Promise<number> {
+async function freeAddresses(account: AwsAccount, needs: AccountNeeds, subnets: Subnets): Promise<number> {
   const { data } = OwnNetwork.safeParse(jsonOf(needs.context.network ?? ''));
-  if (data === undefined) throw new Error('The context value network names no node subnets.');
-  const SubnetIds = data.nodeSubnets.map(({ subnetId }) => subnetId);
+  if (data === undefined) throw new Error('The context value network lacks nodeSubnets or peerSubnets.');
+  const SubnetIds = data[subnets].map(({ subnetId }) => subnetId);
   const { EC2Client, DescribeSubnetsCommand } = await import('@aws-sdk/client-ec2');
   const { Subnets = [] } = await account.ask((abortSignal) =>
     new EC2Client(account.settings).send(new DescribeSubnetsCommand({ SubnetIds }), { abortSignal }),
