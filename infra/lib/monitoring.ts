@@ -56,7 +56,7 @@ export class Monitoring extends Construct {
       });
     const reap = functions.get('reap');
     const reapFailures = new cloudwatch.MathExpression({
-      expression: 'FILL(errors, 0) + FILL(throttles, 0)',
+      expression: 'errors + throttles',
       usingMetrics: { errors: reap.metricErrors(), throttles: reap.metricThrottles() },
     });
     const alarms = [

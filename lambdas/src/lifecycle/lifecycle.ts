@@ -47,6 +47,8 @@ type Attributes = Readonly<Record<string, string>>;
 const CALL_WAIT_MS = 60_000;
 /** Failure reasons are cut to this length, because CloudFormation limits the size of a response. */
 const MAX_REASON_LENGTH = 1_000;
+/** Max time for new IAM permissions to take effect. */
+const PERMISSIONS_WAIT_MS = 120_000;
 const MAX_RESPONSE_ATTEMPTS = 6;
 const MAX_LISTED_SLOTS = 10;
 /** Extra time for a call to return after its `waitMs`. */
@@ -113,7 +115,8 @@ async function handleEvent(
       return createCluster(components, data, deadlineMs);
     case 'logs': {
       const isDenied = (error: Error) => error.name === 'AccessDeniedException';
-      await retrying(components, deadlineMs, isDenied, () =>
+      const untilMs = Math.min(deadlineMs, components.clock.now() + PERMISSIONS_WAIT_MS);
+      await retrying(components, untilMs, isDenied, () =>
         parts.createLogGroup(data.Name, data.Deployment),
       );
       return {};
