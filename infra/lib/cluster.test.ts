@@ -27,7 +27,6 @@ const untaggable = [
   /^AWS::EC2::(Route|SubnetRouteTableAssociation|VPCGatewayAttachment|SecurityGroupIngress)$/,
   /^AWS::IAM::(Policy|InstanceProfile)$/,
   /^AWS::Lambda::Permission$/,
-  /^AWS::CloudWatch::Dashboard$/,
   /^AWS::(S3::Bucket|SQS::Queue)Policy$/,
 ];
 

@@ -1,11 +1,18 @@
 /** Tests the real `deploy` and `teardown` handlers against moto. */
 import {
+  CloudWatchLogsClient,
+  CreateLogGroupCommand,
+  CreateLogStreamCommand,
+  PutLogEventsCommand,
+} from '@aws-sdk/client-cloudwatch-logs';
+import {
   CreateNetworkInterfaceCommand,
   DescribeInstanceAttributeCommand,
   DescribeNetworkInterfacesCommand,
   RunInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import {
+  ConsoleAnswer,
   LaunchAnswer,
   ListAnswer,
   type MachineOrder,
@@ -57,6 +64,21 @@ describe('launching on moto', { timeout: 120_000 }, () => {
       (await account.ec2.send(new DescribeNetworkInterfacesCommand({ Filters }))).NetworkInterfaces ?? []
     );
   };
+
+  it('reads the log of an attempt from CloudWatch, also without its instance', async () => {
+    const { machine } = order();
+    const read = () =>
+      functions().call('deploy', { action: 'console', machine, tailBytes: 100 }, ConsoleAnswer);
+    expect(await read()).toEqual({ text: '' });
+    const logs = new CloudWatchLogsClient();
+    const logGroupName = account.environment.SKEP_LOG_GROUP;
+    const logStreamName = `nodes/${machine.slot}@1/attempt-1/${machine.clusterUid}`;
+    const logEvents = [{ timestamp: Date.now(), message: 'pull denied' }];
+    await logs.send(new CreateLogGroupCommand({ logGroupName }));
+    await logs.send(new CreateLogStreamCommand({ logGroupName, logStreamName }));
+    await logs.send(new PutLogEventsCommand({ logGroupName, logStreamName, logEvents }));
+    expect(await read()).toEqual({ text: 'pull denied\n' });
+  });
 
   it('launches each machine with its address, template, tags and user data', async () => {
     const orders = [

@@ -116,9 +116,7 @@ async function handleEvent(
     case 'logs': {
       const isDenied = (error: Error) => error.name === 'AccessDeniedException';
       const untilMs = Math.min(deadlineMs, components.clock.now() + PERMISSIONS_WAIT_MS);
-      await retrying(components, untilMs, isDenied, () =>
-        parts.createLogGroup(data.Name, data.Deployment),
-      );
+      await retrying(components, untilMs, isDenied, () => parts.createLogGroup(data.Name, data.Deployment));
       return {};
     }
     case 'balancer-name': {
