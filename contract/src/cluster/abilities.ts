@@ -31,7 +31,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     runsPrograms: true,
     runsImages: true,
     readsImages: true,
-    maxStrategyLength: 12_000,
+    maxStrategyLength: 11_000,
   },
 };
 

@@ -80,7 +80,7 @@ it.each([
   [{ groups: { a: { image: 'etcd' } } }, 'kubernetes', 'the group needs `command`'],
   [{ groups: { a: { image: 'etcd', command: 'etcd' } } }, 'kubernetes', 'accepted'],
   [strategy, 'aws', 'accepted'],
-  [{ groups: { a: { strategy: 'a.ts' } }, sources: { 'a.ts': 'x'.repeat(12_001) } }, 'aws', 'at most 12000'],
+  [{ groups: { a: { strategy: 'a.ts' } }, sources: { 'a.ts': 'x'.repeat(11_001) } }, 'aws', 'at most 11000'],
   [{ groups: { a: { image: 'etcd' } } }, 'aws', 'accepted'],
 ])('judges %j on %s', (fields, runner, message) => {
   const spec = specOf(fields);
