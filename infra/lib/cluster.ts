@@ -105,7 +105,6 @@ export class Cluster extends Construct {
   /** Undefined with a prebuilt image. */
   readonly imageBuilder: ImageBuilder | undefined;
   readonly logGroup: logs.ILogGroup;
-  readonly monitoring: Monitoring;
   readonly functions: Functions;
   readonly fleet: NodeFleet;
   readonly controlPlane: ControlPlane;
@@ -138,11 +137,7 @@ export class Cluster extends Construct {
     const createdLogs = createLogs(this, logGroup, this.functions.get('lifecycle'), deploymentName);
     const { baseImage, image } = props;
     if (image === undefined) {
-      this.imageBuilder = new ImageBuilder(this, 'Image', {
-        architecture,
-        logGroup,
-        ...(baseImage && { baseImage }),
-      });
+      this.imageBuilder = new ImageBuilder(this, 'Image', { architecture, logGroup, baseImage });
       this.imageBuilder.project.node.addDependency(createdLogs);
       this.image = this.#buildImage(this.imageBuilder);
     } else {
@@ -195,12 +190,7 @@ export class Cluster extends Construct {
       watchdog: this.functions.get('watchdog'),
       reap: this.functions.get('reap'),
     });
-    this.monitoring = new Monitoring(this, 'Monitoring', {
-      ...props,
-      deploymentName,
-      functions: this.functions,
-      logGroup,
-    });
+    new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
     this.#run(cluster, props.expiresAt);
   }
 
@@ -234,7 +224,7 @@ export class Cluster extends Construct {
     const cluster = lifecycleResource(this, 'Running', 'Custom::SkepCluster', lifecycle, {
       Kind: 'cluster',
       // A new expiry time triggers an update, which restores the cluster if it has expired.
-      ...(expiresAt === undefined ? {} : { ExpiresAt: expiresAt }),
+      ExpiresAt: expiresAt,
       ...(spec === false
         ? {}
         : {

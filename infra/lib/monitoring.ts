@@ -7,11 +7,10 @@ import * as budgets from 'aws-cdk-lib/aws-budgets';
 import * as cloudwatch from 'aws-cdk-lib/aws-cloudwatch';
 import { SnsAction } from 'aws-cdk-lib/aws-cloudwatch-actions';
 import * as iam from 'aws-cdk-lib/aws-iam';
-import type * as logs from 'aws-cdk-lib/aws-logs';
+import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as sns from 'aws-cdk-lib/aws-sns';
 import { EmailSubscription } from 'aws-cdk-lib/aws-sns-subscriptions';
 import { Construct } from 'constructs';
-import type { Functions } from './functions.ts';
 
 export interface AlertProps {
   /**
@@ -28,16 +27,13 @@ export interface AlertProps {
 
 export interface MonitoringProps extends AlertProps {
   readonly deploymentName: string;
-  readonly functions: Functions;
-  readonly logGroup: logs.ILogGroup;
+  readonly reap: lambda.IFunction;
 }
 
 export class Monitoring extends Construct {
-  readonly dashboard: cloudwatch.Dashboard;
-
   constructor(scope: Construct, id: string, props: MonitoringProps) {
     super(scope, id);
-    const { deploymentName, functions, alertEmail, budgetUsd } = props;
+    const { deploymentName, reap, alertEmail, budgetUsd } = props;
     const metric = (metricName: string) =>
       new cloudwatch.Metric({
         namespace: 'Skep',
@@ -52,9 +48,8 @@ export class Monitoring extends Construct {
         threshold: 1,
         evaluationPeriods,
         treatMissingData: cloudwatch.TreatMissingData.NOT_BREACHING,
-        alarmDescription: `${text} Read the log with: aws logs tail ${props.logGroup.logGroupName}`,
+        alarmDescription: text,
       });
-    const reap = functions.get('reap');
     const reapFailures = new cloudwatch.MathExpression({
       expression: 'errors + throttles',
       usingMetrics: { errors: reap.metricErrors(), throttles: reap.metricThrottles() },
@@ -66,7 +61,7 @@ export class Monitoring extends Construct {
     ];
     const graph = (title: string, left: cloudwatch.IMetric[]) =>
       new cloudwatch.GraphWidget({ title, left, width: 8 });
-    this.dashboard = new cloudwatch.Dashboard(this, 'Dashboard', {
+    new cloudwatch.Dashboard(this, 'Dashboard', {
       // Dashboards are global, and another region may have a deployment with the same name.
       dashboardName: `${deploymentName}-${Aws.REGION}`,
       widgets: [
@@ -74,23 +69,7 @@ export class Monitoring extends Construct {
         [
           graph('Nodes', ['Nodes', 'ServingNodes'].map(metric)),
           graph('Outages', ['ClustersWithoutLeader', 'ControlApiDown'].map(metric)),
-          graph(
-            'Function errors',
-            functions.all.map((each) => each.metricErrors({ label: each.node.id })),
-          ),
-        ],
-        [
-          new cloudwatch.LogQueryWidget({
-            title: 'Errors',
-            logGroupNames: [props.logGroup.logGroupName],
-            queryLines: [
-              'fields @logStream, @message',
-              'filter @message like /(?i)error|could not/',
-              'sort @timestamp desc',
-              'limit 50',
-            ],
-            width: 24,
-          }),
+          graph('Failures of reap', [reapFailures]),
         ],
       ],
     });

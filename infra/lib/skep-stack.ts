@@ -24,7 +24,7 @@ export class SkepStack extends Stack {
         ? {}
         : { network: Network.fromAttributes(this, 'Network', networkAttributes) }),
     });
-    const { controlPlane, imageBuilder, functions, image, logGroup, monitoring } = this.cluster;
+    const { controlPlane, imageBuilder, functions, image, logGroup } = this.cluster;
     const bootstrap = props.cluster === false ? undefined : props.cluster?.bootstrap;
     if (bootstrap !== undefined && bootstrap % 2 === 0) {
       Annotations.of(this).addWarningV2(
@@ -50,7 +50,6 @@ export class SkepStack extends Stack {
         SourceHash: imageBuilder.sourceHash,
       }),
       LogGroup: logGroup.logGroupName,
-      Dashboard: monitoring.dashboard.dashboardName,
       ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
       ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
     };
