@@ -137,7 +137,11 @@ async function connect() {
   if (tokenFile === undefined) throw new Error(line);
   const token = readFileSync(tokenFile, 'utf8').trim();
   report.hide(token);
-  const api = createApiClient({ baseUrl, token, fetch: (url, init) => host.http.fetch(url, init) });
+  const api = createApiClient({
+    baseUrl,
+    token,
+    fetch: (url, init) => host.http.fetch(url, { timeoutMs: 10_000, ...init }),
+  });
   return async (awaited: string, isMet: (view: ClusterView) => boolean): Promise<ClusterView> => {
     const startedMs = performance.now();
     for (; performance.now() - startedMs < WAIT_MS; await sleep(500, undefined, { signal })) {
