@@ -70,7 +70,7 @@ class ClusterSpecGroups(TypedDict):
     """
     image: NotRequired[str]
     """
-    The image that runs `command`, or else its own command. Skep neither pulls nor builds it.
+    The image that runs `command`, or else its own command. On Docker, pull or build it first.
     """
     env: NotRequired[dict[str, str | float | bool]]
     """
@@ -167,7 +167,7 @@ class ClusterSpecInputGroups(TypedDict):
     """
     image: NotRequired[str]
     """
-    The image that runs `command`, or else its own command. Skep neither pulls nor builds it.
+    The image that runs `command`, or else its own command. On Docker, pull or build it first.
     """
     env: NotRequired[dict[str, str | float | bool]]
     """
@@ -247,6 +247,13 @@ class IndexStatus(TypedDict):
 
 
 InfoHash: TypeAlias = str
+
+
+class InstanceCounters(TypedDict):
+    type: str
+    cpuMs: float
+    stealMs: float
+    exceeded: dict[str, float]
 
 
 class KernelFacts(TypedDict):
@@ -448,7 +455,7 @@ class Placement(TypedDict):
     """
     zones: NotRequired[list[PlacementZone]]
     """
-    Zones that the slots are assigned to in turn. On AWS, a slot cannot move to another zone later, because it keeps its address.
+    Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone later, because other nodes keep their addresses.
     """
 
 
@@ -887,6 +894,7 @@ class Node(TypedDict):
     index: NotRequired[IndexStatus]
     appliedFaults: NotRequired[list[NodeAppliedFault]]
     kernel: NotRequired[KernelFacts]
+    instance: NotRequired[InstanceCounters]
     ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
     term: NotRequired[int]
     group: NotRequired[str]
@@ -979,6 +987,7 @@ class RunRecord(TypedDict):
     downloadCounts: NotRequired[RunRecordDownloadCounts]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
+    instances: NotRequired[dict[str, InstanceCounters]]
     faults: list[RunRecordFault]
     redeployments: list[RunRecordRedeployment]
     left: NotRequired[list[SlotName]]
