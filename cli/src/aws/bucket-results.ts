@@ -2,21 +2,23 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { GetObjectCommand, NoSuchBucket, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
 import { bundleFiles, RunRecord } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
-import { PREFIX, s3Archive } from '@skep/server/s3-archive';
 import type { TargetDeployment } from './deployment.ts';
 
 /**
  * Downloads each study that has a run which is nowhere in the folder `out`, and returns the studies' new
  * folders. Rejects with `CliError`, or with the system's error if the disk fails.
  */
-export function saveResults(
+export async function saveResults(
   { account, stack }: TargetDeployment,
   Bucket: string,
   out: string,
 ): Promise<string[]> {
+  const { GetObjectCommand, NoSuchBucket, paginateListObjectsV2, S3Client } = await import(
+    '@aws-sdk/client-s3'
+  );
+  const { PREFIX, s3Archive } = await import('@skep/server/s3-archive');
   const client = new S3Client(account.settings);
   const target = join(out, stack);
   const local = recordsIn(out, target);

@@ -26,14 +26,15 @@ it('keeps the secrets and the certificate of earlier versions', async () => {
   );
   expect(identity.server.certificate).toMatchInlineSnapshot(`
     "-----BEGIN CERTIFICATE-----
-    MIIBVDCCAQagAwIBAgIQUEQ898wK0AcckpkgLVHO+TAFBgMrZXAwHzEdMBsGA1UE
-    AwwUY29udHJvbC1hcGkuaW50ZXJuYWwwIBcNMjAwMTAxMDAwMDAwWhgPOTk5OTEy
-    MzEyMzU5NTlaMB8xHTAbBgNVBAMMFGNvbnRyb2wtYXBpLmludGVybmFsMCowBQYD
-    K2VwAyEAZGqSmojzKwc2knVP8vofAlBEPPfMCtAHHJKZIC1RzvmjVjBUMAwGA1Ud
-    EwEB/wQCMAAwDgYDVR0PAQH/BAQDAgeAMBMGA1UdJQQMMAoGCCsGAQUFBwMBMB8G
-    A1UdEQQYMBaCFGNvbnRyb2wtYXBpLmludGVybmFsMAUGAytlcANBAJHhC82m2Iv1
-    ervHPbD4nIqzVuKtTEloj2xxu+w0Xhmejft/wz1ig2WgsxkagzxcKAaoSevcGZQx
-    907tEhcy5gg=
+    MIIBkzCCATqgAwIBAgIQZU6FVyOIJjeP2ly+p/pDRzAKBggqhkjOPQQDAjAfMR0w
+    GwYDVQQDDBRjb250cm9sLWFwaS5pbnRlcm5hbDAgFw0yMDAxMDEwMDAwMDBaGA85
+    OTk5MTIzMTIzNTk1OVowHzEdMBsGA1UEAwwUY29udHJvbC1hcGkuaW50ZXJuYWww
+    WTATBgcqhkjOPQIBBggqhkjOPQMBBwNCAASKFa7Jy6SCky3hdjDx7l7vRyT2L26c
+    yDbZFdTkmZ15/XnyPOTfiK6uttxK5vfmCDtlToVXI4gmN4/aXL6n+kNHo1YwVDAM
+    BgNVHRMBAf8EAjAAMA4GA1UdDwEB/wQEAwIHgDATBgNVHSUEDDAKBggrBgEFBQcD
+    ATAfBgNVHREEGDAWghRjb250cm9sLWFwaS5pbnRlcm5hbDAKBggqhkjOPQQDAgNH
+    ADBEAiB/x5WygkBmuxrZ/wNNEloGPuLU2cS5dNWj/HCwOZCsBAIgGkObkHBB0Fck
+    YmmoC8TSU4ZijrBpTqnkXp6lpmElDeM=
     -----END CERTIFICATE-----
     "
   `);

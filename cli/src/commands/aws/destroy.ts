@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { absolutePath, parseInteger } from '../../arguments.ts';
+import { saveResults } from '../../aws/bucket-results.ts';
 import { resolveDeployment, type TargetDeployment } from '../../aws/deployment.ts';
 import { forgetDeployment } from '../../aws/deployments.ts';
 import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
@@ -86,7 +87,6 @@ async function save(
   bucket: string,
   { out = absolutePath('runs') }: DestroyFlags,
 ): Promise<string[]> {
-  const { saveResults } = await import('../../aws/bucket-results.ts');
   try {
     const saved = await saveResults(deployment, bucket, out);
     interrupts.signal.throwIfAborted();
