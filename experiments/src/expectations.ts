@@ -119,7 +119,7 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
 function clusterHealed({ withinMs }: { withinMs: number }): Expectation {
   return {
     name: 'healed',
-    evaluate({ nowMs, timelineDone, healing, unhealthyReason }) {
+    evaluate({ nowMs, timelineDone, isSettled, healing, unhealthyReason }) {
       const within = `within ${formatTime(withinMs)} of the last fault's end`;
       if (!timelineDone || healing.lastEndMs === undefined) {
         return { outcome: 'undecided', detail: 'the timeline has not finished' };
@@ -131,9 +131,10 @@ function clusterHealed({ withinMs }: { withinMs: number }): Expectation {
           detail: `healed after ${(afterMs / 1_000).toFixed(1)} s, expected ${within}`,
         };
       }
-      const detail = `not healed ${within}: ${unhealthyReason ?? 'the cluster did not stay healthy'}`;
-      const lateMs = healing.lastEndMs + withinMs + healing.settleMs;
-      return { outcome: nowMs > lateMs ? 'failed' : 'undecided', detail };
+      const reason = unhealthyReason ?? 'the cluster did not stay healthy';
+      const isLate = nowMs > healing.lastEndMs + withinMs + healing.settleMs;
+      const when = isSettled && !isLate ? 'when the run reached its limit (increase limit)' : within;
+      return { outcome: isLate ? 'failed' : 'undecided', detail: `not healed ${when}: ${reason}` };
     },
   };
 }

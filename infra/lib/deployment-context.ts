@@ -31,7 +31,7 @@ const json = <T extends z.ZodType>(schema: T) =>
 
 const subnet = z.strictObject({ subnetId: z.string().startsWith('subnet-'), zone: z.string() });
 
-const DeploymentContext = z.strictObject({
+export const DeploymentContext = z.strictObject({
   /** Path of a cluster spec in YAML or JSON. The keys below override its values. */
   spec: z.string().optional(),
   /** The stack name, also used for the `skep:cluster` tag. */

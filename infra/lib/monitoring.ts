@@ -50,14 +50,15 @@ export class Monitoring extends Construct {
         treatMissingData: cloudwatch.TreatMissingData.NOT_BREACHING,
         alarmDescription: text,
       });
-    const reapFailures = new cloudwatch.MathExpression({
-      expression: 'errors + throttles',
-      usingMetrics: { errors: reap.metricErrors(), throttles: reap.metricThrottles() },
-    });
     const alarms = [
       alarm('NoLeader', metric('ClustersWithoutLeader'), 5, 'A cluster has had no leader for five minutes.'),
       alarm('ControlApiLost', metric('ControlApiDown'), 5, 'The control API has been down for five minutes.'),
-      alarm('ReapFails', reapFailures, 2, 'The reap function fails, so expired instances may keep running.'),
+      alarm(
+        'ReapFails',
+        reap.metricErrors(),
+        2,
+        'The reap function fails, so expired instances may keep running.',
+      ),
     ];
     const graph = (title: string, left: cloudwatch.IMetric[]) =>
       new cloudwatch.GraphWidget({ title, left, width: 8 });
@@ -69,7 +70,7 @@ export class Monitoring extends Construct {
         [
           graph('Nodes', ['Nodes', 'ServingNodes'].map(metric)),
           graph('Outages', ['ClustersWithoutLeader', 'ControlApiDown'].map(metric)),
-          graph('Failures of reap', [reapFailures]),
+          graph('Failures of reap', [reap.metricErrors(), reap.metricThrottles()]),
         ],
       ],
     });

@@ -65,7 +65,7 @@ it('a new account fails before the confirmation, and learns what fits and how to
   expect(code).toBe(5);
 });
 
-it('a quota that the user may not read is unknown, and does not block', async () => {
+it('a quota that the user may not read is unknown, so the account is not called ready, but may be used', async () => {
   quotas = {};
   const parameter = { Name: '/cdk-bootstrap/hnb659fds/version', Type: 'String', Value: '30' } as const;
   await new SSMClient(clientOf(moto)).send(new PutParameterCommand(parameter));
@@ -74,8 +74,8 @@ it('a quota that the user may not read is unknown, and does not block', async ()
     skep('aws', 'deploy'),
   ]);
   expect(doctor).toMatchObject({
-    code: 0,
-    stdout: expect.stringMatching(/unknown +on-demand vCPUs\n +AWS denied/),
+    code: 1,
+    stdout: expect.stringMatching(/^aws: not fully checked.*unknown +on-demand vCPUs\n +AWS denied/s),
   });
   expect(deploy).toMatchObject({ code: 2, stderr: expect.stringContaining('Use --yes') });
 });

@@ -1,6 +1,8 @@
 /** The cost estimate must use the same defaults as the CDK constructs. */
 
 import { containerHost } from '@skep/infra/container-host';
+import { DeploymentContext } from '@skep/infra/deployment-context';
+import { contextKeys, reservedKeys } from 'skep/aws/app-context';
 import { deploymentDefaults } from 'skep/aws/cost/deployment-size';
 import { expect, it } from 'vitest';
 
@@ -11,3 +13,9 @@ it.each(['arm64', 'x86_64'] as const)(
     expect(String(instanceType)).toBe(deploymentDefaults.instanceTypes[architecture]);
   },
 );
+
+it('the command knows the context keys of the CDK app', () => {
+  expect([...contextKeys, ...Object.keys(reservedKeys)].sort()).toEqual(
+    Object.keys(DeploymentContext.shape).sort(),
+  );
+});

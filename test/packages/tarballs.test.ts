@@ -71,7 +71,7 @@ const projectFiles = {
       nodeInstanceType: new ec2.InstanceType('c7g.large'),
     });
     app.synth();
-    console.log(cluster.imageBuilder.sourceHash);`,
+    console.log(cluster.imageBuilder?.sourceHash);`,
 };
 
 /** Acts as the registry for @skep packages, and as an AWS account that only answers GetCallerIdentity. */

@@ -243,7 +243,7 @@ async function cleanUp(): Promise<void> {
 try {
   writeFileSync(spec, SPEC);
   writeFileSync(scenario, SCENARIO);
-  const mayDeploy = await step('Show the cost', async () => {
+  const mayDeploy = await step('Show the cost and get approval', async () => {
     // The price table may lack the region. The user can still decide to go on.
     const priced = await account()
       .region()

@@ -15,6 +15,8 @@ describe('--context', () => {
     ['=x', /KEY=VALUE/],
     ['@aws-cdk/core:x=1', /KEY=VALUE/],
     ['peers=3', /field peers of the spec/],
+    ['volumeGib=100', /one of the keys .*volumeGiB/],
+    ['spot=peers', /spot=peer\./],
     ['stack=Bees', /--stack/],
     ['expiresAt=2027-01-31T18:00:00Z', /--ttl/],
   ])('rejects %s', (text, message) => {

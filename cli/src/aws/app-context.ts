@@ -6,7 +6,7 @@ import type { SizeOptions } from './cost/deployment-size.ts';
 export type AppContext = Readonly<Record<string, string>>;
 
 /** Keys that have their own flag or spec field. The CLI needs them to estimate costs and find the stack. */
-const reservedKeys: Readonly<Record<string, string>> = {
+export const reservedKeys: Readonly<Record<string, string>> = {
   spec: 'the argument SPEC',
   stack: '--stack',
   expiresAt: '--ttl',
@@ -18,6 +18,12 @@ const reservedKeys: Readonly<Record<string, string>> = {
   instanceTypes: 'the field placement.instanceTypes of the spec',
 };
 
+/** The app's other keys. The app would reject a typo only after the user has agreed to a wrong price. */
+export const contextKeys = (
+  'alertEmail amiParameter architecture baseImage budgetUsd cidr cluster domain image network onDemandFallback ' +
+  'spot volumeGiB volumeThroughput'
+).split(' ');
+
 /** Parses one `KEY=VALUE` and adds it to the previous values. */
 export function parseContext(text: string, previous: AppContext = {}): AppContext {
   const [, key, value] = /^([a-zA-Z]\w{0,63})=(.+)$/s.exec(text) ?? [];
@@ -26,6 +32,12 @@ export function parseContext(text: string, previous: AppContext = {}): AppContex
   }
   const where = reservedKeys[key];
   if (where !== undefined) throw new InvalidArgumentError(`Use ${where} instead.`);
+  if (!contextKeys.includes(key))
+    throw new InvalidArgumentError(`Use one of the keys ${contextKeys.join(', ')}.`);
+  if (key === 'spot' && !/^(true|false|((bootstrap|index|peer)(, *|$))+)$/.test(value))
+    throw new InvalidArgumentError(
+      'Use spot=true, or list the roles bootstrap, index and peer, as in spot=peer.',
+    );
   return { ...previous, [key]: value };
 }
 

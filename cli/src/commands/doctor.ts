@@ -7,7 +7,7 @@ import type { Perform } from '../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
 import { usageError } from '../failure.ts';
 import type { RunnerFlags } from '../runners/choice.ts';
-import { runnersFor, withKubernetesOptions } from '../runners/registry.ts';
+import { hasKubernetesFlags, runnersFor, withKubernetesOptions } from '../runners/registry.ts';
 import {
   aptInstall,
   checkAll,
@@ -43,18 +43,24 @@ export function doctorCommand(perform: Perform): Command {
       'after',
       '\nThe exit status is 1 if a named runner or client is not ready. Without names, only sim and process count.' +
         '\nIf you name aws, the command also asks AWS whether the default cluster fits into your account.' +
+        '\n`skep aws deploy` checks your own cluster before it asks for confirmation.' +
         `\n${EXIT_CODE_HELP}`,
     )
     .action((names: string[], flags: DoctorFlags) =>
       perform(flags, async (context) => {
         if ((flags.region ?? flags.profile) !== undefined && !names.includes('aws'))
           throw usageError('--region and --profile apply only to AWS. Use `skep doctor aws`.');
+        if (hasKubernetesFlags(flags) && names.length > 0 && !names.includes('kubernetes'))
+          throw usageError('--context, --namespace and --values apply only to Kubernetes.');
         const chosen = subjects.filter(({ name }) => names.length === 0 || names.includes(name));
         const results = await Promise.all(
           chosen.map(async ({ name, requirements }) => {
             const wanted = requirements({ ...flags, runner: names.includes(name) ? name : undefined });
             const checks = await checkAll(context, wanted, flags.timeout * 1000);
-            return { name, ready: checks.every(isReady), checks };
+            const isKnown = checks.every(
+              ({ state, onlyFor }) => state !== 'unknown' || onlyFor !== undefined,
+            );
+            return { name, ready: isKnown && checks.every(isReady), checks };
           }),
         );
         const required = names.length > 0 ? names : basicRunners;
@@ -62,7 +68,8 @@ export function doctorCommand(perform: Perform): Command {
         const { output } = context;
         output.result({ ok, results });
         for (const { name, ready, checks } of results) {
-          output.line(`${name}: ${ready ? 'ready' : 'not ready'}`);
+          const verdict = checks.every(isReady) ? 'not fully checked' : 'not ready';
+          output.line(`${name}: ${ready ? 'ready' : verdict}`);
           for (const line of checkLines(checks)) output.line(line);
         }
         return ok ? exitCodes.ok : exitCodes.failed;

@@ -48,6 +48,10 @@ export function costCommand(perform: Perform): Command {
           loadBalancer: flags.loadBalancer ?? settings.loadBalancer,
         });
         const cost = costOf(priceTable, hasCluster ? size : { ...size, nodes: [] });
+        if ((flags.context?.spot ?? 'false') !== 'false')
+          context.output.note(
+            'Spot prices change all the time, so this estimate uses the higher on-demand prices.',
+          );
         const { compiled, source, currency } = priceTable;
         context.output.result({ region: size.region, currency, prices: { compiled, source }, ...cost });
         context.output.line(`${spec.name} in ${size.region}`);
