@@ -194,7 +194,8 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     // The image's own command follows the script.
     expect(inspect('program').Config.Cmd.slice(2)).toEqual(['tini', '--', 'agent']);
     // This address stands for the metadata service. Root reaches the program there, so only the rule can refuse.
-    peer.run('ip', 'address', 'add', '169.254.169.254/32', 'dev', 'lo');
+    // The source must be another address, or the rule would also refuse the program's replies.
+    peer.run('ip', 'route', 'add', 'local', '169.254.169.254', 'dev', 'lo', 'src', address(12));
     const connect = '(</dev/tcp/169.254.169.254/80) 2>/dev/null && echo metadata';
     expect(peer.run('bash', '-c', connect)).toBe('metadata\n');
     const secrets = 'find /run/skep /data/agent /proc/[0-9]*/root/run/skep -type f 2>/dev/null';

@@ -167,7 +167,7 @@ describe('an instance leaks', () => {
       return { ...parameters, machine: { ...parameters.machine, token: `call-${calls}` } };
     };
     const search = async () => {
-      for (let seed = 1; seed <= 100; seed++)
+      for (let seed = 1; seed <= 1_500; seed++)
         await race(randomSchedule(seed), { ...fleets, teardown: 'cluster', spoil });
     };
     await expect(search()).rejects.toThrow(/two instances for one token|alive at gone/);
