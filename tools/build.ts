@@ -30,10 +30,35 @@ const commandPrograms = {
 
 const pathOf = (specifier: string) => fileURLToPath(import.meta.resolve(specifier));
 
-/** Builds the `skep` command and everything that it runs or serves. Rejects if a source has an error. */
-export async function buildCommand(folder: string): Promise<void> {
+const shared = {
+  bundle: true,
+  platform: 'node',
+  target: 'node24',
+  external,
+  absWorkingDir: root,
+  logLevel: 'silent',
+  metafile: true,
+} as const;
+/** Options for the programs that start most often. */
+const singleFile = {
+  ...shared,
+  // CommonJS starts about 20 ms faster than an ES module, but it has no `import.meta`.
+  format: 'cjs',
+  logOverride: { 'empty-import-meta': 'error' },
+  // Each process keeps the program's text in memory. Names stay, for stack traces.
+  minifyWhitespace: true,
+  lineLimit: 120,
+  legalComments: 'none',
+} as const;
+
+/**
+ * Builds the `skep` command and everything that it runs or serves. Rejects if a source has an error.
+ * Returns the files that went into `transfer.cjs`, relative to the repository root.
+ */
+export async function buildCommand(folder: string): Promise<string[]> {
   const { writePlayground } = await import('@skep/playground');
-  await Promise.all([
+  const [transfer] = await Promise.all([
+    buildTransfer(folder),
     build(folder, { ...serverPrograms, ...commandPrograms }),
     writePlayground(join(folder, 'playground')),
   ]);
@@ -41,19 +66,26 @@ export async function buildCommand(folder: string): Promise<void> {
     cpSync(join(root, name), join(folder, name), { recursive: true });
   // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();
+  return Object.keys(transfer.metafile.inputs);
+}
+
+/** Builds the command once more with only `get` and `seed`. cli/bin/skep.js runs this file for those two. */
+function buildTransfer(folder: string) {
+  const skipOthers = ({ path, kind }: esbuild.OnResolveArgs) => ({
+    external: kind === 'dynamic-import' && !/\/(get|seed)\.ts$/.test(path),
+  });
+  return esbuild.build({
+    ...singleFile,
+    entryPoints: [pathOf(commandPrograms.skep)],
+    outfile: join(folder, 'transfer.cjs'),
+    // The file runs as a `vm.Script`, which has no `import()`.
+    supported: { 'dynamic-import': false },
+    plugins: [{ name: 'transfer', setup: (on) => on.onResolve({ filter: /^\.\/commands\// }, skipOthers) }],
+  });
 }
 
 /** Builds `programs`, the agent and the pages of the control API. */
 async function build(folder: string, programs: Record<string, string>): Promise<void> {
-  const shared = {
-    bundle: true,
-    platform: 'node',
-    target: 'node24',
-    external,
-    absWorkingDir: root,
-    logLevel: 'silent',
-    metafile: true,
-  } as const;
   const [dashboard, ...bundles] = await Promise.all([
     dashboardHtml(),
     esbuild.build({
@@ -69,14 +101,9 @@ async function build(folder: string, programs: Record<string, string>): Promise<
       },
     }),
     esbuild.build({
-      ...shared,
+      ...singleFile,
       entryPoints: [pathOf('@skep/node-agent/main')],
       outfile: join(folder, 'agent.cjs'),
-      // CommonJS starts about 20 ms faster than an ES module, but it has no `import.meta`.
-      format: 'cjs',
-      logOverride: { 'empty-import-meta': 'error' },
-      // Each agent keeps the program's text in memory. Names stay, for stack traces.
-      ...{ minifyWhitespace: true, lineLimit: 120, legalComments: 'none' },
     }),
   ]);
   writeFileSync(join(folder, 'dashboard.html'), dashboard);

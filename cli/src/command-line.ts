@@ -30,18 +30,21 @@ if (process.channel) {
 const perform = performer({ stdout: process.stdout, stderr: process.stderr }, outcome, (interrupts) => {
   running = interrupts;
 });
-try {
-  const args = exactArgs(process.argv.slice(2));
-  const program = await createProgram(perform, args);
-  await program.parseAsync(args, { from: 'user' });
-} catch (error) {
-  if (!(error instanceof CommanderError)) throw error;
-  outcome.exitCode = error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
-  if (error.exitCode !== 0) {
-    // Parsing failed, so search the raw arguments for --json.
-    const output = createOutput(process, { json: process.argv.includes('--json'), env: process.env });
-    const { code, message } = describeFailure(error);
-    output.result({ ok: false, error: { code, message } });
+
+async function run(): Promise<void> {
+  try {
+    const args = exactArgs(process.argv.slice(2));
+    const program = await createProgram(perform, args);
+    await program.parseAsync(args, { from: 'user' });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    outcome.exitCode = error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
+    if (error.exitCode !== 0) {
+      // Parsing failed, so search the raw arguments for --json.
+      const output = createOutput(process, { json: process.argv.includes('--json'), env: process.env });
+      const { code, message } = describeFailure(error);
+      output.result({ ok: false, error: { code, message } });
+    }
   }
 }
 
@@ -58,10 +61,15 @@ function exit(code: number): void {
   setTimeout(() => process.exit(code), EXIT_DELAY_MS).unref();
 }
 
-// Flush the output, then exit even if handles are still open.
-process.stdout.write('', () =>
-  process.stderr.write('', () =>
-    // A failed write emits `error` after this callback. Wait for that event, which sets `isOutputLost`.
-    setImmediate(() => exit(isOutputLost ? exitCodes.machine : outcome.exitCode)),
-  ),
-);
+/** Flushes the output, then exits even if handles are still open. */
+function finish(): void {
+  process.stdout.write('', () =>
+    process.stderr.write('', () =>
+      // A failed write emits `error` after this callback. Wait for that event, which sets `isOutputLost`.
+      setImmediate(() => exit(isOutputLost ? exitCodes.machine : outcome.exitCode)),
+    ),
+  );
+}
+
+// This file is also bundled as CommonJS, which has no top-level `await`.
+void run().then(finish);

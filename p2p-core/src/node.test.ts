@@ -315,7 +315,7 @@ async function trackersAsked(trackers: string[][], named: string[], count: numbe
     asked.add(new URL(url.replace(/info_hash=[^&]*&peer_id=[^&]*&/, '')).hostname);
     return new Response('d8:intervali900e5:peers0:e');
   };
-  const node = await swarm.makeNode({}, { ...host, http: { ...host.http, fetch } });
+  const node = await swarm.makeNode({}, { ...host, http: { serve: host.http.serve, fetch } });
   const torrent = await swarm.seed(node, metainfo, { trackers: named });
   const isWorking = ({ state }: { state: string }) => state === 'working';
   await torrent.waitFor((status) => status.trackers.filter(isWorking).length === count);

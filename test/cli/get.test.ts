@@ -186,3 +186,12 @@ it.each([
 ])('the pattern %s against %s gives %s', (pattern, path, expected) => {
   expect(matcherOf([pattern])(path)).toBe(expected);
 });
+
+it('a download does not need Response or Headers, which are slow to load', async () => {
+  const url = await publish('disk.iso', '--web-seed', web.url, '--tracker', `${web.url}announce`);
+  const NODE_OPTIONS = '--import=data:text/javascript,delete(globalThis.Response);delete(globalThis.Headers)';
+  const args = ['get', url, '-o', join(scratch, 'here'), ...local, '--timeout', '30'];
+  const { stderr } = await startCli(args, join(scratch, 'state'), { NODE_OPTIONS }).finished;
+  expect(stderr).not.toContain('is not defined');
+  expectHere(['disk.iso']);
+});

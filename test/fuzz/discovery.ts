@@ -144,7 +144,7 @@ export const discoveryDecoders: Record<string, Decoder> = {
     samples: [bencoded({ files: { [text(id)]: { complete: 1, incomplete: 2, downloaded: 3 } } })],
     error: TrackerError,
     check(input) {
-      const http = { ...host.http, fetch: async () => new Response(input.slice()) };
+      const http = { serve: host.http.serve, fetch: async () => new Response(input.slice()) };
       return scrape({ ...host, http }, 'http://10.0.0.1/announce', id);
     },
   },

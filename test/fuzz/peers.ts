@@ -130,7 +130,7 @@ export const peerDecoders: Record<string, Decoder> = {
       const [, status, range, wait, body] = /^([245]\d\d)\n([ -~]*)\n([ -~]*)\n(.*)/s.exec(text(input)) ?? [];
       if (body === undefined || ['204', '205'].includes(status!)) return false;
       const init = { status: Number(status), headers: { 'content-range': range!, 'retry-after': wait! } };
-      const http = { ...host.http, fetch: async () => new Response(bytes(body), init) };
+      const http = { serve: host.http.serve, fetch: async () => new Response(bytes(body), init) };
       const net = { ...host.net, resolve: async (name: string) => [name] };
       const asked = { url: 'http://11.0.0.1/file', start: 2, length: 4 };
       let length = 0;

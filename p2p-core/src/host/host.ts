@@ -217,8 +217,21 @@ export interface Http {
    * server's certificate fails verification.
    */
   fetch(url: string, init?: HttpInit): Promise<Response>;
+  /**
+   * The same as `fetch`, for a Host on which a `Response` is expensive. Node loads its whole `fetch` library
+   * for the first one, which would slow the start of every download.
+   */
+  fetchPlain?(url: string, init?: HttpInit): Promise<PlainResponse>;
   /** Starts an HTTP server. Supports streaming response bodies. Rejects with `address-in-use`. */
   serve(local: Address, handler: HttpHandler, options?: HttpServerOptions): Promise<HttpServer>;
+}
+
+/** The parts of a `Response` that a download needs. */
+export interface PlainResponse {
+  readonly ok: boolean;
+  readonly status: number;
+  readonly headers: { get(name: string): string | null };
+  readonly body: ReadableStream<Uint8Array> | null;
 }
 
 export interface HttpInit {

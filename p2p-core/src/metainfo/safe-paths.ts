@@ -23,7 +23,9 @@ const forbiddenEverywhere = /[/\0]/g;
 const forbiddenOnWindows =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match control characters
   /[/\\<>:"|?*\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g;
-const windowsDevice = /^(con|prn|aux|nul|conin\$|conout\$|com[0-9¹²³]|lpt[0-9¹²³])(?=[ .]|$)/i;
+// The escapes are superscript digits. Written as such, they would make V8 store a bundle with two bytes per letter.
+const windowsDevice =
+  /^(con|prn|aux|nul|conin\$|conout\$|com[0-9\xb9\xb2\xb3]|lpt[0-9\xb9\xb2\xb3])(?=[ .]|$)/i;
 /** Simple ASCII names, which need no character replacement or Unicode normalization. */
 const plain = /^[\w()-]*$/;
 

@@ -1,7 +1,7 @@
 /** Requests the URLs of trackers, web seeds and downloads, without letting a stranger reach local programs. */
 import { toBase64 } from '../bytes.ts';
 import { reachOf } from '../host/address.ts';
-import { HostError, type Http, type HttpInit } from '../host/host.ts';
+import { HostError, type Http, type HttpInit, type PlainResponse } from '../host/host.ts';
 
 const MAX_REDIRECTS = 10;
 /** Distances of an address, as `reachOf` counts them. */
@@ -20,9 +20,10 @@ export interface WebInit
  * URLs, and returns any other redirect. `timeoutMs` applies to each request. Rejects with HostError, whose code is
  * `blocked` if the request breaks the rule of `refusalOf`.
  */
-export async function webFetch(http: Http, text: string, init: WebInit): Promise<Response> {
+export async function webFetch(http: Http, text: string, init: WebInit): Promise<PlainResponse> {
   let url = httpUrlOf(text);
   if (url === undefined) throw new HostError('unreachable', 'Skep supports only HTTP and HTTPS URLs.');
+  const send = (http.fetchPlain ?? http.fetch).bind(http);
   let redirectedFrom = THIS_COMPUTER;
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
     const target: URL = url;
@@ -36,7 +37,7 @@ export async function webFetch(http: Http, text: string, init: WebInit): Promise
       nearest = Math.min(nearest, distance);
     };
     const headers = { ...init.headers, ...credentialsOf(target) };
-    const response = await http.fetch(target.origin + target.pathname + target.search, {
+    const response = await send(target.origin + target.pathname + target.search, {
       ...init,
       headers,
       checkAddress,

@@ -36,7 +36,7 @@ it.each([
 
 it('an HTTP announce from :: succeeds if only one family works', async () => {
   const host = hostWithBothFamilies();
-  const fetch = vi.spyOn(host.http, 'fetch').mockImplementation(async (_, init) => {
+  const fetch = vi.spyOn(host.http, 'fetchPlain').mockImplementation(async (_, init) => {
     if (init?.family !== 6) throw new Error('No route');
     return new Response('d8:intervali60e5:peers6:abcdefe');
   });

@@ -4,7 +4,7 @@
  */
 import { readAtMost } from '../../bytes.ts';
 import { decodeCompactAddresses, formatIp, isHostName, parseIp } from '../../host/address.ts';
-import type { Address, Http } from '../../host/host.ts';
+import type { Address, Http, PlainResponse } from '../../host/host.ts';
 import { version } from '../../version.ts';
 import { webFetch } from '../../web/web-fetch.ts';
 import {
@@ -77,7 +77,7 @@ async function call<T>(
   // Announces are minutes apart, and some trackers mark the end of a response only by closing the connection.
   const headers = { 'user-agent': USER_AGENT, 'accept-encoding': 'gzip', connection: 'close' };
   const { signal, family } = options;
-  let response: Response;
+  let response: PlainResponse;
   let body: Uint8Array | undefined;
   try {
     response = await webFetch(http, target, { timeoutMs, signal, headers, family, isFromOutgoingHost: true });

@@ -20,7 +20,7 @@ import { type ContentContext, FILE_TASKS, NodeContent } from './disk/content.ts'
 import { NodeDatabases } from './disk/databases.ts';
 import { NodeFiles } from './disk/files.ts';
 import { OpenFiles } from './disk/open-files.ts';
-import { fetchUrl } from './http/client.ts';
+import { fetchPlain, fetchUrl } from './http/client.ts';
 import { serveHttp } from './http/server.ts';
 import { NodeNetwork } from './net/network.ts';
 import { isOffline, publicAddresses } from './net/offline.ts';
@@ -131,8 +131,10 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     };
     return { local: server.local, close };
   };
+  const client = { isOffline: blocksPublic, outgoingHostFor, socketFile };
   const http: Http = {
-    fetch: (url, init) => fetchUrl(url, init, { isOffline: blocksPublic, outgoingHostFor, socketFile }),
+    fetch: (url, init) => fetchUrl(url, init, client),
+    fetchPlain: (url, init) => fetchPlain(url, init, client),
     serve,
   };
   const payload: Payload = {

@@ -5,7 +5,7 @@
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import { pipeline, type Readable } from 'node:stream';
-import { HostError, type HttpInit } from '../../host.ts';
+import { HostError, type HttpInit, type PlainResponse } from '../../host.ts';
 import { hostErrorFrom } from '../errors.ts';
 import { refusePublicAddress, refusePublicLookup } from '../net/offline.ts';
 import { plainAddress } from '../net/tcp.ts';
@@ -34,9 +34,19 @@ const agents = new Map<string, Agent>();
 /** Implements `Http.fetch`. */
 export async function fetchUrl(
   text: string,
-  init: HttpInit = {},
+  init: HttpInit | undefined,
   options: HttpClientOptions,
 ): Promise<Response> {
+  const { status, body, rawHeaders } = await fetchPlain(text, init, options);
+  return new Response(body, { status, headers: headersOf(rawHeaders) });
+}
+
+/** Implements `Http.fetchPlain`. */
+export async function fetchPlain(
+  text: string,
+  init: HttpInit = {},
+  options: HttpClientOptions,
+): Promise<PlainResponse & Pick<IncomingMessage, 'rawHeaders'>> {
   const url = URL.parse(text);
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:')
     throw new HostError('unreachable', 'Skep supports only HTTP and HTTPS URLs. Check the URL.');
@@ -72,16 +82,20 @@ export async function fetchUrl(
     request.on('close', () => head.reject(new HostError('reset', `${url.origin} sent no usable response`)));
     const incoming = await head.promise;
     const status = incoming.statusCode!;
-    const responseInit = { status, headers: headersOf(incoming) };
+    if (status < 200 || status > 599)
+      throw new HostError('io', `${url.origin} sent the invalid status ${status}`);
+    const { rawHeaders, headersDistinct } = incoming;
+    const headers = { get: (name: string) => headersDistinct[name.toLowerCase()]?.join(', ') ?? null };
+    const response = { ok: status < 300, status, headers, rawHeaders };
     if (bodiless.has(status)) {
       incoming.resume().on('close', end);
-      return new Response(null, responseInit);
+      return { ...response, body: null };
     }
     // The reader of the body receives its errors, but the reader may start later.
     body = decompressed(incoming)
       .on('error', () => {})
       .on('close', end);
-    return new Response(streamOf(body, action), responseInit);
+    return { ...response, body: streamOf(body, action) };
   } catch (error) {
     end();
     request?.destroy();
@@ -160,7 +174,7 @@ function agentFor(url: URL, file: string | undefined): Agent {
   return agent;
 }
 
-function headersOf({ rawHeaders }: IncomingMessage): Headers {
+function headersOf(rawHeaders: readonly string[]): Headers {
   const headers = new Headers();
   for (let at = 0; at < rawHeaders.length; at += 2) {
     try {
