@@ -22,10 +22,9 @@ import { fileId } from './file-id.ts';
 import { type LayoutFile, layOutFiles, type Mode, NO_FILE, type Span, spansOf } from './file-layout.ts';
 import { PADDING_FD, readFromDisk, readFully, splitViews } from './file-reads.ts';
 import { checkProtected, isZero, writeFully } from './file-writes.ts';
-import * as fs from './fs.ts';
 import { hashInWorker } from './hash-workers.ts';
 import { closeFile, type OpenFile, type OpenFiles } from './open-files.ts';
-import { type CheckedFolders, linkBelow, type OpenMode, openBelow } from './paths.ts';
+import { type CheckedFolders, linkBelow, type OpenedFile, type OpenMode, openBelow } from './paths.ts';
 import { digestInSteps, STEP_BYTES, startHash } from './piece-hash.ts';
 import { syncDirectories } from './sync-directories.ts';
 import { removeStaleCopies, replaceByCopy } from './temporary-copies.ts';
@@ -241,7 +240,7 @@ export class NodeContent implements Content {
       return { wasMissing, isReady: false };
     }
     try {
-      const stat = fs.exactFstat(open.fd);
+      const { stat } = open;
       file.expectedId = await fileId(stat, this.#root);
       file.hasOneName = stat.nlink === 1n;
       const mode = Number(stat.mode);
@@ -330,7 +329,7 @@ export class NodeContent implements Content {
     // Do not silently recreate a removed file: the caller still counts its pieces as stored.
     const openMode = mode === 'write' && file.expectedId !== undefined ? 'update' : mode;
     const open = await this.#openBelow(file, openMode);
-    const stat = fs.exactFstat(open.fd);
+    const { stat } = open;
     const isOther = file.expectedId !== undefined && (await fileId(stat, this.#root)) !== file.expectedId;
     if (mode === 'read' || (!isOther && stat.nlink < 2n)) return open;
     await closeFile(open);
@@ -342,11 +341,11 @@ export class NodeContent implements Content {
     // Break the hard link, so that writes do not change the file under its other names.
     await replaceByCopy(this.#root, file.path);
     const own = await this.#openBelow(file, mode);
-    file.expectedId = await fileId(fs.exactFstat(own.fd), this.#root);
+    file.expectedId = await fileId(own.stat, this.#root);
     return own;
   }
 
-  #openBelow({ path }: LayoutFile, mode: OpenMode): Promise<OpenFile> {
+  #openBelow({ path }: LayoutFile, mode: OpenMode): Promise<OpenedFile> {
     const { blocking } = this.#context;
     return openBelow(this.#root, path, mode, {
       checked: this.#checkedFolders,

@@ -1,5 +1,6 @@
 /** Identifies files independently of their paths. */
 import type { BigIntStats } from 'node:fs';
+import { dirname } from 'node:path';
 import * as fs from './fs.ts';
 
 /** `statfs` types of file systems whose inode numbers can change while a file exists. */
@@ -48,12 +49,12 @@ export async function fileId({ dev, ino, birthtimeNs }: BigIntStats, path: strin
   return renumbering.has(await typeOf(dev, path)) ? '' : `${ino}.${birthtimeNs}`;
 }
 
-/** Never rejects. Always false except on Linux. */
+/** Uses the nearest existing parent if `path` is missing. Never rejects. Always false except on Linux. */
 export async function isOnLocalDisk(path: string): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   return fs.statfs(path).then(
     ({ type }) => local.has(type >>> 0),
-    () => false,
+    ({ code }) => code === 'ENOENT' && dirname(path) !== path && isOnLocalDisk(dirname(path)),
   );
 }
 

@@ -102,7 +102,9 @@ export class NodeFiles implements Files {
   stat(path: string): Promise<FileStat | undefined> {
     return translated(`checking ${path}`, async () => {
       try {
-        const quick = (await this.blocking?.at(path))?.run(0, () => fs.exactLstatSync(path));
+        const blocking = await this.blocking?.at(path);
+        const quick = blocking?.run(0, () => fs.exactLstatSync(path));
+        if (blocking !== undefined && quick === undefined) return undefined;
         // A link may lead to a slow disk.
         const stat = quick?.isSymbolicLink() === false ? quick : await fs.exactStat(path);
         const file = statOf(stat, await fileId(stat, path));

@@ -83,8 +83,9 @@ export function exactStat(path: string): Promise<BigIntStats> {
   return fs.stat(nativePath(path), { bigint: true });
 }
 
-export function exactLstatSync(path: string): BigIntStats {
-  return lstatSync(nativePath(path), { bigint: true });
+/** Returns undefined for a missing path, because an error costs several times as much as the call. */
+export function exactLstatSync(path: string): BigIntStats | undefined {
+  return lstatSync(nativePath(path), { bigint: true, throwIfNoEntry: false });
 }
 
 /** Synchronous because the metadata of an open file is cached, so an asynchronous call would cost more. */

@@ -4,7 +4,9 @@ import { promisify } from 'node:util';
 import type { BlockingIo } from './blocking-io.ts';
 
 /** Descriptors in use are never evicted, so the cache may briefly exceed this limit. */
-const MAX_LIMIT = 256;
+const MAX_LIMIT = 4_096;
+/** The limit for files that may not be on a local disk. A file server allows each client far fewer open files. */
+const REMOTE_LIMIT = 256;
 
 /** A quarter of the process's descriptors, so that enough remain for sockets and other files. */
 function defaultLimit(): number {
@@ -12,7 +14,7 @@ function defaultLimit(): number {
     const allowed = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1];
     return Math.min(MAX_LIMIT, Math.floor(Number(allowed ?? Infinity) / 4));
   } catch {
-    return MAX_LIMIT;
+    return REMOTE_LIMIT;
   }
 }
 
@@ -41,6 +43,8 @@ export class OpenFiles {
   readonly #limit: number;
   /** Least recently used first. */
   readonly #entries = new Map<string, Entry>();
+  /** The number of entries without `blocking`, which only files on a local disk have. */
+  #remote = 0;
   readonly #opening = new Map<string, Promise<OpenFile>>();
   readonly #closing = new Set<Promise<unknown>>();
   /** Errors from closing descriptors, kept until `closed` reports them. */
@@ -84,6 +88,7 @@ export class OpenFiles {
         const { fd, blocking } = await opening;
         const fresh: Entry = { fd, blocking, key, users: 1, stale: false };
         this.#entries.set(key, fresh);
+        if (blocking === undefined) this.#remote++;
         this.#evict();
         return fresh;
       } finally {
@@ -105,6 +110,7 @@ export class OpenFiles {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
+    if (entry.blocking === undefined) this.#remote--;
     entry.stale = true;
     if (entry.users === 0) this.#close(entry);
   }
@@ -127,12 +133,16 @@ export class OpenFiles {
     await Promise.all(this.#closing);
   }
 
+  get #fits(): boolean {
+    return this.#entries.size <= this.#limit && this.#remote <= REMOTE_LIMIT;
+  }
+
   #evict(): void {
-    if (this.#entries.size <= this.#limit) return;
+    if (this.#fits) return;
     for (const entry of this.#entries.values()) {
       if (entry.users > 0) continue;
       this.forget(entry.key);
-      if (this.#entries.size <= this.#limit) return;
+      if (this.#fits) return;
     }
   }
 

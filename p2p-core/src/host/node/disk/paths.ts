@@ -2,7 +2,7 @@
  * Confines file access to a root directory. File names come from untrusted torrents, and the directory may
  * already contain symbolic links.
  */
-import { close, closeSync, constants, fstatSync, open, openSync, readlinkSync, rmSync } from 'node:fs';
+import { type BigIntStats, close, closeSync, constants, open, openSync, readlinkSync, rmSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { encodeFileName } from '../../../bytes.ts';
@@ -31,8 +31,13 @@ function hasSeparator(name: string): boolean {
   return sep === '\\' && /[\\:]/.test(name);
 }
 
-/** Cache of folders verified to be inside the root, with their real paths. */
-export type CheckedFolders = Map<string, { readonly directory: string; readonly checkedMs: number }>;
+/** Cache of folders verified to be inside the root, with their real paths. A check may still be running. */
+export type CheckedFolders = Map<string, { readonly directory: Promise<string>; readonly checkedMs: number }>;
+
+/** A regular file, with its stats from just after it was opened. */
+export interface OpenedFile extends OpenFile {
+  readonly stat: BigIntStats;
+}
 
 /** Prevents `open` from blocking on a named pipe. Has no effect on regular files. */
 const NON_BLOCKING = constants.O_NONBLOCK ?? 0;
@@ -67,7 +72,7 @@ export async function openBelow(
   path: string,
   mode: OpenMode,
   { checked = new Map(), followsLinks = false, blocking }: OpenOptions = {},
-): Promise<OpenFile> {
+): Promise<OpenedFile> {
   try {
     if (followsLinks) {
       const file = join(root, path);
@@ -93,7 +98,7 @@ async function openInside(
   mode: OpenMode,
   checked: CheckedFolders,
   blocking: BlockingIo | undefined,
-): Promise<OpenFile> {
+): Promise<OpenedFile> {
   const file = join(await enterParent(root, path, mode, checked), path.slice(path.lastIndexOf('/') + 1));
   try {
     return await openHere(file, mode, blocking);
@@ -115,7 +120,7 @@ async function openInside(
 }
 
 /** Does not follow a link. */
-async function openHere(file: string, mode: OpenMode, blocking: BlockingIo | undefined): Promise<OpenFile> {
+async function openHere(file: string, mode: OpenMode, blocking: BlockingIo | undefined): Promise<OpenedFile> {
   const flags = (mode === 'read' ? READ : writeFlags[mode] | NON_BLOCKING) | (constants.O_NOFOLLOW ?? 0);
   const permissions = mode === 'create-executable' ? 0o777 : 0o666;
   const opened = await openRegular(file, flags, permissions, await blocking?.at(file));
@@ -129,7 +134,10 @@ async function openHere(file: string, mode: OpenMode, blocking: BlockingIo | und
  */
 function verifyLocation(fd: number, file: string, mode: OpenMode): void {
   if (process.platform !== 'linux') return;
-  const place = readlinkSync(`/proc/self/fd/${fd}`, 'buffer');
+  const link = `/proc/self/fd/${fd}`;
+  // Text is cheaper to compare than bytes, but it shows each invalid byte as U+FFFD.
+  if (!file.includes('\uFFFD') && readlinkSync(link) === file) return;
+  const place = readlinkSync(link, 'buffer');
   if (place.equals(encodeFileName(file))) return;
   if (mode.startsWith('create')) rmSync(place, { force: true });
   closeSync(fd);
@@ -142,7 +150,7 @@ export const folderOf = (path: string): string => path.slice(0, Math.max(0, path
 const prefixOf = (root: string): string => (root.endsWith(sep) ? root : root + sep);
 
 /** Returns the real path of the parent folder. Checks that each component is inside the root. */
-export async function enterParent(
+export function enterParent(
   root: string,
   path: string,
   mode: OpenMode,
@@ -151,6 +159,14 @@ export async function enterParent(
   const folder = folderOf(path);
   const known = checked.get(folder);
   if (known !== undefined && Date.now() - known.checkedMs < CHECK_MS) return known.directory;
+  const directory = checkFolder(root, folder, mode);
+  // Concurrent opens share one check. If it finds no folder, `openBelow` repeats it in each caller's own mode.
+  checked.set(folder, { directory, checkedMs: Date.now() });
+  directory.catch(() => checked.delete(folder));
+  return directory;
+}
+
+async function checkFolder(root: string, folder: string, mode: OpenMode): Promise<string> {
   const realRoot = await fs.realpath(root);
   // The first name is the torrent's own folder. Links below it must stay inside that folder.
   let top: string | undefined;
@@ -168,7 +184,6 @@ export async function enterParent(
       );
     top ??= directory;
   }
-  checked.set(folder, { directory, checkedMs: Date.now() });
   return directory;
 }
 
@@ -203,10 +218,11 @@ async function openRegular(
   flags: number,
   permissions = 0o666,
   blocking?: BlockingIo,
-): Promise<OpenFile> {
+): Promise<OpenedFile> {
   const args = [fs.nativePath(file), flags, permissions] as const;
   const fd = blocking ? blocking.run(0, () => openSync(...args)) : await openInPool(...args);
-  if (fstatSync(fd).isFile()) return { fd, blocking };
+  const stat = fs.exactFstat(fd);
+  if (stat.isFile()) return { fd, blocking, stat };
   await new Promise((resolve) => close(fd, resolve));
   throw new HostError(
     'unsafe-path',

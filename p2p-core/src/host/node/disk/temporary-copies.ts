@@ -30,9 +30,11 @@ export async function removeStaleCopies(
   ).values()) {
     try {
       const directory = await enterParent(root, paths[0]!, 'read', new Map());
+      const copies = (await fs.readdir(directory)).filter(({ name }) => name.startsWith('.skep-'));
+      if (copies.length === 0) continue;
       const names = new Set(paths.map((path) => basename(path)));
       const prefixes = new Set(paths.map(copyPrefix));
-      for (const { name } of await fs.readdir(directory)) {
+      for (const { name } of copies) {
         const [, prefix = '', tag] = /^(\.skep-\w+)-(\w+)-\d+$/.exec(name) ?? [];
         if (prefixes.has(prefix) && tag !== processTag && !names.has(name))
           await fs.rm(join(directory, name));
