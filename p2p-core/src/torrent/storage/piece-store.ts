@@ -276,6 +276,7 @@ export class PieceStore {
   async #accept(files: readonly TrackedFile[]): Promise<void> {
     const now = await this.#statFiles();
     for (const file of files) {
+      if (isReplaced(file.stat, now[file.index])) this.content.reopen([file.index]);
       file.stat = now[file.index];
       for (const piece of piecesOf(file)) if (this.have.has(piece)) this.#history.noteUnchecked(piece);
     }
@@ -467,8 +468,7 @@ export class PieceStore {
     const changed = this.#files.filter(
       ({ path, stat }) => stat !== undefined && !hasIdentity(records?.get(path), stat),
     );
-    const files = changed.map(({ index }) => index);
-    if (files.length > 0) await this.#sync(files);
+    if (changed.length > 0) await this.#sync(changed.map(({ index }) => index));
   }
 
   /** Returns false if a file is gone. Rejects with TorrentError if the disk fails; reopen the store then. */

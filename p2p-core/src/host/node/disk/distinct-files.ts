@@ -17,11 +17,10 @@ export async function checkDistinct(
   const listings: Listings = new Map();
   for (const [index, { path, expectedId = NO_FILE, hasOneName }] of files.entries()) {
     if (expectedId === NO_FILE) continue;
-    const file = join(root, path);
     const key =
       expectedId !== '' && hasOneName
         ? expectedId
-        : await storedSpelling(await fs.realpath(file).catch(() => file), listings);
+        : await storedSpelling(await realPath(join(root, path)), listings);
     const other = indices.get(key);
     if (other !== undefined && !(unchanged?.has(other) && unchanged.has(index)))
       throw new HostError(
@@ -31,6 +30,8 @@ export async function checkDistinct(
     indices.set(key, index);
   }
 }
+
+const realPath = (file: string): Promise<string> => fs.realpath(file).catch(() => file);
 
 /** The names in each folder, grouped by `foldCase`. */
 type Listings = Map<string, Map<string, string[]>>;

@@ -99,7 +99,7 @@ async function openInside(
   checked: CheckedFolders,
   blocking: BlockingIo | undefined,
 ): Promise<OpenedFile> {
-  const file = join(await enterParent(root, path, mode, checked), path.slice(path.lastIndexOf('/') + 1));
+  const file = prefixOf(await enterParent(root, path, mode, checked)) + path.slice(path.lastIndexOf('/') + 1);
   try {
     return await openHere(file, mode, blocking);
   } catch (error) {

@@ -1,6 +1,10 @@
 /** Flushes directories, so that new directory entries survive power loss. */
 import { join } from 'node:path';
+import { forEachLimit } from '../../../timing/for-each-limit.ts';
 import * as fs from './fs.ts';
+import { folderOf } from './paths.ts';
+
+const CONCURRENT_FLUSHES = 4;
 
 /** Flushes every directory from `root` down to each file. */
 export async function syncDirectories(
@@ -8,11 +12,11 @@ export async function syncDirectories(
   files: Iterable<{ readonly path: string }>,
 ): Promise<void> {
   const directories = new Set<string>();
-  for (const { path } of files) {
-    const names = path.split('/').slice(0, -1);
+  for (const folder of new Set(Array.from(files, ({ path }) => folderOf(path)))) {
+    const names = folder.split('/');
     for (let depth = 0; depth <= names.length; depth++) directories.add(join(root, ...names.slice(0, depth)));
   }
-  for (const directory of directories) await syncDirectory(directory);
+  await forEachLimit(directories, CONCURRENT_FLUSHES, syncDirectory);
 }
 
 /** Does nothing on Windows, which cannot flush directories. */
