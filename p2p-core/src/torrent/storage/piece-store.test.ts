@@ -1,5 +1,5 @@
 /** Tests the piece store on real files, and edits them as another program would. */
-import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -81,4 +81,17 @@ test('treats a file that has grown as foreign', async () => {
   const { store } = await open();
   await appendFile(`${root}/set/a`, 'more');
   expect(await store.scan({})).toMatchObject({ lost: [], foreign: [{ path: 'set/a' }] });
+});
+
+test('does not write to a file that was moved away just after its creation', async () => {
+  await rm(`${root}/set/a`);
+  const { store } = await open();
+  const createFiles = store.content.createFiles.bind(store.content);
+  store.content.createFiles = (options) =>
+    createFiles(options).then(() => rename(`${root}/set/a`, `${root}/moved`));
+  await store.createFiles(extras);
+  const piece = host.payload.allocatePiece(PIECE);
+  host.payload.fillPiece(piece, 0, Buffer.alloc(PIECE, 'a'));
+  await expect(store.store(0, piece)).rejects.toMatchObject({ code: 'not-found' });
+  piece.release();
 });

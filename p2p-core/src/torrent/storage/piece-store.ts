@@ -271,7 +271,7 @@ export class PieceStore {
 
   /**
    * Updates the stats of files that Skep resized or rewrote. That may hide edits by other programs, so the
-   * final check hashes their pieces again.
+   * final check hashes their pieces again. Reopens replaced files, because later scans would not notice them.
    */
   async #accept(files: readonly TrackedFile[]): Promise<void> {
     const now = await this.#statFiles();

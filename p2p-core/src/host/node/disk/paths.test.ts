@@ -40,3 +40,14 @@ test("creates no file through a link that leaves the torrent's folder but stays 
   expect(await readdir(join(root, 'mine'))).toEqual([]);
   await rm(root, { recursive: true });
 });
+
+test('creates a missing folder although a concurrent read does not find it', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'skep-paths-'));
+  const options = { checked: new Map() };
+  const read = openBelow(root, 'sub/a', 'read', options);
+  const created = openBelow(root, 'sub/b', 'create', options);
+  await expect(read).rejects.toMatchObject({ code: 'not-found' });
+  closeSync((await created).fd);
+  expect(await readdir(join(root, 'sub'))).toEqual(['b']);
+  await rm(root, { recursive: true });
+});
