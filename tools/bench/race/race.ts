@@ -5,12 +5,15 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { median, writeRandomFile } from '../measure.ts';
 import { clients, NAME } from './clients.ts';
 import { type Round, runRound, type Work } from './round.ts';
+
+const PAUSE_MS = 3_000;
 
 /** Reads the options of the command line, runs the comparison and prints it. */
 export async function race(
@@ -20,7 +23,8 @@ export async function race(
   const { values } = parseArgs({
     options: {
       mib: { type: 'string', default: String(defaultMib) },
-      rounds: { type: 'string', default: '3' },
+      rounds: { type: 'string', default: '7' },
+      clients: { type: 'string' },
       dir: { type: 'string', default: tmpdir() },
       json: { type: 'boolean', default: false },
     },
@@ -28,7 +32,8 @@ export async function race(
   const [mib, rounds] = [Number(values.mib), Number(values.rounds)];
   if (!(mib >= 1) || !(rounds >= 1)) throw new Error('--mib and --rounds must be at least 1');
   const log = values.json ? console.error : console.log;
-  const installed = clients.filter((client) => {
+  const installed = clients.filter((client, at) => {
+    if (at > 0 && values.clients?.split(',').includes(client.name) === false) return false;
     if (client.isInstalled()) return true;
     log(`Skipping ${client.name}: it is not installed`);
     return false;
@@ -46,9 +51,12 @@ export async function race(
 
     const results = installed.map((client) => ({ client, rounds: [] as Round[] }));
     for (let round = 0; round < rounds; round++) {
-      // Rotate which client goes first.
-      for (let turn = 0; turn < results.length; turn++) {
-        const result = results[(round + turn) % results.length]!;
+      // The cost of filling the page cache depends on what ran just before, so shuffle the order and pause.
+      const order = results
+        .map((result) => ({ result, rank: Math.random() }))
+        .sort((a, b) => a.rank - b.rank);
+      for (const { result } of order) {
+        await sleep(PAUSE_MS);
         const measured = await runRound(result.client, { ...shape, directory, metainfo, sha256 });
         result.rounds.push(measured);
         log(`round ${round + 1}  ${row(result.client.name, measured)}`);
