@@ -4,7 +4,7 @@
  *     const host = createNodeHost();
  *     const node = await createNode({ host }, { listen: { host: '0.0.0.0', port: 6881 } });
  *     const torrent = await node.add({ magnet: 'magnet:?xt=urn:btih:…', contentRoot: '/srv/files', mode: 'download' });
- *     await torrent.waitFor((status) => status.state === 'seeding');
+ *     await torrent.waitFor('seeding');
  *     await node.close();
  *
  * A node's torrents share its port (TCP, and UDP for the DHT and uTP), peer id, rate limits, reputation and DHT.

@@ -79,11 +79,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   swarm: {
     description: '256 MiB from one seed to eight leeches, compared with aria2, libtorrent and qBittorrent',
-    options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
+    options: '[--mib N] [--rounds N] [--clients A,B] [--dir DIR] [--json]',
   },
   transfer: {
     description: '1 GiB from `skep seed` to `skep get`, compared with the same clients',
-    options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
+    options: '[--mib N] [--rounds N] [--clients A,B] [--dir DIR] [--json]',
   },
 };
 

@@ -27,7 +27,7 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs
     async function follow(torrent: Torrent, signal: AbortSignal): Promise<void> {
       await torrent.waitFor(({ state, peers }) => peers.known > 0 || state === 'seeding');
       measured.firstPeerMs ??= elapsedMs();
-      await torrent.waitFor(({ state }) => state === 'seeding');
+      await torrent.waitFor('seeding');
       if (measured.sha256 === undefined) {
         measured.seconds ??= elapsedMs() / 1_000;
         const sha256 = await new DiskCheck(host, torrent.info!, options.contentRoot).sha256();

@@ -92,7 +92,7 @@ export class TestTransfer {
       peers: [address],
     });
     try {
-      await trial.unlessAborted(torrent.waitFor(({ state }) => state === 'seeding'));
+      await trial.unlessAborted(torrent.waitFor('seeding'));
       const fetched = await files.read(`${contentRoot}/${torrentName(machine)}`, CONTENT_BYTES);
       if (!equalBytes(fetched, this.#content))
         throw new TrialFailure(`The data from ${name} differs from the expected content.`);

@@ -403,7 +403,8 @@ export interface Content {
   readonly length: number;
   /**
    * Writes the piece at `offset` if its hash equals `digest`. Creates sparse files as needed. The caller may
-   * release the buffer once this settles.
+   * release the buffer once this settles. `isUnwanted` says that no connected peer lacks the piece, so a Host
+   * need not keep it in the page cache.
    *
    * Rejects with `disk-full`, `not-found` (missing root), `permission` or `io`. Treat the whole piece as not
    * stored in that case.
@@ -413,6 +414,7 @@ export interface Content {
     offset: number,
     algorithm: PieceAlgorithm,
     digest: Uint8Array,
+    isUnwanted?: boolean,
   ): Promise<'stored' | 'corrupt'>;
   /** Reads into a new array; protocol code uses `sendBlocks`. May reject with `closed` after an abort. */
   read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array>;

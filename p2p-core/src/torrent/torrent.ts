@@ -28,7 +28,7 @@ import type { PieceStore } from './storage/piece-store.ts';
 import { runFinalCheck } from './storage/rechecks.ts';
 import { Ticker } from './ticker.ts';
 import type { TorrentComponents, TorrentOptions } from './torrent-options.ts';
-import { Waiters } from './waiters.ts';
+import { type Condition, Waiters } from './waiters.ts';
 
 export class Torrent implements PeerSwarm {
   readonly infoHash: Uint8Array;
@@ -152,10 +152,10 @@ export class Torrent implements PeerSwarm {
   }
 
   /**
-   * Resolves with the first status that meets `condition`. Checks after each state change, after each piece,
-   * and at least every 5 s. Rejects with a TorrentError if the torrent fails or stops first.
+   * Resolves with the first status that has this state or meets this condition. Checks a condition after each
+   * state change and piece, and at least every 5 s. Rejects with a TorrentError if the torrent fails or stops first.
    */
-  waitFor(condition: (status: TorrentStatus) => boolean): Promise<TorrentStatus> {
+  waitFor(condition: Condition): Promise<TorrentStatus> {
     return this.#waiters.add(condition);
   }
 
@@ -256,7 +256,7 @@ export class Torrent implements PeerSwarm {
       events: {
         onPiece: () => {
           this.#checkpoints.stored(info.pieceLength);
-          this.#waiters.notify();
+          this.#waiters.notifyOfPiece();
         },
         onComplete: () => void this.#guard(() => this.#onComplete()),
         onCulprit: (peer, piece) => {

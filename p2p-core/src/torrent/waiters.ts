@@ -1,8 +1,10 @@
 /** Promises that wait for a torrent to reach some status. */
-import { TorrentError, type TorrentStatus } from './status.ts';
+import { TorrentError, type TorrentState, type TorrentStatus } from './status.ts';
+
+export type Condition = TorrentState | ((status: TorrentStatus) => boolean);
 
 interface Waiter {
-  readonly condition: (status: TorrentStatus) => boolean;
+  readonly condition: Condition;
   readonly resolve: (status: TorrentStatus) => void;
   readonly reject: (error: TorrentError) => void;
 }
@@ -15,11 +17,16 @@ export class Waiters {
     this.#status = status;
   }
 
-  add(condition: (status: TorrentStatus) => boolean): Promise<TorrentStatus> {
+  add(condition: Condition): Promise<TorrentStatus> {
     return new Promise((resolve, reject) => {
       this.#waiting.add({ condition, resolve, reject });
       this.notify();
     });
+  }
+
+  /** Like `notify`, but builds no status if all waiters only wait for a state. */
+  notifyOfPiece(): void {
+    if ([...this.#waiting].some(({ condition }) => typeof condition === 'function')) this.notify();
   }
 
   /** Resolves the waiters whose condition holds. Rejects the rest if the torrent has failed or stopped. */
@@ -28,7 +35,9 @@ export class Waiters {
     const status = this.#status();
     const hasStopped = status.state === 'error' || status.state === 'stopped';
     for (const waiter of this.#waiting) {
-      if (waiter.condition(status)) waiter.resolve({ ...status });
+      const { condition } = waiter;
+      if (typeof condition === 'function' ? condition(status) : condition === status.state)
+        waiter.resolve({ ...status });
       else if (hasStopped) {
         const { code, message } = status.error ?? { code: 'stopped', message: 'The torrent was stopped.' };
         waiter.reject(new TorrentError(code, message));

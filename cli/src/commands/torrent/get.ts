@@ -284,7 +284,7 @@ async function waitForContent(session: Session, download: Download): Promise<Tor
   const { host, interrupts } = context;
   const { torrent, problems } = download;
   const giveUpAt = host.clock.now() + (flags.timeout ?? Number.POSITIVE_INFINITY) * 1000;
-  const end = torrent.waitFor(({ state }) => state === 'seeding').catch(() => undefined);
+  const end = torrent.waitFor('seeding').catch(() => undefined);
   for (;;) {
     const status = torrent.status();
     const print = (line: string) =>

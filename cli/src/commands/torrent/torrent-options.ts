@@ -16,6 +16,7 @@ import {
 import type { Context } from '../../context.ts';
 import { usageError } from '../../failure.ts';
 import { stateDirectory } from '../../state-directory.ts';
+import { tuneV8 } from '../../tune-v8.ts';
 import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';
 
@@ -146,6 +147,7 @@ export async function openNode(
       ...(flags.downloadLimit ? { downloadBytesPerSecond: flags.downloadLimit } : {}),
     },
   );
+  tuneV8();
   if (node.localDiscoveryError !== undefined)
     output.note(
       `skep: Cannot search the local network (${node.localDiscoveryError.message}). Add peers with --peer.`,

@@ -3,8 +3,13 @@ import type { PieceBuffer } from '../host.ts';
 import { ReadQueue } from './disk/read-queue.ts';
 
 const MIN_BUFFER_BYTES = 2 ** 14;
+/** Alignment of file offsets and buffers that O_DIRECT requires. */
+export const PAGE_BYTES = 4_096;
 
-/** Recycles buffers in power-of-two size classes. */
+/** Room for the headers of 64 blocks. Without it, 1 MiB of blocks would need a buffer of 2 MiB. */
+export const HEADER_BYTES = 1_024;
+
+/** Recycles buffers in size classes, each a power of two plus `HEADER_BYTES`. */
 export class ReadBuffers {
   /** A read for a peer takes its buffer only when it has its turn. */
   readonly turns = new ReadQueue();
@@ -19,7 +24,7 @@ export class ReadBuffers {
 
   /** Returns a buffer of at least `length` bytes. It may contain old data. */
   take(length: number): Uint8Array<ArrayBuffer> {
-    const size = Math.max(MIN_BUFFER_BYTES, 2 ** Math.ceil(Math.log2(length)));
+    const size = 2 ** Math.ceil(Math.log2(Math.max(MIN_BUFFER_BYTES, length - HEADER_BYTES))) + HEADER_BYTES;
     const recycled = this.#free.get(size)?.pop();
     if (recycled === undefined) return new Uint8Array(size);
     this.#keptBytes -= size;
@@ -35,13 +40,33 @@ export class ReadBuffers {
   }
 }
 
+const WASM_PAGE_BYTES = 2 ** 16;
+const alignedArenas = new WeakSet<ArrayBufferLike>();
+
+/** Only WebAssembly's memory is both page-aligned and fast. It reserves much address space, which may be limited. */
+function newArena(bytes: number): ArrayBufferLike {
+  const pages = Math.ceil(bytes / WASM_PAGE_BYTES);
+  try {
+    const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages, shared: true });
+    alignedArenas.add(buffer);
+    return buffer;
+  } catch {
+    return new SharedArrayBuffer(bytes);
+  }
+}
+
+/** Whether `bytes` is known to start at a page of memory. */
+export function isPageAligned({ buffer, byteOffset }: Uint8Array): boolean {
+  return alignedArenas.has(buffer) && byteOffset % PAGE_BYTES === 0;
+}
+
 /**
  * Cuts pieces from one arena, whose pages take memory only once they are used. A piece always gets the first
  * gap that fits, so a fast download reuses the same few megabytes.
  */
 export class PiecePool {
   /** Shared, because V8 would count an ordinary buffer in full and then collect garbage more often. */
-  #arena: SharedArrayBuffer | undefined;
+  #arena: ArrayBufferLike | undefined;
   /** One byte for each `MIN_BUFFER_BYTES` of the arena: 1 if a piece uses them. */
   readonly #used: Buffer;
 
@@ -61,7 +86,7 @@ export class PiecePool {
     const units = Math.ceil(length / MIN_BUFFER_BYTES);
     const at = this.#used.indexOf(new Uint8Array(units));
     if (at < 0) return new Uint8Array(length);
-    this.#arena ??= new SharedArrayBuffer(this.#used.length * MIN_BUFFER_BYTES);
+    this.#arena ??= newArena(this.#used.length * MIN_BUFFER_BYTES);
     this.#used.fill(1, at, at + units);
     return new Uint8Array(this.#arena, at * MIN_BUFFER_BYTES, length);
   }

@@ -9,10 +9,8 @@ import type {
   Files,
   NameRules,
   Payload,
-  PieceBuffer,
   Protection,
 } from '../host.ts';
-import type { PieceAlgorithm } from '../merkle.ts';
 import { bytesWrittenBy } from '../sql.ts';
 import type { DiskShape } from './disk.ts';
 
@@ -149,13 +147,8 @@ export class ShapedContent implements Content {
     this.#disk = disk;
   }
 
-  storePiece(
-    piece: PieceBuffer,
-    offset: number,
-    algorithm: PieceAlgorithm,
-    digest: Uint8Array,
-  ): Promise<'stored' | 'corrupt'> {
-    return this.#writing(piece.length, () => this.inner.storePiece(piece, offset, algorithm, digest));
+  storePiece(...args: Parameters<Content['storePiece']>): Promise<'stored' | 'corrupt'> {
+    return this.#writing(args[0].length, () => this.inner.storePiece(...args));
   }
 
   read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {

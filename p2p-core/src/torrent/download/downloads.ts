@@ -305,7 +305,7 @@ export class Downloads<P extends DownloadPeer<P>> {
     this.#storingBytes += piece.length;
     let isMoreToAsk = true;
     try {
-      const outcome = await store.store(piece.index, piece.buffer);
+      const outcome = await store.store(piece.index, piece.buffer, picker.isEverywhere(piece.index));
       piece.buffer.release();
       if (outcome === 'stored') {
         isMoreToAsk = picker.stored(piece);

@@ -224,6 +224,12 @@ export class Picker<Owner> {
     return this.#order.availability(index);
   }
 
+  /** Whether every connected peer has the piece. */
+  isEverywhere(index: number): boolean {
+    for (const peer of this.#peers) if (!peer.has.has(index)) return false;
+    return true;
+  }
+
   /** Records a `suggest` message (BEP 6). */
   suggested(peer: PickerPeer<Owner>, index: number): void {
     if (!peer.has.has(index) || !this.#needs(index)) return;

@@ -143,6 +143,7 @@ export class Transfer {
       clock,
       peers: components.peers,
       hasRoom: () => this.#choker.freeSlots(clock.now()) > 0,
+      rate: () => this.downloads.meter.bytesPerSecond(clock.now()),
     });
   }
 

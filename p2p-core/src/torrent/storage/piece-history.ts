@@ -52,6 +52,11 @@ export class PieceHistory {
     return (piece) => earlier.has(piece) || later.has(piece);
   }
 
+  /** Returns this share of the pieces that this run wrote. Other programs had the most time to edit the oldest. */
+  oldestStored(share: number): number[] {
+    return [...this.stored].slice(0, Math.ceil(share * this.stored.size));
+  }
+
   /** Returns the pieces for the final check: the trusted ones, and the older ones in files that Skep wrote to. */
   olderPieces(files: readonly FilePlace[], have: Bitfield): number[] {
     const isStored = (piece: number) => this.stored.has(piece);

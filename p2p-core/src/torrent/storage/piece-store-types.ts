@@ -26,8 +26,8 @@ export type SnapshotExtras = Pick<ResumeSnapshot, 'uploadedBytes' | 'downloadedB
 export interface ScanOptions {
   /** Also hash the missing pieces of changed files, which may have been restored. */
   readonly checkMissing?: boolean;
-  /** Also hash all pieces that this run wrote. */
-  readonly checkWritten?: boolean;
+  /** Also hash this share of the pieces that this run wrote, from 0 to 1. */
+  readonly writtenShare?: number;
   /** Also hash older pieces that may have been edited unnoticed, and bypass the page cache. */
   readonly checkExisting?: boolean;
 }

@@ -303,12 +303,12 @@ export class PieceStore {
   }
 
   /** Writes a piece if its hash matches. Disk errors reject with HostError. The caller owns the buffer. */
-  async store(index: number, buffer: PieceBuffer): Promise<'stored' | 'corrupt'> {
+  async store(index: number, buffer: PieceBuffer, isUnwanted = false): Promise<'stored' | 'corrupt'> {
     const offset = index * this.#options.info.pieceLength;
     const { algorithm, digest } = pieceHashAt(this.#options.info, index);
     this.#history.noteWriting(index);
     try {
-      const outcome = await this.content.storePiece(buffer, offset, algorithm, digest);
+      const outcome = await this.content.storePiece(buffer, offset, algorithm, digest, isUnwanted);
       if (outcome === 'stored') this.#history.stored.add(index);
       return outcome;
     } catch (error) {
@@ -340,7 +340,7 @@ export class PieceStore {
   /**
    * Finds files that another program changed, hashes their pieces again, and updates `have`. Resolves with
    * undefined if there was nothing to check. The next scan detects changes that happen during hashing.
-   * Skep's own writes hide other edits to the same file; `checkWritten` and `checkExisting` find those.
+   * Skep's own writes hide other edits to the same file; `writtenShare` and `checkExisting` find those.
    */
   scan(options: ScanOptions): Promise<ContentChange | undefined> {
     return this.#queue.run(() => this.#scan(options));
@@ -348,13 +348,13 @@ export class PieceStore {
 
   async #scan({
     checkMissing,
-    checkWritten,
+    writtenShare = 0,
     checkExisting,
   }: ScanOptions): Promise<ContentChange | undefined> {
     const before = await this.#findChanges();
     const changed = [...before.keys()];
     const suspects = new Set([
-      ...(checkWritten ? this.#history.stored : []),
+      ...this.#history.oldestStored(writtenShare),
       ...(checkExisting ? this.#history.olderPieces(this.#files, this.have) : []),
       ...changed.flatMap(piecesOf).filter((piece) => checkMissing || this.have.has(piece)),
     ]);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { isDone, LocalSwarm } from '../../testing/local-swarm.ts';
+import { shareToReread } from './rechecks.ts';
 
 const swarm = new LocalSwarm();
 
@@ -43,4 +44,16 @@ test('a torrent can stop while a file keeps changing', async () => {
   await expect.poll(looks, { timeout: 10_000 }).toBeGreaterThan(5);
   await torrent.stop();
   expect(torrent.status().state).toBe('stopped');
+});
+
+test('a slightly slower download rereads only slightly more', () => {
+  const rereadMs = 1_340;
+  for (let tookMs = 0; tookMs < 20_000; tookMs += 100) {
+    const addedMs = rereadMs * (shareToReread(rereadMs, tookMs + 100) - shareToReread(rereadMs, tookMs));
+    expect(addedMs).toBeGreaterThanOrEqual(0);
+    expect(addedMs).toBeLessThan(31);
+  }
+  expect([shareToReread(rereadMs, 2_000), shareToReread(rereadMs, 13_400), shareToReread(250, 0)]).toEqual([
+    0, 1, 1,
+  ]);
 });

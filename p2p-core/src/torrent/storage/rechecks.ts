@@ -19,6 +19,15 @@ export function limitRechecks(clock: Clock): () => boolean {
   };
 }
 
+/**
+ * The share of the new pieces that the final check reads back, from 0 to 1. It is 1 if that adds little to the
+ * download time. It then falls gradually, so that a slightly slower download never takes much longer.
+ */
+export function shareToReread(rereadMs: number, downloadMs: number): number {
+  const affordableMs = Math.max(FREE_REREAD_MS, downloadMs / 10);
+  return Math.min(1, Math.max(0, (3 * affordableMs) / rereadMs - 2));
+}
+
 interface FinishedDownload {
   readonly tookMs: number;
   /** False once a piece is lost, or the torrent fails or stops. */
@@ -34,9 +43,8 @@ export async function runFinalCheck(
   download: FinishedDownload,
 ): Promise<void> {
   const mayRecheck = limitRechecks(clock);
-  // Read the written pieces back only if that adds little to the download time.
-  const checkWritten = store.rereadMs < Math.max(FREE_REREAD_MS, download.tookMs / 10);
-  let change = await store.scan({ checkWritten, checkExisting: true });
+  const writtenShare = shareToReread(store.rereadMs, download.tookMs);
+  let change = await store.scan({ writtenShare, checkExisting: true });
   for (;;) {
     download.onChange(change);
     if (!download.isDownloaded()) return;

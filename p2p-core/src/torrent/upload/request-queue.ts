@@ -34,8 +34,14 @@ export class RequestQueue {
   }
 }
 
-/** The key is a safe integer, because `begin` has 32 bits and there are fewer than 2^21 pieces. */
-const keyOf = ({ index, begin }: Block): number => index * 2 ** 32 + begin;
+/**
+ * The key is a safe integer, because `begin` has 32 bits and there are fewer than 2^21 pieces. A usual block gets
+ * a small negative key instead, which V8 need not allocate.
+ */
+const keyOf = ({ index, begin }: Block): number =>
+  index < 2 ** 17 && begin < 2 ** 27 && begin % 2 ** 14 === 0
+    ? ~((index << 13) | (begin >> 14))
+    : index * 2 ** 32 + begin;
 
 /** Every peer may queue this many requests, which covers 2 MiB. */
 const SHORT_QUEUE = 128;

@@ -5,13 +5,8 @@
  */
 import { dirname } from 'node:path';
 import { isOnLocalDisk } from './file-id.ts';
+import { SlowDisk } from './slow-disk.ts';
 
-/** Each call may take this long, plus the time for its bytes at `MIN_BYTES_PER_MS`. */
-const FREE_MS = 0.5;
-const MIN_BYTES_PER_MS = 100e3;
-/** Total excess time after which the disk counts as slow. It is large because other programs also cause delays. */
-const MAX_EXCESS_MS = 200;
-const REST_MS = 30_000;
 /** Larger calls go to the pool, where the cost of the hand-over no longer matters. */
 const MAX_BYTES = 4 * 2 ** 20;
 /** How long a folder counts as local. Another disk may be mounted there later. */
@@ -25,15 +20,14 @@ export class BlockingIo {
   #turnSinceMs = 0;
   #nextTurn: Promise<void> | undefined;
   readonly #now: () => number;
-  #excessMs = 0;
-  #restedMs = Number.NEGATIVE_INFINITY;
+  readonly #disk = new SlowDisk();
 
   constructor(now = () => performance.now()) {
     this.#now = now;
   }
 
   allows(bytes: number): boolean {
-    return bytes <= MAX_BYTES && this.#now() >= this.#restedMs;
+    return bytes <= MAX_BYTES && !this.#disk.isSlow(this.#now());
   }
 
   /** Returns this object if the main thread may use `path` now. The caller must not follow a link at `path`. */
@@ -62,9 +56,7 @@ export class BlockingIo {
     try {
       return call();
     } finally {
-      const nowMs = this.#now();
-      this.#excessMs = Math.max(0, this.#excessMs + nowMs - startMs - FREE_MS - bytes / MIN_BYTES_PER_MS);
-      if (this.#excessMs > MAX_EXCESS_MS) [this.#excessMs, this.#restedMs] = [0, nowMs + REST_MS];
+      this.#disk.note(bytes, startMs, this.#now());
     }
   }
 }

@@ -17,6 +17,7 @@ import { LEAF_BYTES, type PieceAlgorithm } from '../../merkle.ts';
 import { PooledPiece, type ReadBuffers } from '../buffers.ts';
 import { hostErrorFrom } from '../errors.ts';
 import type { BlockingIo } from './blocking-io.ts';
+import { DirectWrites } from './direct-writes.ts';
 import { checkDistinct } from './distinct-files.ts';
 import { fileId } from './file-id.ts';
 import { type LayoutFile, layOutFiles, type Mode, NO_FILE, type Span, spansOf } from './file-layout.ts';
@@ -25,7 +26,7 @@ import { checkProtected, isZero, writeFully } from './file-writes.ts';
 import { hashInWorker } from './hash-workers.ts';
 import { closeFile, type OpenFile, type OpenFiles } from './open-files.ts';
 import { type CheckedFolders, linkBelow, type OpenedFile, type OpenMode, openBelow } from './paths.ts';
-import { digestInSteps, STEP_BYTES, startHash } from './piece-hash.ts';
+import { digestOf, STEP_BYTES, startHash } from './piece-hash.ts';
 import { syncDirectories } from './sync-directories.ts';
 import { removeStaleCopies, replaceByCopy } from './temporary-copies.ts';
 
@@ -64,6 +65,7 @@ export class NodeContent implements Content {
   #unsynced = new Set<LayoutFile>();
   #pending = new Set<Promise<unknown>>();
   #closed = false;
+  readonly #direct = new DirectWrites();
   readonly #checkedFolders: CheckedFolders = new Map();
 
   /** Throws `unsafe-path` for duplicate paths and paths that could escape the root. */
@@ -124,6 +126,7 @@ export class NodeContent implements Content {
     offset: number,
     algorithm: PieceAlgorithm,
     digest: Uint8Array,
+    isUnwanted = false,
   ): Promise<'stored' | 'corrupt'> {
     return this.#run(async () => {
       this.#checkWritable();
@@ -135,7 +138,7 @@ export class NodeContent implements Content {
       const spans = spansOf(this.#files, offset, piece.length);
       piece.pin();
       try {
-        return await this.#store(piece.bytes, spans, algorithm, digest);
+        return await this.#store(piece.bytes, spans, algorithm, digest, isUnwanted);
       } catch (error) {
         throw hostErrorFrom(error, this.#action('writing', spans));
       } finally {
@@ -380,8 +383,10 @@ export class NodeContent implements Content {
     spans: readonly Span[],
     algorithm: PieceAlgorithm,
     digest: Uint8Array,
+    isUnwanted: boolean,
   ): Promise<'stored' | 'corrupt'> {
-    if (Buffer.compare(await digestInSteps(algorithm, bytes), digest) !== 0) return 'corrupt';
+    const found = digestOf(algorithm, bytes);
+    if (Buffer.compare(found instanceof Promise ? await found : found, digest) !== 0) return 'corrupt';
     const parts: { file: LayoutFile; position: number; part: Uint8Array }[] = [];
     let at = 0;
     for (const { file, position, length } of spans) {
@@ -396,9 +401,10 @@ export class NodeContent implements Content {
       if (protection !== undefined)
         await this.#withFile(file, 'write', (open) => checkProtected(open, part, position, protection));
     }
+    const direct = isUnwanted ? this.#direct : undefined;
     await forEachLimit(parts, FILE_TASKS, async ({ file, position, part }) => {
       if (file.protection === 'all') return;
-      await this.#withFile(file, 'write', (open) => writeFully(open, part, position));
+      await this.#withFile(file, 'write', (open) => writeFully(open, part, position, direct));
       this.#unsynced.add(file);
     });
     return 'stored';

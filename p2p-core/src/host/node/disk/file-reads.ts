@@ -2,14 +2,13 @@
 import { close, constants, open, read, readv, readvSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { HostError } from '../../host.ts';
+import { PAGE_BYTES } from '../buffers.ts';
 import { hostErrorFrom } from '../errors.ts';
 import type { OpenFile } from './open-files.ts';
 
 /** Placeholder descriptor for padding, which reads as zeros and has no file. */
 export const PADDING_FD = -1;
 
-/** Alignment of file offsets and buffers that O_DIRECT requires. */
-const PAGE_BYTES = 4_096;
 const ALIGNED_BYTES = 2 ** 20;
 const KEPT_ALIGNED_BUFFERS = 8;
 const alignedBuffers: Uint8Array[] = [];

@@ -2,6 +2,7 @@
 import { fstat, fstatSync, write, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { Protection } from '../../host.ts';
+import type { DirectWrites } from './direct-writes.ts';
 import { readAt } from './file-reads.ts';
 import type { OpenFile } from './open-files.ts';
 
@@ -10,17 +11,23 @@ const WRITE_BYTES = 256 * 2 ** 10;
 
 const writeAt = promisify(write);
 
-/** Rejects with the system's error, or with ENOENT if the file was deleted, which would lose the bytes. */
+/**
+ * Bypasses the page cache if `direct` is given and able to. Rejects with the system's error, or with ENOENT if the
+ * file was deleted, which would lose the bytes.
+ */
 export async function writeFully(
-  { fd, blocking }: OpenFile,
+  file: OpenFile,
   bytes: Uint8Array,
   position: number,
+  direct?: DirectWrites,
 ): Promise<void> {
+  const { fd, blocking } = file;
   const io = blocking?.allows(bytes.length) ? blocking : undefined;
   const links = io
     ? fstatSync(fd).nlink
     : new Promise((resolve) => fstat(fd, (_, stat) => resolve(stat?.nlink)));
-  for (let done = 0; done < bytes.length; ) {
+  const isWritten = direct?.accepts(file, bytes, position) && (await direct.write(file, bytes, position));
+  for (let done = 0; !isWritten && done < bytes.length; ) {
     const length = Math.min(WRITE_BYTES, bytes.length - done);
     const range = [fd, bytes, done, length, position + done] as const;
     done += io ? io.run(length, () => writeSync(...range)) : (await writeAt(...range)).bytesWritten;

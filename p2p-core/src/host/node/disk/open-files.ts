@@ -23,6 +23,8 @@ export interface OpenFile {
   readonly fd: number;
   /** Set if the main thread may read and write this file itself. */
   readonly blocking?: BlockingIo | undefined;
+  /** A second descriptor, which `DirectWrites` opens. It closes with the first. */
+  direct?: { readonly fd?: number; isUsable: boolean };
 }
 
 interface Entry extends OpenFile {
@@ -34,7 +36,8 @@ interface Entry extends OpenFile {
 
 const closeInPool = promisify(close);
 
-export async function closeFile({ fd, blocking }: OpenFile): Promise<void> {
+export async function closeFile({ fd, blocking, direct }: OpenFile): Promise<void> {
+  if (direct?.fd !== undefined) closeSync(direct.fd);
   if (blocking?.allows(0)) blocking.run(0, () => closeSync(fd));
   else await closeInPool(fd);
 }

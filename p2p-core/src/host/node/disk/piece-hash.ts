@@ -23,8 +23,16 @@ export function startHash(algorithm: PieceAlgorithm): {
   };
 }
 
-/** The main thread is cheapest for bytes that have just arrived, because they are in its CPU cache. */
-export async function digestInSteps(algorithm: PieceAlgorithm, bytes: Uint8Array): Promise<Uint8Array> {
+/**
+ * Hashes a small piece before it returns, so that the caller can write it at once. The main thread is cheapest for
+ * bytes that have just arrived, because they are in its CPU cache.
+ */
+export function digestOf(algorithm: PieceAlgorithm, bytes: Uint8Array): Uint8Array | Promise<Uint8Array> {
+  const isOneStep = typeof algorithm === 'string' && bytes.length <= STEP_BYTES;
+  return isOneStep ? hash(algorithm, bytes, 'buffer') : digestInSteps(algorithm, bytes);
+}
+
+async function digestInSteps(algorithm: PieceAlgorithm, bytes: Uint8Array): Promise<Uint8Array> {
   const digest = startHash(algorithm);
   for (let at = 0; at < bytes.length; at += STEP_BYTES) {
     if (bytes.length > STEP_BYTES) await new Promise(setImmediate);

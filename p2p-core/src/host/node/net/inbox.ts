@@ -11,7 +11,8 @@ const MAX_LEFTOVER_BYTES = 2 * 2 ** 20;
 const KEPT_BYTES = 32 * 2 ** 10;
 /** Space for leftovers at the start of the read buffer, so that they form one view with the new bytes. */
 export const HEADROOM = 64 * 2 ** 10;
-export const READ_BYTES = 256 * 2 ** 10;
+/** Smaller on Windows, where each socket needs its own read buffer. */
+export const READ_BYTES = process.platform === 'win32' ? 2 ** 18 : 2 ** 20;
 
 export class Inbox {
   readonly #handler: TcpHandler;

@@ -6,7 +6,7 @@
  * read-ahead keeps fast peers busy and limits the memory that slow peers use.
  */
 import type { OutgoingBlock } from '../../host.ts';
-import type { ReadBuffers } from '../buffers.ts';
+import { HEADER_BYTES, type ReadBuffers } from '../buffers.ts';
 import type { NodeContent } from '../disk/content.ts';
 
 /** See `TcpConnection.highWaterBytes`. */
@@ -26,7 +26,12 @@ const READ_AHEAD_BYTES = 2 ** 20;
 const MIN_BLOCK_COST_BYTES = 16_000;
 /** Approximate memory of a queued block's record and header. */
 const BLOCK_RECORD_BYTES = 256;
-const SEGMENT_BYTES = 256 * 2 ** 10;
+const SEGMENT_BYTES = 256 * 2 ** 10 + HEADER_BYTES;
+/** Larger segments need fewer system calls. A slow peer would seem idle while it reads one. */
+const FAST_SEGMENT_BYTES = 2 ** 20 + HEADER_BYTES;
+/** A connection is fast if the kernel took the last `SAMPLE_BYTES` within `FAST_MS`. */
+const SAMPLE_BYTES = 4 * 2 ** 20;
+const FAST_MS = 2_000;
 /** Maximum buffers per vectored read. The system limit is 1024. */
 const MAX_READ_VIEWS = 256;
 
@@ -77,6 +82,9 @@ export class Outbox {
   #readAheadBytes = 0;
   #windowBytes = 0;
   #writes = 0;
+  #segmentBytes = SEGMENT_BYTES;
+  #sampleBytes = 0;
+  #sampleSinceMs = performance.now();
   #aboveHighWater = false;
   #stopped = false;
   queuedBytes = 0;
@@ -124,7 +132,7 @@ export class Outbox {
     for (const block of blocks) {
       const length = block.header.length + block.length;
       const costBytes = Math.max(length, MIN_BLOCK_COST_BYTES);
-      if (segment === undefined || segment.costBytes + costBytes > SEGMENT_BYTES) {
+      if (segment === undefined || segment.costBytes + costBytes > this.#segmentBytes) {
         segment = {
           kind: 'segment',
           content,
@@ -241,6 +249,15 @@ export class Outbox {
     this.#head = 0;
   }
 
+  #measure(sentBytes: number): void {
+    this.#sampleBytes += sentBytes;
+    const nowMs = performance.now();
+    const isSlow = nowMs - this.#sampleSinceMs > FAST_MS;
+    if (!isSlow && this.#sampleBytes < SAMPLE_BYTES) return;
+    this.#segmentBytes = isSlow ? SEGMENT_BYTES : FAST_SEGMENT_BYTES;
+    [this.#sampleBytes, this.#sampleSinceMs] = [0, nowMs];
+  }
+
   #writeBytes(bytes: Uint8Array, segment: Segment | undefined): void {
     this.#windowBytes += bytes.length;
     this.#writes++;
@@ -250,6 +267,7 @@ export class Outbox {
       if (segment !== undefined) {
         this.#readAheadBytes -= segment.costBytes;
         this.#queuedBlocks -= segment.blocks.length;
+        this.#measure(bytes.length);
         // After a failed write the kernel may still use the buffer, so do not recycle it.
         if (!lost) this.#buffers.recycle(segment.buffer!);
       }
