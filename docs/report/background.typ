@@ -1,4 +1,4 @@
-#import "numbers.typ": *
+#import "figures.typ": *
 
 = The problem
 
@@ -19,6 +19,18 @@ This report asks three questions.
 We built Skep to answer them. It contains a BitTorrent client, a self-healing cluster, a simulator and a tool for
 repeated experiments, all in TypeScript. Its algorithms are known ones. The contribution is their combination in one
 program, in which a reader can break any part and measure the result.
+
+== The original goals <goals>
+
+We set these goals before we built Skep. @outcomes says what became of each.
+
+/ Torrents: Create torrents, seed them and download them, with a DHT instead of a central tracker.
+/ A healing ring: The bootstrap nodes watch each other, elect a leader and replace dead members.
+/ Index and search: Replicated index nodes let users find a torrent by its name, and survive the loss of a replica.
+/ Reputation: Peers that upload get better service, and cheating stays within the limits of @limits.
+/ Tests of dying nodes: Repeatable experiments show what happens when seeders, leeches and bootstrap nodes die.
+/ Deployment: The same cluster runs in Docker and on AWS.
+/ Interfaces: Users control it from Python, and watch it in a graphical interface (GUI).
 
 = Previous work
 

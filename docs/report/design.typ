@@ -4,7 +4,8 @@
 
 A cluster has one _control API_ and many nodes (@parts). Each node fills a _slot_: a role and an address that outlive
 the machine. The slot's _generation_ counts its machines. A _launcher_ starts and stops machines, and is the main part
-that differs between the four runners: the simulator, local processes, Docker and AWS.
+that differs between the five runners: the simulator, local processes, Docker, Kubernetes and AWS. A node can also run
+any other program, which Skep starts, breaks and measures in the same way (@etcd).
 
 #figure(parts, caption: [The parts of a cluster. File data flows between peers, and does not need the control API.]) <parts>
 
@@ -43,6 +44,14 @@ the others in turn for the changes after the last number that it saw. Two versio
 of the last announcement, and the later one wins. The index is therefore a conflict-free replicated data type @crdt,
 and needs no leader.
 
+== The scheduler
+
+A swarm is fastest when the seeder sends each piece once, and every leech passes it on at once. Skep's scheduler aims
+at that with ordinary BitTorrent messages. A seeder suggests each unsent piece to one peer, and holds back second copies
+until it has sent the first. A leech keeps its queue of requests as short as the link's delay allows, because a long
+queue ties it to pieces that others may soon have. Each peer uploads to only a few others at a time, so that a piece
+arrives whole and can travel on.
+
 == Fault tolerance
 
 A machine counts as dead for one of two reasons. _Evidence_ acts at once: the launcher saw the machine exit, or its
@@ -69,46 +78,31 @@ $ p(c) = r(c) + 1/2 sum_(b != c) r(b) dot s_b (c), $
 
 where $r(b)$ counts the verified bytes that the node received from $b$, and $s_b (c)$ is the share that $b$ reports for
 $c$. A witness's shares add up to one, so naming more identities only divides the same credit. A seeder has no
-$r(b)$, and gives each network prefix one small vote instead. We call this policy _shares_.
+$r(b)$, and gives each network prefix one small vote instead.
 
 A second defence needs no reports. Addresses are cheap, but networks are not, so a node treats each network prefix as one
 group. A group gets a second turn to download only when every group has one, unless its peer sends data. When all
 connections are taken, a newcomer displaces a peer of the largest group.
 
-We compare _shares_ with four other policies. _None_ has neither credit nor groups. _Own_ has groups, and counts only the
-node's own experience. The other two are BarterCast's _max-flow_ over two hops, and _EigenTrust_. Our EigenTrust sees all
-reports at once, which is possible only in the simulator.
-
-== Changes to the first plan
-
-- *Warm spares were built and then removed.* Idle machines were to shorten a replacement. They worked only for local
-  processes, which start quickly anyway, and they needed much code.
-- *Bytes sent to a witness give it no weight.* The plan counted them, so that seeders would have witnesses. But
-  colluding peers gained weight with each turn at a seeder, and used it to win the next turn.
-- *A replacement stays in its zone.* The plan let it move when EC2 has no capacity. But a slot keeps its address, and
-  the address belongs to one subnet. Skep tries other instance types instead.
-- *AWS is tested against emulators only*, because we had no account. No time in this report comes from AWS.
-
 = Method
 
 A _scenario_ is a file that describes a cluster, its links, its content and a timeline of faults. A _study_ repeats each
-variant of a scenario with consecutive random seeds. The appendix lists the studies and their commands. A small mark
-such as \[#source("bad-links")\] after a number names its study.
+variant of a scenario with consecutive random seeds. The appendix lists the studies. A small mark
+such as \[#source("fidelity")\] after a number names its study.
 
 *Statistics.* The peers of one swarm affect each other, so each run gives one value per metric. We report the median
 over the runs. Brackets hold its 95~% bootstrap interval, widened for small samples as Hesterberg advises @hesterberg.
 With five runs, this interval is about the range of the runs. Downloads that do not finish count as the slowest.
-Plots show a dot per run, a tick for the median and a band for the interval. Simulated runs are blue, and runs on real
-processes or containers are orange.
 
 *Runners.* The simulator models link rates, latency, loss, TCP's congestion control and disks, but not processor time.
 The process runner starts each node as a process on one computer, and delays and limits its traffic in user space. The
-Docker runner limits traffic in the kernel. Unless we say otherwise, a study is simulated, and one seeder shares
-#given("scenarios/bad-links.yaml", "4 MiB") over links that upload #given("scenarios/bad-links.yaml", "2 Mbit/s").
+Docker runner limits the traffic of other clients in the kernel. Our Kubernetes cluster has two nodes, both on the same
+computer. Unless we say otherwise, a study is simulated, and one seeder shares #given("scenarios/partition.yaml", "4 MiB")
+over links that upload #given("scenarios/partition.yaml", "2 Mbit/s").
 
 *Safety.* Every simulated run also checks invariants, for example that no slot has two machines and no term has two
 leaders. To test the checks, the test suite plants bugs, and requires a search over random faults to find each one.
 
-== Does the simulator agree with real processes? <fidelity>
+== Does the simulator agree with real machines? <fidelity>
 
 #include "fidelity.typ"

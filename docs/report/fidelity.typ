@@ -1,32 +1,31 @@
 #import "figures.typ": *
 
-#let links = (good: [Good links], slow: [Half the rate], lossy: [Packet loss], transatlantic: [Two continents])
-#let gap(variant) = median("bad-links-real", variant, "downloadMedian") / median("bad-links", variant, "downloadMedian") - 1
-We ran one scenario with six leeches on both runners (@agreement).
-#claim(("good", "slow").all(variant => calc.abs(gap(variant)) < 0.1))[On short, clean links, the medians differ by less than a tenth].
-With loss or distance, #claim(("lossy", "transatlantic").all(variant => gap(variant) < 0 and gap(variant) > -1 / 6))[real
-processes were faster, by up to a sixth]. Differences of that
-size between simulated variants should therefore not be trusted. Loss
-#claim(median("bad-links-real", "lossy", "downloadMedian") < 1.03 * median("bad-links-real", "good", "downloadMedian"))[has no
-visible effect on processes], so the simulator's model of loss remains unconfirmed.
+#let runners = ("fidelity", "fidelity-process", "fidelity-kubernetes")
+#let (sim, process, pods) = runners
+#let gap(study, variant, metric) = calc.abs(median(study, variant, metric) / median(sim, variant, metric) - 1)
+#let widest(variant, metric) = calc.max(..(process, pods).map(study => gap(study, variant, metric)))
+We ran one scenario file on three runners (@agreement). Three leeches download #given("scenarios/fidelity.yaml", "2 MiB"),
+while the ring's leader crashes or freezes, or while the links lose packets.
 
-This is a limited check. Both runners run the same protocol code, and both model the links in software. It does not
-show how Skep behaves on the internet.
-
+#let row(label, variant, metric) = (label, ..runners.map(study => cell(study, variant, metric)))
 #figure(
-  dots(..links.pairs().map(((variant, label)) => (
-    ([#label, simulated], "bad-links", variant, "downloadMedian"), ([on processes], "bad-links-real", variant, "downloadMedian"),
-  )).join()),
-  caption: [Median download time in the simulator (#source("bad-links")) and on processes (#source("bad-links-real")).],
+  sheet(
+    4, ([], [Simulator], [Processes], [Kubernetes]),
+    row([Download, no loss], "crash", "downloadMedian"),
+    row([Download, #given("scenarios/fidelity.yaml", "5 %") loss], "loss", "downloadMedian"),
+    row([Detect a freeze], "freeze", "healDetect"), row([Detect a crash], "crash", "healDetect"),
+    row([Replace after a freeze], "freeze", "healReplace"), row([Replace after a crash], "crash", "healReplace"),
+  ),
+  caption: [The same scenario on three runners (#runners.map(source).join(", ")).],
 ) <agreement>
 
-#let both(variant, metric) = (("healing-steps", variant, metric), ("healing-steps-real", variant, metric))
-#let crash = both("leader-crashes", "healDetect")
-#let (detect, replace) = (both("leader-freezes", "healDetect"), both("leader-freezes", "healReplace"))
+#claim(widest("crash", "downloadMedian") < 0.15 and widest("freeze", "healDetect") < 0.15)[The runners agree where a link's rate
+or a timeout sets the time.] The real medians differ from the simulated one by at most
+#percent(widest("crash", "downloadMedian")) for the download without loss, and #percent(widest("loss", "downloadMedian"))
+with loss. For detecting a freeze, they differ by at most #percent(widest("freeze", "healDetect")). Smaller differences
+between simulated variants should not be trusted.
 
-Healing agrees only where the protocol sets the time. A frozen leader is detected after #value(..detect.first()) in the
-simulator and #value(..detect.last()) on processes. Its replacement takes #value(..replace.first()) in the simulator, but
-#claim(median(..replace.last()) < median(..replace.first()) / 2)[only #value(..replace.last()) on processes]. The process
-launcher wakes a frozen process, which then exits on request. The simulated launcher cannot, and waits for its timeout.
-It also learns of a crash later: after #value(..crash.first()) instead of #value(..crash.last()).
-Simulated times for stopping and starting machines are assumptions, not results.
+#claim(widest("freeze", "healReplace") > 0.25 or widest("crash", "healReplace") > 0.25)[They disagree about starting and
+stopping machines.] The simulator's times for those steps are assumptions. For example, its launcher waits for a timeout
+before it kills a frozen machine, while the process launcher wakes it and asks it to exit. This is also a limited check:
+all three runners model the links in software, so it does not show how Skep behaves on the internet.

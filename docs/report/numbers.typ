@@ -2,25 +2,39 @@
 #let data = json(bytes(sys.inputs.data))
 #let studies = data.studies
 
+/// The studies that the report cites, in the order of their numbers.
+#let cited = (
+  "fidelity", "fidelity-process", "fidelity-kubernetes", "swarm-size", "distribution-bound", "large-file", "bound",
+  "clients", "transfer", "swarm", "seeders-and-leeches", "seeder-dies", "leeches-die", "healing-steps", "false-alarms",
+  "partition", "control-api-away", "index-heals", "reputation", "sybil-limits", "sybil-upload", "sybil-policies",
+  "sybil-connections", "dht-eclipse", "etcd",
+)
+
 /// The study's number, linked to its command in the appendix.
-#let source(study) = link(label("study-" + study), "S" + str(studies.keys().position(name => name == study) + 1))
+#let source(study) = link(label("study-" + study), "S" + str(cited.position(name => name == study) + 1))
 
 /// Whether the study ran on real processes or containers.
-#let is-real(study) = studies.at(study).command.contains(regex("--runner|bench"))
+#let is-real(study) = studies.at(study).class != "simulated"
 
 #let summary(study, variant, metric) = studies.at(study).variants.at(variant).at(metric)
 
 /// The median over the runs, for use in a `claim`. An unfinished time is infinite.
 #let median(..key) = { let value = summary(..key).value; if value == none { float.inf } else { value } }
 
+/// The largest value of any run.
+#let most(..key) = calc.max(..summary(..key).values)
+
 /// Whether the 95 % interval of the first result lies below that of the second.
-#let clearly-below(one, other) = summary(..one).interval.at(1) < summary(..other).interval.at(0)
+#let clearly-below(one, other) = {
+  let (low, high) = (one, other).map(key => summary(..key).at("interval", default: none))
+  low != none and high != none and low.at(1) < high.at(0)
+}
 
 /// Prints a median without its source, for a table whose caption names the study. The test checks each record.
 #let cell(study, variant, metric, form: "long") = {
   let text = summary(study, variant, metric).at(form)
   [#metadata((study: study, variant: variant, metric: metric, text: text))<number>]
-  text.replace(regex(" (s|ms|%|[KM]iB)"), found => "\u{a0}" + found.captures.first())
+  text.replace(regex(" (s|ms|%|[KMG]iB)"), found => "\u{a0}" + found.captures.first())
 }
 
 #let marked(study, body) = [#body#text(size: 0.78em, fill: luma(100))[~\[#source(study)\]]]
@@ -38,10 +52,20 @@
   [#metadata((study: study, variant: variant, metric: metric, text: text))<number>#text]
 }
 
-/// Prints `body`. Stops the build if new data contradict it.
-#let claim(holds, body) = {
-  assert(holds, message: "The data contradict this claim. Rewrite it: " + repr(body))
-  body
+/// Prints a share or a ratio that the text has computed from medians.
+#let percent(share) = [#calc.round(100 * share)~%]
+#let factor(ratio) = str(calc.round(ratio, digits: if ratio < 2 { 2 } else if ratio < 10 { 1 } else { 0 }))
+#let seconds(ms) = [#calc.round(ms / 1000, digits: 1)~s]
+
+/// Prints `body`. If new data contradict it, it is red and the build fails.
+#let claim(holds, body) = if holds { body } else [#metadata(repr(body))<contradicted>#text(fill: red, body)]
+
+/// The judgement of the expectation or goal of a study whose description matches `pattern`.
+#let judged(study, pattern) = {
+  let all = studies.at(study).expectations + studies.at(study).at("goals", default: ())
+  let found = all.filter(each => each.expectation.contains(regex(pattern)))
+  assert(found.len() == 1, message: study + " has " + str(found.len()) + " expectations that match " + pattern)
+  found.first()
 }
 
 /// Prints a parameter. Stops the build if `file` no longer contains `found`, which defaults to the parameter.

@@ -3,7 +3,7 @@
 
 #let title = [Skep: BitTorrent swarms that heal themselves, and how to measure them]
 #set document(title: title)
-#set page(paper: "a4", margin: (x: 28mm, y: 26mm), numbering: "1")
+#set page(paper: "a4", margin: (x: 26mm, y: 24mm), numbering: "1")
 #set text(font: "Libertinus Serif", size: 11pt, lang: "en", region: "gb")
 #set par(justify: true, leading: 0.6em, spacing: 0.95em)
 #set heading(numbering: "1.1")
@@ -16,15 +16,27 @@
 #align(center, text(size: 17pt, weight: "bold", block(width: 85%, par(justify: false, title))))
 #align(center)[The Skep authors. Data up to #studies.values().map(study => study.date).sorted().last().]
 
+#let short = cell.with(form: "short")
+#let crowd(source) = short("swarm-size", "source=" + source + ",leeches=64", "leechesDownload")
+#let ratio(study, variant) = factor(median(study, variant, "lastOverBound"))
+#let client(name) = short("clients", name, "downloadMedian")
+#let detect(fault) = short("healing-steps", "leader-" + fault, "healDetect")
+#let riders(variant) = factor(median("reputation", variant, "attackerSlowdown"))
+#let sybils(variant) = short("sybil-limits", variant, "attackerShare")
+#let (long, large) = (ratio("distribution-bound", "link-limit"), ratio("large-file", "1-gib"))
+#let outage = short("etcd", "etcd-leader", "client.outageMs")
+
 #pad(x: 9mm, y: 3mm)[
-  *Abstract.* BitTorrent spreads a file among many computers without a central server. Newcomers still need a few known
-  machines to find the others. When those machines die, something must notice, decide and replace them. Skep is a
-  BitTorrent system that does this itself. The same code runs in a simulator and as real programs, so you can repeat
-  each experiment. You will learn why a machine that crashes is replaced in seconds, while one that hangs takes several
-  times longer. You will learn how machines elect one decision maker, and why voting alone is not enough. You will see
-  that downloads slow only gently as more computers join, but fail if the only complete copy leaves early. You will see
-  how remembering who shared slows down selfish users, yet misses our goal against fake identities. Finally, you will
-  see where the simulator agrees with real programs, and where it does not.
+  *Abstract.* Skep deploys a peer-to-peer system, breaks it and measures it. Its BitTorrent nodes run unchanged in a
+  simulator, as processes, in Docker and on Kubernetes, and they replace their own dead machines. In simulation, one
+  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). The slowest download takes
+  #long times the theoretical minimum on slow links, and #large times with a gibibyte on fast ones. In containers, a
+  Skep swarm needs #client("skep") for a file that takes libtorrent #client("libtorrent") and Transmission
+  #client("transmission"). A crashed leader is detected after #detect("crashes"), but a frozen one only after
+  #detect("freezes"). Reputation makes free riders #riders("free-ride") times slower than honest peers, against
+  #riders("free-ride-none") times without it. It cuts the share of upload that a thousand fake identities get from
+  #sybils("1000-sybils-none") to #sybils("1000-sybils"), but does not meet all our goals. Other programs work too:
+  cutting off etcd's leader stops writes for #outage. All measurements come from one computer.
 ]
 
 #include "background.typ"
@@ -38,23 +50,21 @@
   #bibliography("references.bib", title: [References], style: "ieee")
 ]
 
-#pagebreak(weak: true)
 #heading(numbering: none)[Appendix: the studies]
 
-Run these commands in Skep's repository. Its folder `docs/report/data/` has one table of runs for each study. _Passed_ counts the runs that met their own expectations.
-_Load_ is the load average at the end of a study on real machines, where known. The computer has two cores.
-_Commit_ is the version of the code; for the three long studies, it can be a little later than the runs.
+#let distinct(field) = cited.map(name => studies.at(name).at(field)).dedup()
+`npm run results -- NAME` runs a study again. The folder `docs/results/` has a page for each, with its scenario and its
+table of runs. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
+The data are from commit #distinct("commit").map(raw).join(" and "), on #distinct("machine").join(" and ").
 
-In #source("false-alarms"), runs failed because heavy loss got a living peer replaced or delayed the healing. Others
-were inconclusive.
-*#source("reputation") as a whole failed*, because it misses the limit for Sybils. Its command plans 1,000 runs, and we ran
-only some of them.
-
-#sheet(
-  (auto, 1fr, auto, auto, auto, auto), ([], [Command], [Runs], [Passed], [Commit], [Load]),
-  ..studies.pairs().map(((name, study)) => (
-    [#source(name)#label("study-" + name)], text(size: 7.5pt, raw(study.command)),
-    [#study.runs], [#study.passed], text(size: 7.5pt, raw(study.commit)),
-    if is-real(name) [#study.at("load", default: "–")],
-  )),
-)
+#let entry(name) = {
+  let (runs, command, ..) = studies.at(name)
+  let runner = command.match(regex("--runner (\\w+)"))
+  let place = if runner != none { runner.captures.first() } else if is-real(name) { "benchmark" } else { "sim" }
+  ([#source(name)#label("study-" + name)], raw(name), [#place], if runs > 0 [#runs] else [–])
+}
+#let half = calc.ceil(cited.len() / 2)
+#align(center, sheet(
+  size: 8pt, 8, 2 * ([], [Name], [Runner], [Runs]),
+  ..range(half).map(row => (row, row + half).map(at => if at < cited.len() { entry(cited.at(at)) } else { 4 * ([],) })),
+))

@@ -2,231 +2,294 @@
 
 = Results
 
-== Seeders and leeches
+== A swarm against a single server
+
+#let crowds = (1, 4, 16, 64)
+#let crowd(from, leeches, metric: "leechesDownload") = ("swarm-size", "source=" + from + ",leeches=" + str(leeches), metric)
+#let growth(from) = factor(median(..crowd(from, 64)) / median(..crowd(from, 1)))
+@sizes shows why BitTorrent exists. The baseline is a single server: the same seeder, with leeches that upload nothing.
+All links upload #given("scenarios/swarm-size.yaml", "8 Mbit/s"). From one leech to 64, the server's time grows
+#growth("server")-fold, to #interval(..crowd("server", 64)). The swarm's time grows #growth("swarm")-fold, to
+#interval(..crowd("swarm", 64)), because each new leech brings its own upload. The server sends
+#value(..crowd("server", 64, metric: "seederUpload")), and the swarm's seeder #value(..crowd("swarm", 64, metric: "seederUpload")).
+
+#figure(
+  plot(
+    (("server", orange, [Single server]), ("swarm", blue, [Swarm])).map(((from, colour, label)) => (
+      points: crowds.map(leeches => (leeches, median(..crowd(from, leeches)) / 1000)),
+      stroke: 1.2pt + colour, marks: true, label: [#label, #cell(..crowd(from, 64), form: "short")],
+    )),
+    [Leeches], [Median download (s)], height: 95pt, width: 290pt,
+  ),
+  caption: [Download time from a single server and in a swarm (#source("swarm-size")).],
+) <sizes>
+
+== The scheduler against the bound
+
+#let names = (
+  crowd: [20 leeches, a small file], size-4: [4 leeches], size-32: [32 leeches], size-128: [128 leeches],
+  unequal: [Unequal links], far: [Long round trips], fast-seeder: [One fast seeder], pair: [One leech, a fast link],
+  partition: [A partition], seeder-dies: [A seeder dies],
+)
+#let swarms = studies.bound.rows.filter(row => row.name in names)
+#let slowest = swarms.map(row => row.slowest)
+No schedule can beat the minimum time of Kumar and Ross. @bounds divides Skep's slowest download by it, in ten swarms.
+The factors range from #factor(calc.min(..slowest)) to #factor(calc.max(..slowest)), and
+#swarms.filter(row => row.slowest <= row.goal).len() of the #swarms.len() swarms meet the goal that we set for them. We developed the
+scheduler against these swarms, so they flatter it.
+
+#figure(
+  chart(
+    swarms.map(row => (names.at(row.name), x => {
+      place(horizon, rect(width: x(row.slowest), height: 8pt, fill: blue))
+      place(horizon, rect(width: x(1), height: 8pt, fill: blue.lighten(72%)))
+      place(horizon, dx: x(row.goal), line(angle: 90deg, length: 11pt, stroke: 1pt))
+    }, [#factor(row.slowest)#sym.times])),
+    calc.max(..slowest, ..swarms.map(row => row.goal)), sym.times,
+  ),
+  caption: [
+    The slowest download divided by the bound, as the median of three runs (#source("bound")). The dark part is the time
+    above the bound, and the tick is our goal.
+  ],
+) <bounds>
+
+#let over(study, variant) = (study, variant, "lastOverBound")
+A long download comes closer. With #given("scenarios/distribution-bound.yaml", "500 pieces"), the last of twelve leeches
+takes #interval(..over("distribution-bound", "payload-limit")) the minimum if only payload counts against the rates. It
+takes #value(..over("distribution-bound", "link-limit")) if headers and protocol messages count too.
+#claim(median(..over("large-file", "1-gib")) > 1.15)[Fast links are a weak point.] With
+#given("scenarios/large-file.yaml", "100 Mbit/s") in each direction, four leeches need
+#value("large-file", "1-gib", "downloadLast") for #given("scenarios/large-file.yaml", "1 GiB"), or
+#interval(..over("large-file", "1-gib")) the minimum. That misses the limit of
+#given("scenarios/distribution-bound.yaml", "1.15") which Skep keeps on the slower links. We have not found the cause.
+
+== Other clients <clients>
+
+#let clients = (
+  skep: ([Skep], blue), qbittorrent: ([qBittorrent], green), libtorrent: ([libtorrent], orange), aria2: ([aria2], pink),
+  transmission: ([Transmission], luma(90)),
+)
+#let swarm(client) = ("clients", client, "downloadMedian")
+#let mixed(client, what) = ("clients", "mixed", client + what)
+#let by-speed = clients.keys().sorted(key: client => median(..swarm(client)))
+#let in-mix = clients.keys().sorted(key: client => median(..mixed(client, "Download")))
+#let name(client) = clients.at(client).first()
+One seeder sends #given("scenarios/clients.yaml", "3 MiB") to ten leeches in containers, with the same client on all. The other
+clients are the versions in Debian 12. @client-times shows the distribution of all downloads.
+#claim(by-speed.first() == "skep")[Skep has the lowest median], #interval(..swarm("skep")), and #name(by-speed.at(1)) follows with
+#interval(..swarm(by-speed.at(1))). The download is short, which punishes clients that start slowly. In a swarm of all
+five, the medians lie between #value(..mixed(in-mix.first(), "Download")) for #name(in-mix.first()) and
+#value(..mixed(in-mix.last(), "Download")) for #name(in-mix.last()).
+
+#figure(
+  {
+    legend(clients.values())
+    v(-14pt)
+    plot(
+      clients.pairs().map(((client, (_, colour))) => {
+        let times = studies.clients.downloadsMs.at(client).sorted()
+        let corners(index, ms) = (index, index + 1).map(count => (ms / 1000, 100 * count / times.len()))
+        (points: times.enumerate().map(each => corners(..each)).join(), stroke: 1.2pt + colour)
+      }),
+      [Download time (s)], [Downloads finished (%)], height: 95pt,
+    )
+  },
+  caption: [The distribution of download times over all runs, when all peers run the same client (#source("clients")).],
+) <client-times>
+
+#let racers = ("skep", "libtorrent", "qbittorrent", "aria2")
+#let race(study, client) = (study, client, "downloadLast")
+#let winner(study) = name(racers.sorted(key: client => median(..race(study, client))).first())
+Without limits on the links, the processor and the disk decide (@races). The lowest median belongs to
+#winner("transfer") for one large copy, and to #winner("swarm") for a swarm on one computer. Where the intervals overlap,
+the order may be chance. Only Skep flushes its file to the disk before it stops the clock.
+
+#figure(
+  sheet(
+    3, (
+      [Client], [#given("tools/bench/transfer.ts", "1 GiB", found: "}, 1024)") to one leech],
+      [#given("tools/bench/swarm.ts", "256 MiB", found: "}, 256)") to eight leeches],
+    ),
+    ..racers.map(client => (name(client), cell(..race("transfer", client)), cell(..race("swarm", client)))),
+  ),
+  caption: [The time until all copies are complete, over loopback (#source("transfer"), #source("swarm")).],
+) <races>
+
+== Seeders and leeches that die
 
 #let ratio(seeders, leeches, seeder: "lives") = (
   "seeders-and-leeches", "seeders=" + str(seeders) + ",leeches=" + str(leeches) + ",seeder=" + seeder, "downloadMedian",
 )
-More seeders help, but far less than in proportion (@ratios). Eight leeches need #interval(..ratio(1, 8)) with one
-seeder and #interval(..ratio(4, 8)) with four.
-#claim(median(..ratio(4, 8)) > median(..ratio(1, 8)) / 2)[Four times the seeders do not even halve the time]. One seeder
-is a bottleneck, because it must send every piece once. With several, the swarm's total upload is the limit.
-#claim(median(..ratio(1, 16)) < 1.2 * median(..ratio(1, 8)))[Twice the leeches add little with one seeder], since each
-new leech brings its own upload. So the ratio alone does not decide the time: two seeders with sixteen leeches have the
-same ratio as one with eight, and #claim(clearly-below(ratio(2, 16), ratio(1, 8)))[are clearly faster].
-
-#figure(
-  dots(..(8, 16).map(leeches => (1, 2, 4).map(seeders => (
-    [#seeders seeder#if seeders > 1 [s], #leeches leeches], ..ratio(seeders, leeches),
-  ))).join()),
-  caption: [Median download time by the numbers of seeders and leeches (#source("seeders-and-leeches")).],
-) <ratios>
-
-How close is this to the best possible? With a file of #given("scenarios/distribution-bound.yaml", "500 pieces"), the
-last of twelve leeches takes #interval("distribution-bound", "payload-limit", "lastOverBound") the minimum of Kumar and
-Ross. It takes #value("distribution-bound", "link-limit", "lastOverBound") if headers and protocol messages count
-against the links too. Our usual small file takes #value("bad-links", "good", "lastOverBound") the minimum, so short
-downloads are a weak point.
-
-== Peers that die
+*More seeders help, but less than in proportion* (@ratios). Eight leeches need #value(..ratio(1, 8)) with one seeder and
+#value(..ratio(4, 8)) with four, so four times the seeders are #factor(median(..ratio(1, 8)) / median(..ratio(4, 8))) times as fast.
+One seeder is a bottleneck, because it must send every piece once. With several, the swarm's total upload is the limit.
 
 *A seeder that returns.* We restart one seeder when the leeches have
 #given("scenarios/seeders-and-leeches.yaml", "30 %", found: "atLeast: 30%") of the file. It keeps its disk, and needs
-#given("scenarios/seeders-and-leeches.yaml", "15 s", found: "min: 15s") to boot. If it was the only seeder, eight leeches
-need #value(..ratio(1, 8, seeder: "dies")) instead of #value(..ratio(1, 8)). With four seeders, they
-#claim(median(..ratio(4, 8, seeder: "dies")) < 1.1 * median(..ratio(4, 8)))[hardly notice]:
-#value(..ratio(4, 8, seeder: "dies")) instead of #value(..ratio(4, 8)).
+#given("scenarios/seeders-and-leeches.yaml", "15 s", found: "min: 15s") to boot.
+#let delay(seeders) = seconds(median(..ratio(seeders, 8, seeder: "dies")) - median(..ratio(seeders, 8)))
+That costs #delay(1) if it was the only seeder, and #delay(4) if it was one of four.
 
-*A seeder that stays dead.* Now the only seeder dies and is not replaced.
-#claim(("at-10", "at-50", "at-90").all(at => calc.max(..summary("seeder-dies", at, "shareComplete").values) == 0))[No leech
-finishes in any run], even if the leeches already have #given("scenarios/seeder-dies.yaml", "90 %") on average. They
-exchange pieces until they have #interval("seeder-dies", "at-90", "finalProgress"), and then stop. Pieces spread so quickly that all
-leeches hold nearly the same ones. None of them has the rest.
+#figure(
+  dots(..(1, 2, 4).map(seeders => (
+    ([#seeders seeder#if seeders > 1 [s]], ..ratio(seeders, 8)), ([and one restarts], ..ratio(seeders, 8, seeder: "dies")),
+  )).join()),
+  caption: [
+    Median download time of eight leeches (#source("seeders-and-leeches")). Each dot is a run, the tick is their median, and
+    the band is its interval.
+  ],
+) <ratios>
 
-*Leeches that die.* Four of eight leeches crash halfway through their downloads, and are replaced. The last download
-takes #interval("leeches-die", "none", "downloadLast") without the crash. It takes
-#interval("leeches-die", "keep", "downloadLast") if the replacements keep the disks, and
-#interval("leeches-die", "lose", "downloadLast") if they start empty.
-#claim(median("leeches-die", "lose", "downloadLast") < 1.25 * median("leeches-die", "none", "downloadLast"))[Losing half
-of a download costs little], because the seeder's link is the bottleneck and the other leeches have upload to spare.
+*A seeder that stays dead.* If the only seeder dies when the leeches have half of the file, they exchange pieces until
+they have #interval("seeder-dies", "at-50", "finalProgress").
+#claim(most("seeder-dies", "at-50", "shareComplete") == 0)[No leech finishes], because the other pieces died with the seeder. If
+it dies at #given("scenarios/seeder-dies.yaml", "90 %"), the leeches
+#claim(median("seeder-dies", "at-90", "shareComplete") > 0)[can finish alone], and do so in
+#runs-with("seeder-dies", "at-90", "shareComplete") runs. By then the seeder has usually sent each piece once.
+
+*Leeches that die.* Four of eight leeches crash halfway, and are replaced. The last download takes
+#interval("leeches-die", "none", "downloadLast") without the crash. It takes #interval("leeches-die", "keep", "downloadLast") if
+the replacements keep the disks, and #interval("leeches-die", "lose", "downloadLast") if they start empty.
 
 == Bootstrap nodes and leaders that die
 
 #let step(variant, metric) = ("healing-steps", variant, metric)
 A ring of five loses a random member, its leader or all members. They either crash or freeze, as a hung machine would.
-@healing and @healing-table divide the healing into four steps.
+@sequence follows one healing, and @healing compares the cases.
 
-#let healings = (
-  ([A member crashes], "healing-steps", "member-crashes"), ([The leader crashes], "healing-steps", "leader-crashes"),
-  ([The same, on processes], "healing-steps-real", "leader-crashes"), ([All crash], "healing-steps", "all-crash"),
-  ([A member freezes], "healing-steps", "member-freezes"), ([The leader freezes], "healing-steps", "leader-freezes"),
-  ([The same, on processes], "healing-steps-real", "leader-freezes"), ([All freeze], "healing-steps", "all-freeze"),
-)
 #figure(
-  steps(..healings),
+  sequence("healing-steps"),
   caption: [
-    The median time of each healing step (#source("healing-steps"), #source("healing-steps-real")). _Detect_ ends when
-    the machine is known to be dead, _elect_ when a leader can act, _replace_ when the new machine makes contact, and
-    _join_ when it serves.
+    The healing of a frozen leader, from the events of the first run (#source("healing-steps")). The rows are not to scale.
+  ],
+) <sequence>
+
+#figure(
+  steps(..(
+    member-crashes: [A member crashes], leader-crashes: [The leader crashes], all-crash: [All crash],
+    member-freezes: [A member freezes], leader-freezes: [The leader freezes], all-freeze: [All freeze],
+  ).pairs().map(((variant, label)) => (label, "healing-steps", variant))),
+  caption: [
+    The median time of each healing step, and their sum (#source("healing-steps")). _Detect_ ends when the machine is known to be
+    dead, _elect_ when a leader can act, _replace_ when the new machine makes contact, and _join_ when it serves.
   ],
 ) <healing>
 
-#figure(
-  sheet(
-    size: 7.8pt, 5, ([Fault], [Detect], [Elect], [Replace], [Join]),
-    ..healings.map(((label, ..key)) => (label, ..healing-steps.keys().map(metric => cell(..key, metric)))),
-  ),
-  caption: [The same times, with their intervals (#source("healing-steps"), #source("healing-steps-real")).],
-) <healing-table>
-
-A crash leaves evidence. The leader's crash is detected after #value(..step("leader-crashes", "healDetect")), and a new
+A crash leaves evidence. The leader's crash is detected after #interval(..step("leader-crashes", "healDetect")), and a new
 leader holds the lease #value(..step("leader-crashes", "healElect")) later.
-#claim(median(..step("leader-crashes", "healReplace")) > 2 * median(..step("leader-crashes", "healDetect")))[Most of the
+#claim(median(..step("leader-crashes", "healReplace")) > ("healDetect", "healElect", "healJoin").map(metric => median(..step("leader-crashes", metric))).sum())[Most of the
 time goes into starting the machine.] On a cloud, that step would take far longer.
 
-A freeze leaves only silence, so detection takes the grace period: #value(..step("leader-freezes", "healDetect")).
+A freeze leaves only silence, so detection takes the grace period: #interval(..step("leader-freezes", "healDetect")).
 #claim(median(..step("leader-freezes", "healElect")) == 0)[The election adds nothing], because it finishes while the
 ring still waits for its verdict. Electing a leader by mistake is cheap, and replacing a machine by mistake is not, so
-the two use different timeouts.
-
-If all members crash, the watchdog has evidence and acts at once. If all freeze, it must wait, and detection takes
-#value(..step("all-freeze", "healDetect")). This case needs peers that still report. If the control API hears no node
-at all, it assumes that its own network has failed, and replaces nobody.
-
-== Living nodes that look dead
+the two use different timeouts. If all members freeze, the watchdog must wait too, and detection takes
+#value(..step("all-freeze", "healDetect")).
 
 #let pause(time, loss, metric) = ("false-alarms", "for=" + time + ",lossRate=" + loss, metric)
-#let (pauses, losses) = (("2s", "5s", "10s"), ("0", "0.05", "0.2"))
-#let is-spared(loss) = ("2s", "5s").all(time => calc.max(..summary(..pause(time, loss, "redeployments")).values) == 0)
-#let loss(share, found) = given("docs/report/scenarios/false-alarms.yaml", share, found: found)
-A detector that is quick but often wrong would be useless. We pause the leader of five, and then let it continue
-(@alarms). With up to #loss("5 %", "0.05") packet loss,
-#claim(is-spared("0") and is-spared("0.05"))[no pause below the grace period costs a machine].
-#claim(median(..pause("10s", "0", "redeployments")) == 1)[A longer pause does.] This is the price of not waiting for ever.
-Fencing makes it safe: the old machine learns that it was replaced, and exits.
+#let replaced(time, loss) = most(..pause(time, loss, "redeployments")) > 0
+#let loss(share, found) = given("scenarios/false-alarms.yaml", share, found: found)
+*Living nodes that look dead.* A detector that is quick but often wrong would be useless. We pause the leader, and then let
+it continue. With up to #loss("5 %", "0.05") packet loss,
+#claim(("0", "0.05").all(loss => not replaced("2s", loss) and not replaced("5s", loss)))[no pause of up to #loss("5 s", "5s") costs a machine].
+A pause of #loss("10 s", "10s") does, in #marked("false-alarms", runs-with(..pause("10s", "0", "redeployments"))) runs without loss.
+Fencing makes that safe: the old machine learns that it was replaced, and exits.
 
-#figure(
-  sheet(
-    4, ([Pause], [No loss], [#loss("5 %", "0.05") loss], [#loss("20 %", "0.2]") loss]),
-    ..pauses.map(time => (time.replace("s", " s"), ..losses.map(loss => runs-with(..pause(time, loss, "redeployments"))))),
-  ),
-  caption: [
-    Runs in which a living node was replaced (#source("false-alarms")). Inconclusive runs are left out. The
-    `problem` column of the data shows that some of them also replaced a node.
-  ],
-) <alarms>
+With #loss("20 %", "0.2") loss, the pause of #loss("5 s", "5s") costs a machine in #runs-with(..pause("5s", "0.2", "redeployments")) runs.
+Lease renewals use TCP, which then stalls for seconds, so leaders keep losing their lease. One minute sees
+#value(..pause("5s", "0.2", "elections")) new leases, and *Skep misses its goal to be healthy again within a minute* in some runs. It
+needs a reasonably good path to its control API.
 
-#claim(not is-spared("0.2"))[Heavy loss breaks this.] The ring's own messages use UDP and are retried quickly, but reports
-and lease renewals use TCP, which then stalls for seconds. Leaders lose their lease, and living peers count as silent.
-Replacing them violates one of our invariants, which says that a node is not replaced for being slow.
-A pause of #given("docs/report/scenarios/false-alarms.yaml", "2 s", found: "2s") leads to
-#value(..pause("2s", "0", "elections")) new leases without loss, and to #value(..pause("2s", "0.2", "elections")) with heavy
-loss. Skep therefore needs a reasonably good path to its control API.
+*Index nodes.* The only seeder announces three torrents and dies. All three index nodes are then replaced with empty disks,
+one after the other. #claim(studies.index-heals.passed)[No run lost a torrent], and the last replacement knew all of them after
+#interval("index-heals", "index-heals", "indexHealingTime"). Three torrents say nothing about copying a large index, however.
 
 == Partitions
 
 #let cut(time, metric) = ("partition", "for=" + time, metric)
-We cut one bootstrap node and four leeches off from the other five nodes, which include the seeder. Both sides still
+We cut one bootstrap node and four leeches off from the other five nodes, which include the seeder (@outage). Both sides still
 reach the control API, whose lease keeps them from acting at the same time. After a cut of
 #given("scenarios/partition.yaml", "3 s"), the last download ends at #interval(..cut("3s", "downloadLast")), and
-#claim(calc.max(..summary(..cut("3s", "redeployments")).values) == 0)[no machine is replaced]. A cut of
-#given("scenarios/partition.yaml", "30 s") outlasts the grace period, and the majority
-#claim(median(..cut("30s", "redeployments")) == 1)[replaces the isolated bootstrap node], although it is alive.
-#claim(studies.partition.passed == studies.partition.runs)[No run had two leaders.] The last download ends at
-#interval(..cut("30s", "downloadLast")).
-#claim(median(..cut("30s", "downloadLast")) - median(..cut("3s", "downloadLast")) > 33000)[That is a longer delay than
-the cut itself.] A likely cause is that peers double their wait after each failed connection, so they do not notice at
-once when the network returns.
+#claim(most(..cut("3s", "redeployments")) == 0)[no machine is replaced]. A cut of #given("scenarios/partition.yaml", "30 s") outlasts the grace
+period, and the majority #claim(median(..cut("30s", "redeployments")) == 1)[replaces the isolated bootstrap node], although it is
+alive. The last download then ends at #interval(..cut("30s", "downloadLast")).
+#claim(judged("partition", "^Leaders").outcome == "passed")[No run had two leaders.]
+
+#figure(
+  {
+    legend((([Leeches on the seeder's side], blue), ([Leeches that are cut off], orange)))
+    v(-8pt)
+    let series = studies.partition.example.series
+    plot(
+      range(2, 8).map(peer => (
+        points: series.at("peer-" + str(peer) + " haveBytes").map(((ms, bytes)) => (ms / 1000, bytes / calc.pow(2, 20))),
+        stroke: 1pt + if peer < 4 { blue } else { orange },
+      )),
+      [Time (s)], [Downloaded (MiB)], span: fault-span("partition", [partition]), height: 85pt,
+    )
+  },
+  caption: [The progress of each leech during the first run with a long partition (#source("partition")).],
+) <outage>
 
 Downloads do not need the control API. They take #value("control-api-away", "away", "downloadMedian") while it is cut
 off, and #value("control-api-away", "no-fault", "downloadMedian") otherwise.
-#claim(calc.max(..summary("control-api-away", "away", "redeployments").values) == 0)[When it returns, it does not take the nodes' silence for death.]
-
-== Convergence of the index
-
-#let index(count, metric) = ("index-convergence", "index=" + str(count), metric)
-The only seeder announces three torrents and dies. An index node is then replaced with an empty disk, so it can learn
-the torrents only from the other index nodes.
-#claim(studies.index-convergence.passed == studies.index-convergence.runs)[No run lost a torrent.] With three index
-nodes, the replacement serves after #value(..index(3, "healingTime")) and knows all torrents after
-#interval(..index(3, "indexHealingTime")). With two it takes #value(..index(2, "indexHealingTime")), and with five
-#value(..index(5, "indexHealingTime")).
-#claim((2, 3, 5).all(count => median(..index(count, "indexHealingTime")) - median(..index(count, "healingTime")) <= 200))[
-The copy adds almost nothing to the machine's boot time], which varies at random. This shows that the protocol
-converges, but three torrents say nothing about copying a large index.
+#claim(most("control-api-away", "away", "redeployments") == 0)[When it returns, it does not take the nodes' silence for death.]
 
 == Free riders and Sybils
 
-#let policies = ("none", "own", "max-flow-2", "eigentrust", "shares")
-#let attack(name, policy, metric) = ("reputation", "attack=" + name + ",reputation=" + policy, metric)
-#let riders(policy) = ("reputation-real", "reputation=" + policy, "attackerSlowdown")
+#let study-of(variant) = if variant.contains("sybils") { "sybil-limits" } else { "reputation" }
+#let attack(variant, metric) = (study-of(variant), variant, metric)
 Three seeders serve forty leeches, which leave when they are done. Each peer uploads
-#given("docs/report/scenarios/reputation.yaml", "32 KiB/s"), or #given("docs/report/scenarios/reputation.yaml", "16 KiB/s") in the Sybil cases. Some leeches attack (@attacks). _Free riders_ never
-upload, and _colluding_ ones also praise each other. A _whitewasher_ keeps changing its address. The Sybil attacker
-uploads as much as one honest peer. Its identities, in ten networks, praise each other and download without end.
+#given("scenarios/reputation.yaml", "32 KiB/s"), or #given("scenarios/sybil-limits.yaml", "16 KiB/s") in the Sybil cases. Some leeches attack.
+_Free riders_ never upload, and _colluding_ ones also praise each other. A _whitewasher_ keeps changing its address. The Sybil
+attacker uploads as much as one honest peer. Its identities, in ten networks, praise each other and download without end.
+@limits compares our policy with the limits that we set as goals.
 
-#let row(label, name, metric) = (label, ..policies.map(policy => cell(..attack(name, policy, metric), form: "short")))
+#let outcomes = (passed: [met], failed: [*missed*], not-judged: [*not shown*])
+#let goal(label, pattern) = {
+  let (expectation, outcome, detail) = judged(study-of(pattern), pattern)
+  let (side, limit, times) = expectation.match(regex("is at (most|least) (\S+)( times)?")).captures
+  let limit = if limit.ends-with("%") { limit.replace("%", "\u{a0}%") } else [#limit#sym.times]
+  (label, [#if side == "most" { sym.lt.eq } else { sym.gt.eq } #limit], detail.match(regex("measured ([^;]*)")).captures.first(), outcomes.at(outcome))
+}
 #figure(
   sheet(
-    6, ([Attack and metric], [none], [own], [max-flow], [EigenTrust], [shares]),
-    row([No attack: honest download time], "none", "honestDownload"),
-    row([Free riders: their time #sym.div honest time], "free-ride", "attackerSlowdown"),
-    row([Colluding free riders: the same], "collude", "attackerSlowdown"),
-    row([Free riders: rate of each], "free-ride", "attackerRate"),
-    row([Whitewashers: rate of each], "whitewash", "attackerRate"),
-    row([10 Sybils: share of all honest upload], "10-sybils", "attackerShare"),
-    row([#h(1em) while the swarm is busy], "10-sybils", "attackerBusyShare"),
-    row([1,000 Sybils: share of all honest upload], "1000-sybils", "attackerShare"),
-    row([#h(1em) while the swarm is busy], "1000-sybils", "attackerBusyShare"),
+    4, ([Case and metric], [Goal], [Measured], [Outcome]),
+    goal([No attack: honest time #sym.div that without reputation], "^Honest.*“calm” is"),
+    goal([Late joiners: the same], "^Late"),
+    goal([Free riders: honest time #sym.div that without reputation], "^Honest.*“free-ride” is"),
+    goal([Free riders: their time #sym.div honest time], "slowdown of “free-ride”"),
+    goal([Colluders: that slowdown #sym.div the one without reputation], "“collude” is"),
+    goal([Whitewashers: their rate #sym.div that of free riders], "“whitewash” is"),
+    goal([10 Sybils: share of the honest upload], "share of “10-sybils” is at most 10%"),
+    goal([1,000 Sybils: share of the honest upload], "share of “1000-sybils” is at most 10%"),
+    goal([1,000 Sybils: that share #sym.div the share of 10], "“1000-sybils” is.*times"),
+    goal([Corrupt pieces: share of the download], "“corrupt” is"),
+    goal([Flood of reports: honest time #sym.div that without it], "“flood” is"),
   ),
-  caption: {
-    let counts = studies.reputation.variants.values().map(variant => variant.redeployments.values.len())
-    [
-      Medians by policy (#source("reputation")). The cells have #calc.min(..counts) to #calc.max(..counts) runs, so
-      small differences may be chance. _Busy_ means the middle third of the honest downloads.
-    ]
-  },
-) <attacks>
+  caption: [The goals for reputation (#source("reputation"), #source("sybil-limits")). _Not shown_ means that the interval includes the limit.],
+) <limits>
 
-Choking alone already slows free riders by #interval(..attack("free-ride", "none", "attackerSlowdown")). Our policy
-#claim(clearly-below(attack("free-ride", "none", "attackerSlowdown"), attack("free-ride", "shares", "attackerSlowdown")))[
-raises this] to #interval(..attack("free-ride", "shares", "attackerSlowdown")), and
-#claim(median(..attack("none", "shares", "honestDownload")) < 1.03 * median(..attack("none", "none", "honestDownload")))[costs
-an honest swarm almost nothing]. Forty real processes show
-#claim(clearly-below(riders("none"), riders("shares")) and clearly-below(riders("own"), riders("shares")))[the same order],
-with lower factors (@riders). That study has faster links without latency, so the factors are not comparable. Collusion
-#claim(median(..attack("collude", "shares", "attackerSlowdown")) < (median(..attack("free-ride", "shares", "attackerSlowdown")) +
-  median(..attack("free-ride", "none", "attackerSlowdown"))) / 2)[removes most of the benefit]: our policy is then
-#claim(not clearly-below(attack("collude", "own", "attackerSlowdown"), attack("collude", "shares", "attackerSlowdown")))[no
-better than own experience].
+Choking alone already slows free riders by #interval(..attack("free-ride-none", "attackerSlowdown")). Our policy
+#claim(clearly-below(attack("free-ride-none", "attackerSlowdown"), attack("free-ride", "attackerSlowdown")))[raises this] to
+#interval(..attack("free-ride", "attackerSlowdown")). Colluders are slowed by #value(..attack("collude", "attackerSlowdown")), so
+#claim(not clearly-below(attack("free-ride-none", "attackerSlowdown"), attack("collude", "attackerSlowdown")))[collusion removes the benefit].
+#claim(judged("reputation", "“whitewash” is").outcome != "passed")[Changing addresses pays too, probably by more than we wanted to allow.]
 
-#figure(
-  dots(..("none", "own", "shares").map(policy => (policy, ..riders(policy))), unit: sym.times, per: 1),
-  caption: [Free riders' time divided by honest leeches' time, on real processes (#source("reputation-real")).],
-) <riders>
+Without a policy, a thousand Sybils take #value(..attack("1000-sybils-none", "attackerShare")) of the honest upload. With ours
+they take #value(..attack("1000-sybils", "attackerShare")).
+#claim(median(..attack("1000-sybils", "attackerBusyShare")) < median(..attack("1000-sybils", "attackerShare")))[They gain most in a new
+swarm], where no peer has earned credit yet: in the middle third of the downloads, they get
+#value(..attack("1000-sybils", "attackerBusyShare")). The limit for corrupt data
+holds only for small pieces, here #given("scenarios/reputation.yaml", "16 KiB", found: "pieceSize: 16 KiB"), because each victim loses
+a piece before it bans the sender.
 
-Without a policy, a thousand Sybils take #value(..attack("1000-sybils", "none", "attackerShare")) of the honest upload.
-With ours they take #interval(..attack("1000-sybils", "shares", "attackerShare")), and
-#claim(median(..attack("1000-sybils", "shares", "attackerShare")) <= median(..attack("10-sybils", "shares", "attackerShare")))[do
-no better than ten]. But
-#claim(median(..attack("1000-sybils", "own", "attackerShare")) < median(..attack("1000-sybils", "none", "attackerShare")) / 2)[most
-of this defence needs no reports]. The policy _own_ achieves it with groups and its own experience.
-
-*Our design promised at most #given("docs/report/scenarios/reputation.yaml", "10 %", found: "atMost: 10%"), and
-#claim(policies.all(policy => median(..attack("10-sybils", policy, "attackerShare")) > 0.1))[every policy misses that].*
-Ten Sybils get #interval(..attack("10-sybils", "shares", "attackerShare")) under ours. In a new swarm, no peer has earned
-credit yet, and the Sybils are the first to connect. Once the swarm is busy, their share falls to
-#interval(..attack("10-sybils", "shares", "attackerBusyShare")). That holds only on slow links, where downloads last
-long enough for credit to build up. A small swarm fares worse. Among nine honest leeches, two Sybils get
-#interval("sybil-upload", "shares-2", "attackerShare") despite our policy, and thirty get
-#interval("sybil-upload", "shares-30", "attackerShare").
-
-Peers can also send corrupt pieces. Each victim loses a piece before it bans the sender. With pieces of
-#given("docs/report/scenarios/reputation.yaml", "16 KiB", found: "pieceSize: 16 KiB"), #value(..attack("corrupt", "shares", "corruptShare"))
-of the download is corrupt and fetched again. That
-#claim(median(..attack("corrupt", "shares", "corruptShare")) < 0.02)[meets our limit] of
-#given("docs/report/scenarios/reputation.yaml", "2 %", found: "atMost: 2%"), but we chose small pieces for this case. With the study's
-usual pieces, which are four times as large, trial runs missed the limit.
+#let share(policy) = ("sybil-policies", "reputation=" + policy, "attackerShare")
+We compared the policies in a small swarm, with nine honest leeches and thirty Sybils. Without a policy, the Sybils get
+#value("sybil-upload", "none-30", "attackerShare") of the upload. They get #value(..share("max-flow-2")) under BarterCast's max-flow,
+#value(..share("eigentrust")) under EigenTrust, and #value(..share("shares")) under our policy. With only the groups and a node's
+own experience, they get #value(..share("own")), so
+#claim(median(..share("own")) < median("sybil-upload", "none-30", "attackerShare") / 2)[most of the defence needs no reports].
 
 Two other Sybil attacks succeed. An attacker can occupy all connections of a seeder. Displacing the largest group
 #claim(median("sybil-connections", "defended", "finalProgress") == 1)[stops an attacker with four networks]. Against
@@ -236,71 +299,23 @@ in the DHT, and hide its seeder from the only leech. With a head start, eight id
 #marked("dht-eclipse", runs-with("dht-eclipse", "8-identities", "shareCutOff")) runs, and four in
 #runs-with("dht-eclipse", "4-identities", "shareCutOff"). If the eight arrive after the leech's lookup, they succeed in
 #runs-with("dht-eclipse", "8-too-late", "shareCutOff"). This DHT is too small for Skep's checks against such attacks.
-`npm run bench -- sybil` measures those checks in a large DHT.
 
-== Other clients <clients>
+== A program that is not ours <etcd>
 
-#let clients = (qbittorrent: [qBittorrent], libtorrent: [libtorrent], aria2: [aria2], skep: [Skep], transmission: [Transmission])
-#let swarm(client) = ("clients", client, "downloadMedian")
-#let mixed(client) = median("clients", "mixed", client + "Download")
-#let copy(client) = ("transfer", client, "downloadLast")
-One seeder sends #given("scenarios/clients.yaml", "3 MiB") to twenty leeches in containers, with the same client on all
-(@client-swarms). The other clients are the versions in Debian 12.
-#claim(clients.keys().filter(client => median(..swarm(client)) < median(..swarm("skep"))).len() == 3)[Skep is fourth of five.]
-Its seeder uploads #value("clients", "skep", "seederUpload"), and qBittorrent's only
-#value("clients", "qbittorrent", "seederUpload"), so Skep spends more of the scarcest link on repeated pieces. Each
-client counts its own upload, however. The
-download is short, which punishes clients that start slowly.
+#let series = studies.etcd.example.series
+#let writes = series.at(series.keys().find(key => key.ends-with(" writes")))
+The same tools work without BitTorrent. One scenario starts three unchanged members of etcd, a store that uses Raft, as
+processes in their own network namespaces. A client writes to each member ten times per second. Skep finds the leader in
+etcd's own metrics, and cuts it off from the other members for #given("examples/etcd/scenario.yaml", "8 s", found: "for: 8s") (@writes).
+All writes stop for #interval("etcd", "etcd-leader", "client.outageMs").
+#claim(median("etcd", "etcd-leader", "client.outageMs") > 900 and median("etcd", "etcd-leader", "client.outageMs") < 2500)[That fits etcd's
+election timeout of one to two seconds.] The two connected members then accept writes again, and the third follows when the
+cut ends.
 
 #figure(
-  dots(..clients.pairs().map(((client, label)) => (label, ..swarm(client)))),
-  caption: [Median download time when all peers run the same client (#source("clients")).],
-) <client-swarms>
-
-In a swarm of all five, the medians
-#claim(clients.keys().all(client => mixed(client) >= mixed("libtorrent") and mixed(client) <= mixed("transmission")))[lie between]
-#value("clients", "mixed", "libtorrentDownload") for libtorrent and
-#value("clients", "mixed", "transmissionDownload") for Transmission. A Skep leech uploads
-#value("clients", "mixed", "skepUpload") there, and a Transmission leech #value("clients", "mixed", "transmissionUpload").
-So choking hardly rewards uploading in such a short download.
-
-Without limits on the links, the processor decides. Copying #given("tools/bench/transfer.ts", "1 GiB", found: "}, 1024)")
-between two processes takes Skep #interval(..copy("skep")), libtorrent #interval(..copy("libtorrent")) and aria2
-#interval(..copy("aria2")).
-This benchmark is sensitive to other work on the computer. Earlier runs, in `tools/bench/RESULTS.md`, range from a tie to a
-clear lead for libtorrent.
-
-== Scale
-
-#let size(peers, metric) = ("swarm-size", "peers=" + str(peers), metric)
-#let ring(members) = ("ring-size", "bootstrap=" + str(members), "healDetect")
-@sizes shows why BitTorrent exists. From 4 to 256 peers, a plain server's time would grow 85-fold. The swarm's time
-#claim(median(..size(256, "downloadMedian")) < 3 * median(..size(4, "downloadMedian")))[grows less than threefold]. In
-theory it need not grow at all, because every leech uploads as fast as the seeder. But the seeder uploads
-#value(..size(4, "seederUpload")) in the smallest swarm and #value(..size(256, "seederUpload")) in the largest. This suggests
-that it repeats pieces before it has sent each one once, while the swarm waits for the last.
-
-#figure(
-  dots(..(4, 16, 64, 256).map(peers => ([#peers peers], ..size(peers, "downloadMedian")))),
-  caption: [Median download time by the number of peers, of which one is the seeder (#source("swarm-size")).],
-) <sizes>
-
-A larger ring #claim(median(..ring(27)) < 1.1 * median(..ring(3)))[does not detect more slowly]. A frozen leader is found
-dead after #value(..ring(3)) in a ring of 3, #value(..ring(9)) in a ring of 9, and #value(..ring(27)) in a ring of 27.
-
-== Cost on AWS
-
-@costs comes from `skep aws cost` and its price table of #data.costs.first().prices.compiled. It is an estimate, not a bill.
-Each node is one small instance with a disk and a public address. The table leaves out taxes and traffic
-between zones. These instances cost extra if their processors stay busy; the last column shows the worst case.
-
-#figure(
-  sheet(
-    4, ([Peers], [Per hour], [Per day], [Extra per hour, at most]),
-    ..data.costs.map(cost => ([#cost.peers], dollars(cost.perHour), dollars(cost.perDay), dollars(cost.creditsPerHour))),
+  plot(
+    ((points: writes.map(((ms, count)) => (ms / 1000, count)), stroke: 1.2pt + blue),),
+    [Time (s)], [Successful writes], span: fault-span("etcd", [leader cut off]), height: 75pt,
   ),
-  caption: [
-    Estimated cost with three bootstrap nodes and a control API. The command is
-    `npx skep aws cost spec.yaml --region us-east-1`, where the file sets `peers`.
-  ],
-) <costs>
+  caption: [The client's total of successful writes to etcd, during the first run (#source("etcd")).],
+) <writes>

@@ -1,19 +1,18 @@
-/** Checks that the report's numbers agree with its tables of runs, and the tables with their commands. */
-import { readdirSync, readFileSync } from 'node:fs';
+/** Checks that the report's numbers agree with the saved results, and the results with their commands. */
+import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { planStudy } from '@skep/experiments';
 import { beforeAll, expect, it, vi } from 'vitest';
-import { buildReport, type Report } from '../../tools/report/build.ts';
-import { readOrigins, readTable, reportFolder, root } from '../../tools/report/data.ts';
-import { commandOf, studies } from '../../tools/report/studies.ts';
+import { buildReport, type Report, reportFolder } from '../../tools/report/build.ts';
+import { readRecord, readTable, root } from '../../tools/results/data.ts';
+import { commandOf, studies } from '../../tools/results/studies.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 /** The size of each printed unit in the tables. */
 const units: Record<string, number> = {
   ...{ '': 1, ms: 1, s: 1_000, '%': 0.01, '×': 1 },
-  ...{ KiB: 2 ** 10, 'KiB/s': 2 ** 10, MiB: 2 ** 20 },
+  ...{ KiB: 2 ** 10, 'KiB/s': 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
 };
 const read = (file: string) => readFileSync(join(reportFolder, file), 'utf8');
 let report: Report;
@@ -29,7 +28,7 @@ it('has 10 to 15 pages, and an abstract of about 150 words', () => {
 });
 
 it('prints the medians of the saved runs', () => {
-  expect(new Set(report.numbers.map(({ study }) => study))).toEqual(new Set(Object.keys(studies)));
+  expect(report.numbers.length).toBeGreaterThan(50);
   for (const { study, variant, metric, text } of report.numbers) {
     const runs = readTable(study).filter((run) => run.variant === variant && run[metric] !== '');
     const values = runs.map((run) => Number(run[metric])).sort((a, b) => a - b);
@@ -45,30 +44,22 @@ it('prints the medians of the saved runs', () => {
   }
 });
 
-it.each(Object.entries(studies))('has the runs that the command of %s plans', (name, study) => {
-  expect(readOrigins()[name]?.command).toBe(commandOf(study));
-  if (study.isBenchmark) return;
-  const { values, positionals } = parseArgs({
-    args: [...study.args],
-    allowPositionals: true,
-    options: {
-      ...{
-        repeats: { type: 'string' },
-        image: { type: 'string' },
-        variant: { type: 'string', multiple: true },
-      },
-      runner: { type: 'string', default: 'sim' },
-    } as const,
-  });
-  const { runner, repeats, variant: only } = values;
-  const scenario = readFileSync(join(root, positionals[0]!), 'utf8');
-  const planned = planStudy(scenario, { seed: '1', runner, repeats: Number(repeats), version: '' })
-    .runs.filter(({ variant }) => only?.includes(variant.name) ?? true)
-    .map(({ variant, seed }) => `${variant.name} ${seed} ${runner}`);
-  const saved = readTable(name).map((run) => `${run.variant} ${run.seed} ${run.runner}`);
-  // The report says that this study is incomplete.
-  if (name === 'reputation') expect(planned).toEqual(expect.arrayContaining(saved));
-  else expect(saved).toEqual(planned);
+it('every shipped scenario is a study', () => {
+  const listed = Object.values(studies).flatMap((study) => ('scenario' in study ? study.scenario : []));
+  expect(listed).toEqual(expect.arrayContaining(globSync('scenarios/*.yaml', { cwd: root })));
+});
+
+it.each(Object.entries(studies))('%s has passed, with all the runs that its command plans', (name, study) => {
+  const commit = expect.stringMatching(/^[0-9a-f]+$/);
+  expect(readRecord(name)).toMatchObject({ command: commandOf(name), passed: true, commit });
+  if ('args' in study) return;
+  const { runner, repeats } = study;
+  const options = { seed: '1', runner, version: '', ...(repeats && { repeats }) };
+  const { runs } = planStudy(readFileSync(join(root, study.scenario), 'utf8'), options);
+  // A single run has no table.
+  expect(readTable(name).map((run) => `${run.variant} ${run.seed} ${run.runner}`)).toEqual(
+    runs.length > 1 ? runs.map(({ variant, seed }) => `${variant.name} ${seed} ${runner}`) : [],
+  );
 });
 
 it('has no measurement that was typed by hand', () => {
@@ -78,10 +69,11 @@ it('has no measurement that was typed by hand', () => {
   }
 });
 
-it('refuses to build if the data contradict a claim', () => {
-  const withFasterSkep = (name: string) =>
+it('makes no claim that the data contradict, and would notice one', () => {
+  expect(report.contradicted).toEqual([]);
+  const withSlowerSkep = (name: string) =>
     readTable(name).map((run) =>
-      name === 'clients' && run.variant === 'skep' ? { ...run, downloadMedian: '1000' } : run,
+      name === 'clients' && run.variant === 'skep' ? { ...run, downloadMedian: '900000' } : run,
     );
-  expect(() => buildReport(withFasterSkep)).toThrow('Skep is fourth of five');
+  expect(buildReport(withSlowerSkep).contradicted.join()).toContain('Skep has the lowest median');
 });

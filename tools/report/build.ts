@@ -1,12 +1,15 @@
-/** Computes the report's numbers from its data, and gives them to Typst, which lays out docs/report/report.typ. */
+/** Computes the report's numbers from the saved results, and gives them to Typst, which lays out report.typ. */
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NodeCompiler } from '@myriaddreamin/typst-ts-node-compiler';
 import { ClusterSpec, isRunMetric, metricNamed } from '@skep/contract';
 import { estimate, formatEstimate, formatValue } from '@skep/experiments';
-import { readOrigins, readTable, reportFolder, resultOf, root } from './data.ts';
-import { studies } from './studies.ts';
+import { readRecord, readTable, root } from '../results/data.ts';
+import { studies } from '../results/studies.ts';
+
+export const reportFolder = join(root, 'docs/report');
 
 /** A number that the report prints, as the document itself records it. */
 export interface PrintedNumber {
@@ -20,19 +23,23 @@ export interface Report {
   readonly pdf: Buffer;
   readonly pages: number;
   readonly numbers: readonly PrintedNumber[];
+  /** The claims that the data contradict. The PDF marks them in red. */
+  readonly contradicted: readonly string[];
 }
 
-/** The numbers of peers in the table of AWS costs. */
-const costedPeers = [5, 50, 1_000];
+/** The numbers of peers for which the report gives AWS costs. */
+const costedPeers = [5, 1_000];
 
-/**
- * Throws with Typst's messages if the text names a missing number, or makes a claim that the data contradict.
- * `tableOf` returns a study's runs.
- */
+/** Throws with Typst's messages if the text names a missing number. `tableOf` returns a study's runs. */
 export function buildReport(tableOf = readTable): Report {
-  const origins = readOrigins();
+  const records = Object.keys(studies).flatMap((name) => {
+    const record = readRecord(name);
+    return record
+      ? [[name, { ...record, class: studies[name]!.class, ...summarise(tableOf(name)) }] as const]
+      : [];
+  });
   const data = {
-    studies: mapValues(studies, (_, name) => ({ ...origins[name]!, ...summarise(tableOf(name)) })),
+    studies: Object.fromEntries(records),
     settings: ClusterSpec.parse({ name: 'report' }),
     costs: costedPeers.map(costOf),
   };
@@ -46,22 +53,19 @@ export function buildReport(tableOf = readTable): Report {
       problems.map(({ path, range, message }) => `${path}:${range?.start.line + 1}: ${message}`).join('\n'),
     );
   }
-  const newestMs = Math.max(...Object.values(origins).map(({ date }) => Date.parse(date)));
+  const newestMs = Math.max(...records.map(([, { date }]) => Date.parse(date)));
   return {
     pdf: compiler.pdf(document, { creationTimestamp: newestMs / 1_000 }),
     pages: document.numOfPages,
     numbers: compiler.query(document, { selector: '<number>', field: 'value' }),
+    contradicted: compiler.query(document, { selector: '<contradicted>', field: 'value' }),
   };
 }
 
-function mapValues<From, To>(object: Record<string, From>, map: (value: From, key: string) => To) {
-  return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value, key)]));
-}
-
 function summarise(rows: readonly Record<string, string>[]) {
-  const metrics = Object.keys(rows[0]!).filter(isRunMetric);
-  const byVariant = Object.groupBy(rows, ({ variant }) => variant!);
-  const variants = mapValues(byVariant, (runs = []) =>
+  const metrics = Object.keys(rows[0] ?? {}).filter(isRunMetric);
+  const variants = [...Map.groupBy(rows, ({ variant }) => variant!)].map(([variant, runs]) => [
+    variant,
     Object.fromEntries(
       metrics.flatMap((metric) => {
         const values = runs.filter((run) => run[metric] !== '').map((run) => Number(run[metric]));
@@ -71,8 +75,8 @@ function summarise(rows: readonly Record<string, string>[]) {
         return [[metric, { ...median, ...texts, values }]];
       }),
     ),
-  );
-  return { runs: rows.length, passed: rows.filter(({ verdict }) => verdict === 'passed').length, variants };
+  ]);
+  return { runs: rows.length, variants: Object.fromEntries(variants) };
 }
 
 function costOf(peers: number) {
@@ -80,7 +84,8 @@ function costOf(peers: number) {
   try {
     const spec = join(folder, 'spec.yaml');
     writeFileSync(spec, `peers: ${peers}\n`);
-    return { peers, ...resultOf<object>('cli/bin/skep.js', ['aws', 'cost', spec, '--region', 'us-east-1']) };
+    const args = [join(root, 'cli/bin/skep.js'), 'aws', 'cost', spec, '--region', 'us-east-1', '--json'];
+    return { peers, ...JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) };
   } finally {
     rmSync(folder, { recursive: true });
   }

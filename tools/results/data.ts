@@ -52,3 +52,17 @@ export function saveData(name: string, record: StudyRecord, table?: string): voi
   const fields = Object.entries(record).map(([key, value]) => `  "${key}": ${JSON.stringify(value)}`);
   writeFileSync(fileOf(name, 'json'), `{\n${fields.join(',\n')}\n}\n`);
 }
+
+/** Returns one object per run, or none if the study has no table. Empty cells are empty strings. */
+export function readTable(name: string): Record<string, string>[] {
+  if (!existsSync(fileOf(name, 'csv'))) return [];
+  const cellsOf = (line: string) =>
+    [...`${line},`.matchAll(/"((?:[^"]|"")*)",|([^,]*),/g)].map(
+      ([, quoted, plain]) => quoted?.replaceAll('""', '"') ?? plain!,
+    );
+  const [columns = [], ...rows] = readFileSync(fileOf(name, 'csv'), 'utf8')
+    .trimEnd()
+    .split('\n')
+    .map(cellsOf);
+  return rows.map((cells) => Object.fromEntries(columns.map((column, at) => [column, cells[at]!])));
+}
