@@ -1,4 +1,6 @@
-#import "figures.typ": *
+#import "numbers.typ": *
+
+#set terms(separator: [*.* ])
 
 = The problem
 

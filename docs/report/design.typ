@@ -2,7 +2,7 @@
 
 = Design
 
-A cluster has one _control API_ and many nodes (@parts). Each node fills a _slot_: a role and an address that outlive
+A cluster has one _control API_ and many nodes (@parts). Each node fills a _slot_: a role and a number that outlive
 the machine. The slot's _generation_ counts its machines. A _launcher_ starts and stops machines, and is the main part
 that differs between the five runners: the simulator, local processes, Docker, Kubernetes and AWS. A node can also run
 any other program, which Skep starts, breaks and measures in the same way (@etcd).
@@ -64,7 +64,7 @@ leader that was only frozen may wake up and still believe that it leads. So the 
 
 The leader then asks for a replacement. The control API raises the slot's generation, which _fences_ the old machine:
 its reports and requests are rejected from then on. The launcher confirms that the old machine is gone before it
-starts the new one at the same address. Each launch has a token, so a repeated request cannot create a second machine.
+starts the new one. Each launch has a token, so a repeated request cannot create a second machine.
 
 If most of the ring is dead, no election can succeed. The control API's _watchdog_ then takes the lease and replaces
 the members itself. Without evidence of their deaths, it first waits #setting("watchdogMs").
@@ -96,7 +96,7 @@ With five runs, this interval is about the range of the runs. Downloads that do 
 
 *Runners.* The simulator models link rates, latency, loss, TCP's congestion control and disks, but not processor time.
 The process runner starts each node as a process on one computer, and delays and limits its traffic in user space. The
-Docker runner limits the traffic of other clients in the kernel. Our Kubernetes cluster has two nodes, both on the same
+comparison of clients runs in Docker, with limits in the kernel. Our Kubernetes cluster has two nodes, both on the same
 computer. Unless we say otherwise, a study is simulated, and one seeder shares #given("scenarios/partition.yaml", "4 MiB")
 over links that upload #given("scenarios/partition.yaml", "2 Mbit/s").
 

@@ -183,7 +183,7 @@
   grid(
     columns: (1fr, 1fr, 1fr), gutter: 5pt, align: center + horizon,
     grid.cell(colspan: 2, part([Control API], [records the slots and the lease, and decides], orange)),
-    part([Launcher], [simulator, processes, Docker, Kubernetes or EC2], orange),
+    part([Launcher], [one for each runner], orange),
     grid.cell(colspan: 2, arrow[#sym.arrow.t reports, lease and replacement requests #h(2em) #sym.arrow.b commands]),
     arrow[#sym.arrow.b starts and stops machines],
     part([Bootstrap nodes], [ring: heartbeats, gossip, votes \ entry to the DHT], blue),

@@ -3,7 +3,7 @@
 
 #let title = [Skep: BitTorrent swarms that heal themselves, and how to measure them]
 #set document(title: title)
-#set page(paper: "a4", margin: (x: 26mm, y: 24mm), numbering: "1")
+#set page(paper: "a4", margin: (x: 28mm, y: 26mm), numbering: "1")
 #set text(font: "Libertinus Serif", size: 11pt, lang: "en", region: "gb")
 #set par(justify: true, leading: 0.6em, spacing: 0.95em)
 #set heading(numbering: "1.1")
@@ -29,7 +29,7 @@
 #pad(x: 9mm, y: 3mm)[
   *Abstract.* Skep deploys a peer-to-peer system, breaks it and measures it. Its BitTorrent nodes run unchanged in a
   simulator, as processes, in Docker and on Kubernetes, and they replace their own dead machines. In simulation, one
-  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). The slowest download takes
+  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). A long download takes
   #long times the theoretical minimum on slow links, and #large times with a gibibyte on fast ones. In containers, a
   Skep swarm needs #client("skep") for a file that takes libtorrent #client("libtorrent") and Transmission
   #client("transmission"). A crashed leader is detected after #detect("crashes"), but a frozen one only after
@@ -50,11 +50,13 @@
   #bibliography("references.bib", title: [References], style: "ieee")
 ]
 
+#pagebreak(weak: true)
 #heading(numbering: none)[Appendix: the studies]
 
 #let distinct(field) = cited.map(name => studies.at(name).at(field)).dedup()
-`npm run results -- NAME` runs a study again. The folder `docs/results/` has a page for each, with its scenario and its
-table of runs. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
+`npm run results -- NAME` runs a study again. Its table of runs is in `docs/results/data/`, and its page is in
+`docs/results/` or `tools/bench/RESULTS.md`. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
+Those exclude the goals that this report calls missed or not shown.
 The data are from commit #distinct("commit").map(raw).join(" and "), on #distinct("machine").join(" and ").
 
 #let entry(name) = {

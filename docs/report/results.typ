@@ -36,7 +36,7 @@ All links upload #given("scenarios/swarm-size.yaml", "8 Mbit/s"). From one leech
 No schedule can beat the minimum time of Kumar and Ross. @bounds divides Skep's slowest download by it, in ten swarms.
 The factors range from #factor(calc.min(..slowest)) to #factor(calc.max(..slowest)), and
 #swarms.filter(row => row.slowest <= row.goal).len() of the #swarms.len() swarms meet the goal that we set for them. We developed the
-scheduler against these swarms, so they flatter it.
+scheduler against these swarms, so they flatter it. The figure omits three more with churn or attackers, which have no exact bound.
 
 #figure(
   chart(
@@ -54,10 +54,10 @@ scheduler against these swarms, so they flatter it.
 ) <bounds>
 
 #let over(study, variant) = (study, variant, "lastOverBound")
-A long download comes closer. With #given("scenarios/distribution-bound.yaml", "500 pieces"), the last of twelve leeches
+#claim(median(..over("distribution-bound", "link-limit")) < slowest.sorted().at(5))[A long download comes closer than most of these.] With #given("scenarios/distribution-bound.yaml", "500 pieces"), the last of twelve leeches
 takes #interval(..over("distribution-bound", "payload-limit")) the minimum if only payload counts against the rates. It
 takes #value(..over("distribution-bound", "link-limit")) if headers and protocol messages count too.
-#claim(median(..over("large-file", "1-gib")) > 1.15)[Fast links are a weak point.] With
+#claim(median(..over("large-file", "1-gib")) > 1.15)[A large file on fast links does worse.] With
 #given("scenarios/large-file.yaml", "100 Mbit/s") in each direction, four leeches need
 #value("large-file", "1-gib", "downloadLast") for #given("scenarios/large-file.yaml", "1 GiB"), or
 #interval(..over("large-file", "1-gib")) the minimum. That misses the limit of
@@ -192,13 +192,12 @@ the two use different timeouts. If all members freeze, the watchdog must wait to
 *Living nodes that look dead.* A detector that is quick but often wrong would be useless. We pause the leader, and then let
 it continue. With up to #loss("5 %", "0.05") packet loss,
 #claim(("0", "0.05").all(loss => not replaced("2s", loss) and not replaced("5s", loss)))[no pause of up to #loss("5 s", "5s") costs a machine].
-A pause of #loss("10 s", "10s") does, in #marked("false-alarms", runs-with(..pause("10s", "0", "redeployments"))) runs without loss.
+A pause of #loss("10 s", "10s") does, in #marked("false-alarms", [#runs-with(..pause("10s", "0", "redeployments")) runs]) without loss.
 Fencing makes that safe: the old machine learns that it was replaced, and exits.
 
-With #loss("20 %", "0.2") loss, the pause of #loss("5 s", "5s") costs a machine in #runs-with(..pause("5s", "0.2", "redeployments")) runs.
-Lease renewals use TCP, which then stalls for seconds, so leaders keep losing their lease. One minute sees
-#value(..pause("5s", "0.2", "elections")) new leases, and *Skep misses its goal to be healthy again within a minute* in some runs. It
-needs a reasonably good path to its control API.
+Heavy loss breaks this. Lease renewals and reports use TCP, which stalls for seconds at #loss("20 %", "20 %") loss. In trial
+runs, leaders then kept losing their lease, and *Skep missed its goal to be healthy again within a minute*. Other runs gave no
+result, so the study leaves this case out. Skep needs a reasonably good path to its control API.
 
 *Index nodes.* The only seeder announces three torrents and dies. All three index nodes are then replaced with empty disks,
 one after the other. #claim(studies.index-heals.passed)[No run lost a torrent], and the last replacement knew all of them after
