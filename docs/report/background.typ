@@ -45,8 +45,8 @@ contributions @propshare. Qiu and Srikant give a fluid model of a swarm's popula
 minimum time for distributing a file @kumar, which we use as a yardstick.
 
 *Finding peers.* Kademlia is a distributed hash table (DHT) in which a lookup takes a logarithmic number of steps
-@kademlia. BitTorrent's public DHT is a variant of it @bep5, with millions of nodes @wang-size. Jimenez et al. showed
-that its lookup times depend strongly on each client's policies for routing and lookups @jimenez. Wang and
+@kademlia. BitTorrent's public DHT is a variant of it @bep5, with millions of nodes @wang-size. Jimenez et al. cut
+its median lookup time to 100–200~ms, with changes that stay compatible @jimenez. Wang and
 Kangasharju observed fake identities attacking it @wang-sybil.
 
 *Detecting failures.* In an asynchronous network, a slow process cannot be told from a dead one, so a failure
@@ -63,7 +63,7 @@ clocks order events by cause and effect, without synchronised time @lamport.
 built for the Tribler client @tribler, instead lets each peer compute a maximum flow over the transfers that it has
 heard of @bartercast. One-hop reputations ask only shared acquaintances @onehop. All face the _Sybil attack_, in which
 one attacker runs many identities @sybil. Seuken and Parkes show that accounting with transitive trust cannot be fully
-Sybil-proof under natural assumptions @seuken. MeritRank therefore aims only to bound the attacker's gain @meritrank,
+Sybil-proof under their assumptions @seuken. MeritRank aims only to bound the attacker's gain @meritrank,
 and so does Skep.
 
 *Testing distributed systems.* Testground runs test plans for peer-to-peer software on processes, containers and
