@@ -156,7 +156,10 @@ test('a busy connection does not keep the messages that it has sent', async () =
   };
   const sent = Array.from({ length: 5_000 }, send).slice(0, 20);
   await server.until(() => server.received.length >= 40_000);
-  await sleep(1);
-  collectGarbage();
-  expect(sent.filter((message) => message.deref() !== undefined)).toHaveLength(0);
+  const kept = () => {
+    collectGarbage();
+    return sent.filter((message) => message.deref() !== undefined).length;
+  };
+  // One collection is not always enough: V8 may hold a closure while it optimises it on another thread.
+  await expect.poll(kept).toBe(0);
 });

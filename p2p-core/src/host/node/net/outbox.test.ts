@@ -112,8 +112,11 @@ test('a queue that never empties does not keep the messages that it has written'
   };
   const sent = Array.from({ length: 200 }, send).slice(0, 50);
   for (let count = 0; count < 60; count++) pending.shift()!(false);
-  await new Promise(setImmediate);
-  collectGarbage();
-  expect(sent.filter((message) => message.deref() !== undefined)).toHaveLength(0);
+  const kept = () => {
+    collectGarbage();
+    return sent.filter((message) => message.deref() !== undefined).length;
+  };
+  // One collection is not always enough: V8 may hold a closure while it optimises it on another thread.
+  await expect.poll(kept).toBe(0);
   expect(outbox.queuedBytes).toBeGreaterThan(0);
 });
