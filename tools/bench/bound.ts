@@ -85,9 +85,10 @@ async function runSuite(names: readonly string[]): Promise<void> {
     rows.push({
       name,
       bound,
-      median: of('downloadMedian') / 1_000 / bound,
+      median: median(records.map(({ metrics }) => metrics.downloadMedian ?? Infinity)) / 1_000 / bound,
       slowest: median(records.map(({ seconds }) => seconds)) / bound,
       goal,
+      unfinished: records.filter(({ seconds }) => seconds === Infinity).length,
       seederCopies: of('seederUpload') / records[0]!.downloads[0]!.lengthBytes,
       attack: attack.join(', '),
     });

@@ -53,7 +53,8 @@ export const studies: Readonly<Record<string, Study>> = {
     args: ['--json'],
     text: `Simulated swarms. \`bound\` is the minimum time in seconds that the links allow. \`median\` and \`slowest\`
       are download times divided by it, as medians of three runs. \`goal\` is the goal for \`slowest\`: a larger value
-      misses it. \`seederCopies\` is the seeder's upload divided by the size of the file.`,
+      misses it. \`unfinished\` counts the runs in which a leech did not finish. \`seederCopies\` is the seeder's
+      upload divided by the size of the file.`,
   },
   clients: real('scenarios/clients.yaml', 'docker', { keepsDownloads: true }),
   transfer: {
