@@ -26,6 +26,6 @@ with loss. For detecting a freeze, they differ by at most #percent(widest("freez
 between simulated variants should not be trusted.
 
 #claim(widest("freeze", "healReplace") > 0.25 or widest("crash", "healReplace") > 0.25)[They disagree about starting and
-stopping machines.] The simulator's times for those steps are assumptions. For example, its launcher waits for a timeout
+stopping machines.] The simulator's times for those steps, and for noticing a crash, are assumptions. For example, its launcher waits for a timeout
 before it kills a frozen machine, while the process launcher wakes it and asks it to exit. This is also a limited check:
 all three runners model the links in software, so it does not show how Skep behaves on the internet.

@@ -20,6 +20,7 @@
 #let crowd(source) = short("swarm-size", "source=" + source + ",leeches=64", "leechesDownload")
 #let ratio(study, variant) = factor(median(study, variant, "lastOverBound"))
 #let client(name) = short("clients", name, "downloadMedian")
+#let others = ("qbittorrent", "libtorrent", "aria2", "transmission").sorted(key: name => median("clients", name, "downloadMedian"))
 #let detect(fault) = short("healing-steps", "leader-" + fault, "healDetect")
 #let riders(variant) = factor(median("reputation", variant, "attackerSlowdown"))
 #let sybils(variant) = short("sybil-limits", variant, "attackerShare")
@@ -29,10 +30,10 @@
 #pad(x: 9mm, y: 3mm)[
   *Abstract.* Skep deploys a peer-to-peer system, breaks it and measures it. Its BitTorrent nodes run unchanged in a
   simulator, as processes, in Docker and on Kubernetes, and they replace their own dead machines. In simulation, one
-  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). A long download takes
+  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). The slowest download takes
   #long times the theoretical minimum on slow links, and #large times with a gibibyte on fast ones. In containers, a
-  Skep swarm needs #client("skep") for a file that takes libtorrent #client("libtorrent") and Transmission
-  #client("transmission"). A crashed leader is detected after #detect("crashes"), but a frozen one only after
+  Skep swarm needs #client("skep") for a file that takes four other clients #client(others.first()) to
+  #client(others.last()). A crashed leader is detected after #detect("crashes"), but a frozen one only after
   #detect("freezes"). Reputation makes free riders #riders("free-ride") times slower than honest peers, against
   #riders("free-ride-none") times without it. It cuts the share of upload that a thousand fake identities get from
   #sybils("1000-sybils-none") to #sybils("1000-sybils"), but does not meet all our goals. Other programs work too:

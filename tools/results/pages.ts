@@ -58,13 +58,13 @@ function tableOf(results: StudyResults, { variants, keyMetrics, overview }: Stud
   ]);
 }
 
-/** Writes the main figure and those that compare clients. Returns their file names. */
+/** Writes the main figure and those that compare groups. Returns their file names. */
 function writeFigures(name: string, results: StudyResults, summary: StudySummary): string[] {
   const figures = renderFigures(results, summary);
   const metric = summary.keyMetrics[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   const main = ['overview.svg', `${metric}.svg`, ...figures.keys()].find((file) => figures.has(file));
   return [...figures]
-    .filter(([file]) => file === main || file.startsWith('client-'))
+    .filter(([file]) => file === main || file.startsWith('group-'))
     .map(([file, svg]) => {
       const own = file === main ? `${name}.svg` : `${name}-${file}`;
       writeFileSync(join(pagesFolder, own), svg);
