@@ -46,7 +46,7 @@ minimum time for distributing a file @kumar, which we use as a yardstick.
 
 *Finding peers.* Kademlia is a distributed hash table (DHT) in which a lookup takes a logarithmic number of steps
 @kademlia. BitTorrent's public DHT is a variant of it @bep5, with millions of nodes @wang-size. Jimenez et al. cut
-its median lookup time to 100–200~ms, with changes that stay compatible @jimenez. Wang and
+its median lookup time to a fraction of a second, with changes that stay compatible @jimenez. Wang and
 Kangasharju observed fake identities attacking it @wang-sybil.
 
 *Detecting failures.* In an asynchronous network, a slow process cannot be told from a dead one, so a failure

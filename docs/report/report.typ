@@ -29,9 +29,9 @@
 
 #pad(x: 9mm, y: 3mm)[
   *Abstract.* Skep deploys a peer-to-peer system, breaks it and measures it. Its BitTorrent nodes run unchanged in a
-  simulator, as processes, in Docker and on Kubernetes, and they replace their own dead machines. In simulation, one
-  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). The slowest download takes
-  #long times the theoretical minimum on slow links, and #large times with a gibibyte on fast ones. In containers, a
+  simulator, as processes, in Docker and on Kubernetes, and replace their own dead machines. In simulation, one
+  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). The last leech needs
+  #long times the minimum time on slow links, and #large times with a gibibyte on fast ones. In containers, a
   Skep swarm needs #client("skep") for a file that takes four other clients #client(others.first()) to
   #client(others.last()). A crashed leader is detected after #detect("crashes"), but a frozen one only after
   #detect("freezes"). Reputation makes free riders #riders("free-ride") times slower than honest peers, against
