@@ -2,8 +2,10 @@
 name: bad-links
 question: How much do slow, lossy and transatlantic links cost?
 description: >
-  The same swarm runs with half the upload rate, with 5 % packet loss, and split between Virginia and
-  Ireland.
+  Six leeches download 4 MiB over links that upload 2 Mbit/s, with a latency of 10 ms. The same swarm then runs with
+  half the upload rate, with 5 % packet loss, and split between Virginia and Ireland.
+
+  On such slow, short links, TCP keeps its speed despite the loss. On faster or longer ones, loss can cost much more.
 
 vary:
   - { name: good }

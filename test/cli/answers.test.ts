@@ -56,5 +56,7 @@ test('fidelity puts the simulator and processes side by side', async () => {
   expect(result.code).toBe(0);
   expect(result.summary.sentence).toMatch(/s \(sim\), .*s \(process\)/);
   expect(readFileSync(result.report, 'utf8')).toContain('How well do sim and process agree on both?');
-  expect((await skep('study', 'compare', ...result.studies)).code).toBe(9);
+  const comparison = await skep('study', 'compare', ...result.studies);
+  expect(comparison.code).toBe(9);
+  expect(comparison.sentence).toContain('A ran on sim, and B on process.');
 }, 180_000);

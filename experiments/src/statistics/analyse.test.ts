@@ -27,6 +27,18 @@ test.each([
   expect(variants[1]!.metrics.downloadMedian?.n).toBe(9);
 });
 
+test.each([
+  { network: { lossRate: 0.05 } },
+  {
+    network: {},
+    timeline: [{ at: '1s', fault: { kind: 'degrade', nodes: 'peer', lossRate: 0.05, for: '1s' } }],
+  },
+])('a study warns if a model decided what packet loss costs: %j', (fields) => {
+  const warningsOf = (runs: typeof one) => analyse(madeUpStudy({ runs }, fields)).warnings.join();
+  expect(warningsOf(one)).toContain('cluster.shaping');
+  expect(warningsOf(one.map((run) => ({ ...run, shaping: 'kernel' })))).toBe('');
+});
+
 test('a violated invariant is named even if the run could not judge its expectations', () => {
   const violations = [{ invariant: 'one leader', atMs: 5, detail: 'a and b lead' }];
   const runs = [madeUpRun(1, { verdict: 'failed', expectations: [], violations })];

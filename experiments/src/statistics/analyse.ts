@@ -48,6 +48,7 @@ export function analyse(results: StudyResults): StudySummary {
       ...gapsOf(results),
       ...instanceWarnings(results.variants.flatMap(conclusiveRuns)),
       ...unfinishedWarning(results),
+      ...lossWarning(results),
       ...unrecordedWarnings(results, measure ?? [], keyMetrics),
       ...fewRunsWarning(variants, keyMetrics),
     ],
@@ -143,6 +144,18 @@ function unfinishedWarning({ variants }: StudyResults): string[] {
   const started = files.reduce((sum, { leeches }) => sum + leeches, 0);
   const open = started - files.reduce((sum, { complete }) => sum + complete, 0);
   return open > 0 ? [`${open} of ${started} downloads did not finish. They count as the slowest.`] : [];
+}
+
+/** The cost of loss depends on TCP's congestion control, and a model can be far from the kernel's. */
+function lossWarning({ variants }: StudyResults): string[] {
+  const isModelled = ({ plan: { network, timeline }, runs }: VariantResults) =>
+    runs.some(({ shaping }) => shaping !== 'kernel') &&
+    (network?.lossRate || timeline.some(({ fault }) => fault?.kind === 'degrade' && fault.lossRate));
+  return variants.some(isModelled)
+    ? [
+        "TCP's reaction to packet loss came from a model. For real TCP, use real nodes with cluster.shaping: kernel.",
+      ]
+    : [];
 }
 
 /** Only a run shows which metrics a strategy has, so the check of the scenario cannot find a misspelled one. */

@@ -98,7 +98,10 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
       gaps.push(`${metric} of ${variant} is unfinished in both A and B. Choose another metric.`);
   }
   const findings = { changes, newFailures: pairs.filter(isNewFailure).map((pair) => pair.after.name), gaps };
-  return { ...conclude(findings, options.tolerance), ...findings };
+  const { verdict, sentence } = conclude(findings, options.tolerance);
+  const [a, b] = [before, after].map(({ variants }) => variants.flatMap(({ runs }) => runs)[0]?.runner);
+  const caveat = a && b && a !== b ? ` A ran on ${a}, and B on ${b}. That alone can cause differences.` : '';
+  return { verdict, sentence: sentence + caveat, ...findings };
 }
 
 /** The metrics that either scenario names. If they name none, the main results of any run. */

@@ -38,7 +38,8 @@ export function compareCommand(perform: Perform): Command {
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      '\nExits with 1 on a regression, and with 9 if runs are missing or too few to show one.',
+      '\nThe p-value tests for a change beyond the tolerance, not for any change.\n' +
+        'Exits with 1 on a regression, and with 9 if runs are missing or too few to show one.',
     )
     .action((a: string, b: string, flags: CompareFlags) =>
       perform(flags, async ({ output }) => {
