@@ -41,7 +41,8 @@ export default defineConfig({
     setupFiles: 'test/setup/compare-bytes.ts',
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    // Sharing loaded modules between test files saves about 90 seconds.
+    // Sharing loaded modules between test files saves about 90 seconds. It makes vi.mock depend on the order
+    // of the files, so use vi.spyOn instead.
     isolate: false,
     // Child processes inherit both: no test contacts a public host, and Node compiles each module only once.
     env: { SKEP_OFFLINE: '1', NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },

@@ -1,31 +1,37 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Verdict } from '@skep/contract';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { planStudy, type StudyOptions } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { readResults, StudyFolder } from './study-folder.ts';
 
 /** Lets a test act just before the file operation with the number `countdown`. */
-const trap = vi.hoisted(() => ({ countdown: 0, act: () => {} }));
-vi.mock('node:fs', async (original) => {
-  const fs = { ...(await original<Record<string, (...args: unknown[]) => unknown>>()) };
-  for (const name of [
+const trap = { countdown: 0, act: () => {} };
+// Test files share their modules, so vi.mock would miss those that an earlier file has loaded.
+beforeAll(() => {
+  const names = [
     'mkdirSync',
     'openSync',
     'writeFileSync',
     'appendFileSync',
     'renameSync',
     'readdirSync',
-  ]) {
-    const real = fs[name]!;
-    fs[name] = (...args) => {
+  ] as const;
+  for (const name of names) {
+    const real = fs[name];
+    vi.spyOn(fs, name).mockImplementation((...args: unknown[]) => {
       if (--trap.countdown === 0) trap.act();
-      return real(...args);
-    };
+      return Reflect.apply(real, fs, args);
+    });
   }
-  return fs;
+  syncBuiltinESMExports();
+  return () => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  };
 });
 
 vi.setConfig({ testTimeout: 120_000 });

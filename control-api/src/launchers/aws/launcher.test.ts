@@ -2,12 +2,16 @@
 import type { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { ReceiveMessageCommand, type SQSClient } from '@aws-sdk/client-sqs';
 import type { LaunchOutcome, ListedInstance, MachineToken } from '@skep/contract';
-import { describe, expect, it, vi } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { type LaunchRequest, type MachineExit, machineRef } from '../../ports/launcher.ts';
 import { createVirtualHost } from '../../testing/virtual-host.ts';
+import * as freezer from './freezer.ts';
 import { AwsLauncher } from './launcher.ts';
 
-vi.mock('./freezer.ts', () => ({ askFreezer: async () => false }));
+beforeAll(() => {
+  const spy = vi.spyOn(freezer, 'askFreezer').mockResolvedValue(false);
+  return () => spy.mockRestore();
+});
 
 const clusterUid = 'c'.repeat(32);
 
