@@ -65,6 +65,7 @@ export class ControlPlane extends Construct {
   readonly state: ControlState;
   readonly events: MachineEvents;
   readonly group: autoscaling.AutoScalingGroup;
+  readonly launchTemplate: ec2.LaunchTemplate;
   /** The instance role. */
   readonly role: iam.Role;
   readonly securityGroup: ec2.SecurityGroup;
@@ -119,7 +120,7 @@ export class ControlPlane extends Construct {
     grantInvoke(this.role, [deploy, teardown]);
     this.role.addToPolicy(this.#recordChangeStatement('UPSERT'));
 
-    const launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
+    this.launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
       ...containerHost({ ...props, machineImage: props.machineImage ?? imageAtLaunch(props.architecture) }),
       role: this.role,
       securityGroup: this.securityGroup,
@@ -152,7 +153,7 @@ export class ControlPlane extends Construct {
     this.group = new autoscaling.AutoScalingGroup(this, 'Group', {
       vpc: network.vpc,
       vpcSubnets: network.controlSubnets,
-      launchTemplate,
+      launchTemplate: this.launchTemplate,
       minCapacity: 1,
       maxCapacity: 1,
       // Stop the old instance first, because the new instance takes over its DNS name and state.

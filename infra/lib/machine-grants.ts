@@ -3,6 +3,7 @@
  * terminating are separate grants, so that no role needs both.
  */
 import { Aws } from 'aws-cdk-lib';
+import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { DEPLOYMENT_TAG, MACHINE_TAG } from './tags.ts';
@@ -22,7 +23,8 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   const taggedAtLaunch = { [`aws:RequestTag/${DEPLOYMENT_TAG}`]: deploymentName };
   grant(grantee, 'LaunchTaggedInstances', ['ec2:RunInstances'], anyOf(grantee, 'instance'), {
     StringEquals: taggedAtLaunch,
-    ArnEquals: { 'ec2:LaunchTemplate': launchTemplates },
+    // AWS does not document that a fleet supplies this key. The tag, subnets and role limit every launch.
+    ArnEqualsIfExists: { 'ec2:LaunchTemplate': launchTemplates },
   });
   grant(
     grantee,
@@ -103,6 +105,20 @@ export function grantTerminate(grantee: iam.IGrantable, deploymentName: string):
     grant(grantee, sid, [action], anyOf(grantee, kind), machinesOfDeployment);
   }
   grantDescribe(grantee);
+}
+
+/**
+ * Allows reading the SSM parameter that names the template's AMI, if there is one. Each launch from the template
+ * needs this, and so does each update of an Auto Scaling group that uses it.
+ * https://docs.aws.amazon.com/autoscaling/ec2/userguide/using-systems-manager-parameters.html
+ */
+export function grantImageLookup(grantee: iam.IGrantable, { imageId = '' }: ec2.LaunchTemplate): void {
+  const [, arnPrefix, name] = /^resolve:ssm:(arn:.+?:parameter)?\/?([^:]+)/.exec(imageId) ?? [];
+  if (name === undefined) return;
+  // The ARN of a public parameter has no account.
+  const account = name.startsWith('aws/') ? '' : Aws.ACCOUNT_ID;
+  const prefix = arnPrefix ?? `arn:${Aws.PARTITION}:ssm:${Aws.REGION}:${account}:parameter`;
+  grant(grantee, 'LookUpImage', ['ssm:GetParameters'], [`${prefix}/${name}`]);
 }
 
 function grantDescribe(grantee: iam.IGrantable): void {

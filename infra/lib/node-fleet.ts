@@ -10,7 +10,7 @@ import { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { type ContainerHostProps, containerHost, rootVolume, type VolumeProps } from './container-host.ts';
 import { instanceRole } from './instance-role.ts';
-import { grantLaunch, grantTerminate } from './machine-grants.ts';
+import { grantImageLookup, grantLaunch, grantTerminate } from './machine-grants.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
 
 export type NodeRole = 'bootstrap' | 'index' | 'peer';
@@ -54,6 +54,8 @@ export class NodeFleet extends Construct {
   /** The instance role. */
   readonly role: iam.Role;
   readonly network: INetwork;
+  /** The instance type of nodes whose cluster lists none. */
+  readonly instanceType: ec2.InstanceType;
   readonly #deploymentName: string;
   readonly #usesSpot: boolean;
   readonly #peerMarket: string;
@@ -63,6 +65,7 @@ export class NodeFleet extends Construct {
     const { network, repository, spotRoles = [] } = props;
     const host = containerHost(props);
     this.network = network;
+    this.instanceType = host.instanceType;
     this.#deploymentName = props.deploymentName ?? Stack.of(this).stackName;
     this.#usesSpot = spotRoles.length > 0;
     const hasSpotPeers = spotRoles.includes('peer');
@@ -164,6 +167,7 @@ export class NodeFleet extends Construct {
       instanceRole: this.role,
       usesSpot: this.#usesSpot,
     });
+    grantImageLookup(grantee, this.launchTemplates.get('peer')!);
   }
 
   /** Allows terminating this deployment's machines only. */

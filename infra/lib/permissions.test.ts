@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Template } from 'aws-cdk-lib/assertions';
+import { MachineImage } from 'aws-cdk-lib/aws-ec2';
 import { describe, expect, it } from 'vitest';
 import {
   ACCOUNT,
@@ -15,7 +16,8 @@ import {
 import { resourcesOf, skepStack } from '../testing/synthesis.ts';
 
 const DEPLOYMENT = 'Bees';
-const permissions = new Permissions(resourcesOf(Template.fromStack(skepStack({ spotRoles: ['peer'] }))));
+const resources = resourcesOf(Template.fromStack(skepStack({ spotRoles: ['peer'] })));
+const permissions = new Permissions(resources);
 
 const functionRoles = ['Build', 'Deploy', 'RunTests', 'Teardown', 'Watchdog', 'Reap', 'Lifecycle'].map(
   (name) => `Functions${name}Role`,
@@ -114,6 +116,8 @@ describe('launching', () => {
       fleet(`arn:aws:ec2:${REGION}::image/ami-0123456789abcdef0`),
       fleet(subnet),
       run(subnet),
+      // AWS does not document that a fleet supplies the key ec2:LaunchTemplate.
+      run(instance, taggedAtLaunch),
       run(ec2('spot-instances-request', '*')),
       { action: 'ec2:CreateTags', resource: instance, context: { 'ec2:CreateAction': 'CreateFleet' } },
     ];
@@ -128,7 +132,7 @@ describe('launching', () => {
       'with another deployment’s tag',
       run(instance, { 'aws:RequestTag/skep:cluster': 'Wasps', ...fromTemplate }),
     ],
-    ['without a template', run(instance, taggedAtLaunch)],
+    ['with another template as its resource', run(ec2('launch-template', 'lt-0123456789abcdef0'))],
     [
       'from another template',
       run(instance, {
@@ -386,6 +390,25 @@ describe('function roles', () => {
     });
     expect(await allowedRoles(remove(DEPLOYMENT))).toEqual(['FunctionsReapRole']);
     expect(await allowedRoles(remove('Wasps'))).toEqual([]);
+  });
+
+  it('the roles that use a launch template may read the parameter that names its AMI', async () => {
+    const read = (name: string): Request => ({
+      action: 'ssm:GetParameters',
+      resource: `arn:aws:ssm:${REGION}:${ACCOUNT}:parameter/${name}`,
+    });
+    const ami = 'aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id';
+    // The simulator cannot evaluate the ARN of a public parameter, which has no account.
+    const readers = Object.entries(resources).filter(([, each]) =>
+      JSON.stringify(each).includes(`"::parameter/${ami}"`),
+    );
+    expect(readers.map(([id]) => /Functions(\w+?)Role/.exec(id)?.[1]).sort()).toEqual(['Lifecycle', 'Reap']);
+    expect(await allowedRoles(read('own/ami'))).toEqual([]);
+
+    const machineImage = MachineImage.resolveSsmParameterAtLaunch('/own/ami', { parameterVersion: '3' });
+    const own = new Permissions(resourcesOf(Template.fromStack(skepStack({ machineImage }))));
+    for (const name of ['Deploy', 'Reap', 'Lifecycle'])
+      expect(await own.of(`Functions${name}Role`).may(read('own/ami')), name).toBe(true);
   });
 
   it('instances may write only their own kind of log, and Lambda cannot create a deleted group again', async () => {

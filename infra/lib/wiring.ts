@@ -13,6 +13,7 @@ import type { ControlPlane } from './control-plane.ts';
 import { grantLogs } from './deployment-logs.ts';
 import type { Functions } from './functions.ts';
 import { grantInvoke, invokeStatement } from './invocation.ts';
+import { grantImageLookup } from './machine-grants.ts';
 import type { NodeFleet } from './node-fleet.ts';
 import { DEPLOYMENT_TAG } from './tags.ts';
 
@@ -77,7 +78,10 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   fleet.grantTerminate(reap);
   grantCleanup(reap, deployment.deploymentName);
   // `reap` empties the control API's group on expiry, and the next deployment starts it again.
-  for (const each of [reap, functions.get('lifecycle')]) grantResize(each, deployment.deploymentName);
+  for (const each of [reap, functions.get('lifecycle')]) {
+    grantResize(each, deployment.deploymentName);
+    grantImageLookup(each, controlPlane.launchTemplate);
+  }
 }
 
 /**
