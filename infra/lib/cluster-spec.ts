@@ -10,6 +10,14 @@ import * as z from 'zod';
 const count = (min: number, max: number) => z.coerce.number().int().min(min).max(max);
 const unchecked = z.unknown().optional();
 
+/** In lower case, a deployment's name is also the default name of its cluster and part of a DNS name. */
+export const DeploymentName = z
+  .string()
+  .regex(
+    /^[a-z][a-z0-9-]{0,37}[a-z0-9]$/i,
+    'must be 2 to 39 letters, digits and dashes, start with a letter and not end with a dash',
+  );
+
 export const ClusterSpec = z.strictObject({
   name: z
     .string()

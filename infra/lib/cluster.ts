@@ -2,12 +2,12 @@
  * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
  * default it also starts a cluster on this infrastructure.
  */
-import { Aws, Stack } from 'aws-cdk-lib';
+import { Aws, CfnOutput, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
-import type { ClusterSpec } from './cluster-spec.ts';
+import { ClusterSpec, DeploymentName } from './cluster-spec.ts';
 import {
   type Architecture,
   checkInstanceType,
@@ -38,6 +38,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
   readonly cluster?: ClusterSpec | false;
   /**
    * Value of the `skep:cluster` tag on all resources. Must be unique within the account and region.
+   * It has 2 to 39 letters, digits and dashes.
    * @default - the stack name
    */
   readonly deploymentName?: string;
@@ -117,6 +118,7 @@ export class Cluster extends Construct {
     super(scope, id);
     const { cluster = {}, architecture = DEFAULT_ARCHITECTURE, machineImage } = props;
     const deploymentName = props.deploymentName ?? Stack.of(this).stackName;
+    checkNames(deploymentName, cluster === false ? undefined : cluster.name);
     const { instanceTypes = [], zones } = cluster === false ? {} : (cluster.placement ?? {});
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
     for (const type of placementTypes) checkInstanceType(type, architecture);
@@ -192,6 +194,35 @@ export class Cluster extends Construct {
     });
     new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
     this.#run(cluster, props.expiresAt);
+    this.#addOutputs(props);
+  }
+
+  /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
+  #addOutputs({ spotRoles = [], onDemandFallback = false }: ClusterProps): void {
+    const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
+    const outputs: Record<string, string> = {
+      ControlGroup: controlPlane.group.autoScalingGroupName,
+      ControlName: controlPlane.name,
+      AdminTokenSecret: controlPlane.state.adminToken.secretArn,
+      Table: controlPlane.state.table.tableName,
+      BundlesBucket: controlPlane.state.bundles.bucketName,
+      Image: image,
+      ...(imageBuilder && {
+        Repository: imageBuilder.repository.repositoryUri,
+        SourceHash: imageBuilder.sourceHash,
+      }),
+      LogGroup: logGroup.logGroupName,
+      ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
+      ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
+      ...Object.fromEntries(functions.all.map((each) => [`${each.node.id}Function`, each.functionName])),
+      NodeInstanceType: fleet.instanceType.toString(),
+      Spot: spotRoles.join(',') || 'false',
+      OnDemandFallback: String(onDemandFallback),
+    };
+    const stack = Stack.of(this);
+    const first = stack.node.findAll().find((each) => each instanceof Cluster && Stack.of(each) === stack);
+    for (const [key, value] of Object.entries(outputs))
+      new CfnOutput(this, `${key}Output`, { value, ...(first === this && { key }) });
   }
 
   /** Builds the image during deployment unless it already exists. Returns its URI with the digest. */
@@ -255,6 +286,15 @@ function repositoryOf(scope: Construct, image: string): ecr.IRepository | undefi
   if (account === undefined) return undefined;
   const repositoryArn = `arn:${Aws.PARTITION}:ecr:${region}:${account}:repository/${repositoryName}`;
   return ecr.Repository.fromRepositoryAttributes(scope, 'Prebuilt', { repositoryArn, repositoryName });
+}
+
+/** The control API would reject a bad name only when CloudFormation creates the last resource. */
+function checkNames(deployment: string, cluster: string | undefined): void {
+  const [ofDeployment] = DeploymentName.safeParse(deployment).error?.issues ?? [];
+  if (ofDeployment)
+    throw new Error(`The name ${deployment} ${ofDeployment.message}. Set deploymentName to such a name.`);
+  const [ofCluster] = ClusterSpec.shape.name.safeParse(cluster).error?.issues ?? [];
+  if (ofCluster) throw new Error(`The cluster name ${cluster} ${ofCluster.message}. Choose another.`);
 }
 
 function checkExpiry(expiresAt: string): void {

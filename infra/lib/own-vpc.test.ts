@@ -66,3 +66,35 @@ it('accepts a VPC whose lookup is still pending', () => {
   const network = { vpc, nodeSubnets: { subnetGroupName: 'Nodes' }, peerSubnets, controlSubnets };
   expect(() => new Cluster(stack, 'Cluster', { network })).not.toThrow();
 });
+
+describe('a cluster in the user’s stack', () => {
+  it('has the outputs that the skep command reads, also beside a second cluster', () => {
+    const { Outputs } = templateOf((stack) => {
+      new Cluster(stack, 'Table', {
+        spotRoles: ['peer'],
+        nodeInstanceType: new ec2.InstanceType('c7g.large'),
+      });
+      new Cluster(stack, 'Second', { deploymentName: 'Wasps' });
+    }).toJSON();
+    expect(Outputs).toMatchObject({
+      ControlGroup: { Value: { Ref: expect.stringMatching(/^Table/) } },
+      DeployFunction: { Value: { Ref: expect.stringMatching(/^Table/) } },
+      NodeInstanceType: { Value: 'c7g.large' },
+      Spot: { Value: 'peer' },
+    });
+  });
+
+  it.each(['A'.repeat(43), 'A', 'Bees-'])(
+    'rejects the stack name %s, which cannot name a cluster',
+    (name) => {
+      expect(() => new Cluster(new Stack(newApp(), name), 'Cluster')).toThrow(
+        /2 to 39 .* Set deploymentName/,
+      );
+    },
+  );
+
+  it('rejects a cluster name that the control API would reject', () => {
+    const cluster = { name: 'a'.repeat(43) };
+    expect(() => new Cluster(new Stack(newApp(), 'Test'), 'Cluster', { cluster })).toThrow('2 to 40');
+  });
+});

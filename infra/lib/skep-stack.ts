@@ -1,5 +1,5 @@
-/** The app's stack: one `Cluster`, and the outputs that the `skep` command needs to find its resources. */
-import { Annotations, CfnOutput, Stack, type StackProps } from 'aws-cdk-lib';
+/** The app's stack: one `Cluster`, and warnings about risky settings. */
+import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 import { Cluster, type ClusterProps } from './cluster.ts';
 import { Network, type NetworkAttributes } from './network.ts';
@@ -24,7 +24,6 @@ export class SkepStack extends Stack {
         ? {}
         : { network: Network.fromAttributes(this, 'Network', networkAttributes) }),
     });
-    const { controlPlane, imageBuilder, functions, image, logGroup } = this.cluster;
     const bootstrap = props.cluster === false ? undefined : props.cluster?.bootstrap;
     if (bootstrap !== undefined && bootstrap % 2 === 0) {
       Annotations.of(this).addWarningV2(
@@ -37,25 +36,6 @@ export class SkepStack extends Stack {
         'skep:noExpiry',
         'This deployment never expires. Set an expiry time, for example with -c expiresAt=2027-01-31T18:00:00Z.',
       );
-    }
-    const outputs: Record<string, string> = {
-      ControlGroup: controlPlane.group.autoScalingGroupName,
-      ControlName: controlPlane.name,
-      AdminTokenSecret: controlPlane.state.adminToken.secretArn,
-      Table: controlPlane.state.table.tableName,
-      BundlesBucket: controlPlane.state.bundles.bucketName,
-      Image: image,
-      ...(imageBuilder && {
-        Repository: imageBuilder.repository.repositoryUri,
-        SourceHash: imageBuilder.sourceHash,
-      }),
-      LogGroup: logGroup.logGroupName,
-      ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
-      ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
-    };
-    for (const [name, value] of Object.entries(outputs)) new CfnOutput(this, name, { value });
-    for (const each of functions.all) {
-      new CfnOutput(this, `${each.node.id}Function`, { value: each.functionName });
     }
   }
 }

@@ -69,6 +69,8 @@ function parseProfile(text: string): string {
 }
 
 function parseStackName(text: string): string {
-  if (/^[a-zA-Z][a-zA-Z0-9-]{0,38}$/.test(text)) return text;
-  throw new InvalidArgumentError('Use 1 to 39 letters, digits and dashes, starting with a letter.');
+  if (/^[a-z][a-z0-9-]{0,37}[a-z0-9]$/i.test(text)) return text;
+  throw new InvalidArgumentError(
+    'Use 2 to 39 letters, digits and dashes. Start with a letter, and do not end with a dash.',
+  );
 }
