@@ -18,6 +18,22 @@ describe('readDeployment', () => {
     );
   });
 
+  it.each(['acknowledged-issue-numbers', 'cli-telemetry', 'stage', 'env', 'hostedZone', 'constructor'])(
+    'ignores the key %s, which another tool may have set',
+    (key) => expect(readDeployment({ [key]: [34892] }, noFile).props).toEqual({ cluster: {} }),
+  );
+
+  it.each([
+    ['peer', 'peers'],
+    ['stcak', 'stack'],
+    ['expires-at', 'expiresAt'],
+    ['expires', 'expiresAt'],
+    ['SPOT', 'spot'],
+    ['instance_type', 'instanceTypes'],
+  ])('rejects %s as a typo of %s', (typo, key) => {
+    expect(() => readDeployment({ [typo]: '1' }, noFile)).toThrow(`key ${typo} is unknown. Use ${key},`);
+  });
+
   it('parses command-line strings', () => {
     const context = {
       stack: 'Bees',
@@ -96,6 +112,7 @@ describe('readDeployment', () => {
     [{ bootstrap: 'three' }, 'context is invalid: bootstrap'],
     [{ bootstrap: '0' }, 'bootstrap'],
     [{ stack: 'my stack' }, 'letters, digits and dashes'],
+    [{ stack: 'Bees-' }, 'letters, digits and dashes'],
     [{ expiresAt: 'tomorrow' }, 'must be a time such as 2027-01-31T18:00:00Z'],
     [{ spot: 'leech' }, 'spot'],
     [{ architecture: 'riscv' }, 'architecture'],

@@ -7,7 +7,7 @@ import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
 import type { ClusterProps } from './cluster.ts';
-import { ClusterSpec } from './cluster-spec.ts';
+import { ClusterSpec, DeploymentName } from './cluster-spec.ts';
 import type { NetworkAttributes } from './network.ts';
 import { nodeRoles } from './node-fleet.ts';
 
@@ -35,13 +35,7 @@ export const DeploymentContext = z.strictObject({
   /** Path of a cluster spec in YAML or JSON. The keys below override its values. */
   spec: z.string().optional(),
   /** The stack name, also used for the `skep:cluster` tag. */
-  stack: z
-    .string()
-    .regex(
-      /^[a-zA-Z][a-zA-Z0-9-]{0,38}$/,
-      'must be at most 39 letters, digits and dashes, and start with a letter',
-    )
-    .default('Skep'),
+  stack: DeploymentName.default('Skep'),
   /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
   bootstrap: ClusterSpec.shape.bootstrap,
@@ -102,8 +96,7 @@ export function readDeployment(
   context: Readonly<Record<string, unknown>>,
   readFile: (path: string) => string,
 ): Deployment {
-  // Skip the CDK's own keys, which contain `:` or `@`.
-  const own = Object.fromEntries(Object.entries(context).filter(([key]) => !/[:@]/.test(key)));
+  const own = Object.fromEntries(Object.entries(context).filter(([key]) => isOwnKey(key)));
   const { amiParameter, ...given } = checked(DeploymentContext, own, 'context');
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
@@ -131,6 +124,25 @@ export function readDeployment(
       ...(spot === false ? {} : { spotRoles: spot === true ? nodeRoles : spot }),
     },
   };
+}
+
+/** The CDK and other tools store their keys in the same context. Throws for a key that resembles one of ours. */
+function isOwnKey(key: string): boolean {
+  const keys = Object.keys(DeploymentContext.shape);
+  if (keys.includes(key)) return true;
+  const letters = key.toLowerCase().replace(/[-_]/g, '');
+  const meant = keys.find((each) => isWithinEdits(letters, each.toLowerCase(), each.length < 8 ? 1 : 2));
+  if (meant === undefined) return false;
+  throw new Error(`The context key ${key} is unknown. Use ${meant}, or remove the key.`);
+}
+
+/** An edit adds, removes or replaces one letter, or swaps two neighbours. */
+function isWithinEdits(a: string, b: string, edits: number): boolean {
+  if (edits < 0) return false;
+  if (a === '' || b === '') return a.length + b.length <= edits;
+  const rest = (i: number, j: number, cost = 1) => isWithinEdits(a.slice(i), b.slice(j), edits - cost);
+  if (a[0] === b[0]) return rest(1, 1, 0);
+  return rest(1, 0) || rest(0, 1) || rest(1, 1) || (a[0] === b[1] && a[1] === b[0] && rest(2, 2));
 }
 
 function parseSpec(path: string, text: string): unknown {
