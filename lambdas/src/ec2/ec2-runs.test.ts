@@ -80,7 +80,7 @@ describe('Ec2Runs', () => {
     ['InsufficientReservedInstanceCapacity', 400, 'no-capacity'],
     ['SpotMaxPriceTooLow', 400, 'no-capacity'],
     ['MaxSpotInstanceCountExceeded', 400, 'refused'],
-    ['Unsupported', 400, 'no-capacity'],
+    ['Unsupported', 400, 'refused'],
     ['InstanceLimitExceeded', 400, 'refused'],
     ['VcpuLimitExceeded', 400, 'refused'],
     ['InvalidIPAddress.InUse', 400, 'no-free-address'],
@@ -168,6 +168,8 @@ describe('Ec2Runs without an address', () => {
     [['InvalidFleetConfiguration', 'UnfulfillableCapacity'], 'no-capacity', /^UnfulfillableCapacity/],
     [['RequestLimitExceeded'], 'no-capacity', /^RequestLimitExceeded/],
     [['Unsupported', 'VcpuLimitExceeded'], 'refused', /^VcpuLimitExceeded.*Service Quotas/],
+    [['Unsupported'], 'refused', /^Unsupported.*placement/],
+    [['Unsupported', 'InsufficientInstanceCapacity'], 'no-capacity', /^InsufficientInstanceCapacity/],
     [['UnauthorizedOperation'], 'refused', /^UnauthorizedOperation/],
     [[], 'mismatch', /no instance and no error/],
   ])('maps the errors %j to %s', async (codes, kind, message) => {

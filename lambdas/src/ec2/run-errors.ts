@@ -15,7 +15,6 @@ const kindByCode: Readonly<Record<string, RunError['kind']>> = {
   InsufficientReservedInstanceCapacity: 'no-capacity',
   InsufficientVolumeCapacity: 'no-capacity',
   SpotMaxPriceTooLow: 'no-capacity',
-  Unsupported: 'no-capacity',
   UnfulfillableCapacity: 'no-capacity',
 
   InsufficientFreeAddressesInSubnet: 'no-free-address',
@@ -45,6 +44,7 @@ const quotaCodes = new Set([
   'VolumeLimitExceeded',
 ]);
 const QUOTA_ADVICE = 'Use fewer or smaller machines, or request a higher quota in Service Quotas.';
+const UNSUPPORTED_ADVICE = 'Choose other instance types or zones in the placement of the cluster.';
 
 /**
  * Omit `httpStatus` if there was no response. For an unlisted code, only a 4xx status proves that the call
@@ -52,8 +52,8 @@ const QUOTA_ADVICE = 'Use fewer or smaller machines, or request a higher quota i
  */
 export function classifyRunError(code: string, text = '', httpStatus = 0): RunError {
   const message = `${code}: ${text}`;
-  if (quotaCodes.has(code))
-    return { kind: 'refused', message: `${message.replace(/\.$/, '')}. ${QUOTA_ADVICE}` };
+  const advice = quotaCodes.has(code) ? QUOTA_ADVICE : code === 'Unsupported' && UNSUPPORTED_ADVICE;
+  if (advice) return { kind: 'refused', message: `${message.replace(/\.$/, '')}. ${advice}` };
   return {
     kind: kindByCode[code] ?? (httpStatus >= 400 && httpStatus < 500 ? 'refused' : 'unknown'),
     message,
