@@ -1,6 +1,7 @@
 /** Tests the checks of `skep doctor aws` and `skep aws deploy`. Moto is the account, with the quotas of a new one. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -13,7 +14,7 @@ import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Emulator } from './emulator.ts';
 import { startMoto } from './moto.ts';
-import { clientOf } from './outputs-stack.ts';
+import { clientOf, createOutputsStack } from './outputs-stack.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
@@ -43,26 +44,38 @@ afterAll(async () => {
   rmSync(state, { recursive: true, force: true });
 });
 
-function skep(...args: string[]) {
+function environment() {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return runCli(args, state, {
+  return {
     ...moto.environment,
     AWS_ENDPOINT_URL_SERVICE_QUOTAS: url,
     AWS_ENDPOINT_URL_LAMBDA: url,
     PATH: `${programs}:${process.env.PATH}`,
-  });
+  };
 }
+const skep = (...args: string[]) => runCli(args, state, environment());
 
 it('a new account fails before the confirmation, and learns what fits and how to get more', async () => {
   quotas = { 'L-1216C47A': 5, 'L-5ED1D25B': 0, lambda: 5 };
   const { code, stderr } = await skep('aws', 'deploy');
   expect(stderr).toContain('Run: npx cdk bootstrap aws://123456789012/eu-central-1');
   expect(stderr).toContain('Skep needs 18 for 9 instances. Only 2 would fit');
-  for (const request of ['L-1216C47A --desired-value 32', 'L-5ED1D25B', 'L-B99A9384'])
+  for (const request of ['L-1216C47A --desired-value 64', 'L-5ED1D25B', 'L-B99A9384'])
     expect(stderr).toMatch(
       new RegExp(`Run: aws service-quotas request-service-quota-increase .* ${request} `),
     );
   expect(code).toBe(5);
+});
+
+it('the acceptance run fits the vCPUs of a new account', async () => {
+  // The missing CodeBuild quota ends the run before it deploys.
+  quotas = { 'L-1216C47A': 5, 'L-5ED1D25B': 0 };
+  const script = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
+  const options = { cwd: state, env: { ...process.env, ...environment() } };
+  const stdout = await new Promise((done) =>
+    execFile(process.execPath, [script, '--yes'], options, (_, text) => done(text)),
+  );
+  expect(stdout).toMatch(/ok +on-demand vCPUs\n.*Skep needs 4 for 4 instances/);
 });
 
 it('a quota that the user may not read is unknown, so the account is not called ready, but may be used', async () => {
@@ -78,6 +91,47 @@ it('a quota that the user may not read is unknown, so the account is not called 
     stdout: expect.stringMatching(/^aws: not fully checked.*unknown +on-demand vCPUs\n +AWS denied/s),
   });
   expect(deploy).toMatchObject({ code: 2, stderr: expect.stringContaining('Use --yes') });
+});
+
+it('a zone that lacks an instance type fails before the confirmation', async () => {
+  quotas = {};
+  const spec = join(state, 'zones.yaml');
+  const deploy = (placement: string, ...args: string[]) => {
+    writeFileSync(spec, `{ name: lab, placement: ${placement} }`);
+    return skep('aws', 'deploy', spec, '--region', 'us-east-1', ...args);
+  };
+  const lacking = await deploy('{ zones: [us-east-1a, us-east-1e], instanceTypes: [c7g.large, m7g.large] }');
+  expect(lacking.stderr).toMatch(
+    /missing +the instance types.*\n.*t4g.small in us-east-1e.*m7g.large in us-east-1e/,
+  );
+  expect(lacking.stderr).toMatch(/These zones offer all of the types: us-east-1a, us-east-1b/);
+  expect((await deploy('{}')).stderr).toMatch(/ok +the instance types/);
+  expect((await deploy('{ instanceTypes: [c7g.huge] }')).stderr).toContain(
+    'c7g.huge in us-east-1a and c7g.huge in us-east-1b.',
+  );
+});
+
+it('a study that exceeds the quota does not start', async () => {
+  quotas = { 'L-1216C47A': 32, 'L-34B43A08': 32 };
+  const resources = { Queue: { Type: 'AWS::SQS::Queue' } };
+  await createOutputsStack(moto, 'Small', resources, {});
+  await createOutputsStack(moto, 'Large', resources, { NodeInstanceType: 'c7g.xlarge', Spot: 'peer' });
+  const scenario = join(state, 'crowd.yaml');
+  writeFileSync(
+    scenario,
+    '{ name: crowd, cluster: { bootstrap: 1, peers: 2 }, content: [{ name: a.bin, bytes: 1 MiB }], expect: { downloads: { within: 2m } } }',
+  );
+  const run = (...args: string[]) =>
+    skep('run', scenario, '--runner', 'aws', '--out', join(state, 'runs'), ...args);
+  const study = await run('--stack', 'Small', '--vary', 'cluster.peers=2,16');
+  expect(study.stderr).toMatch(
+    /missing +on-demand vCPUs\n.*Skep needs 34 for 17 instances. Only 16 would fit\./,
+  );
+  expect(study.code).toBe(5);
+  quotas['L-34B43A08'] = 5;
+  const single = await run('--stack', 'Large');
+  expect(single.stderr).toMatch(/missing +Spot vCPUs\n.*Skep needs 8 for 2 instances/);
+  expect(single.code).toBe(5);
 });
 
 it('counts the instances of others, Spot by itself, and the free addresses of an existing VPC', async () => {

@@ -47,7 +47,9 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   /** The script works in the state directory, so its report and its folder `runs` are there. */
   function startAcceptance(...args: string[]) {
     mkdirSync(user.state, { recursive: true });
-    const child = spawn(process.execPath, [ACCEPTANCE, '--stack', STACK, '--yes', ...user.context, ...args], {
+    // The price table lacks the default type for x86_64.
+    const options = ['--stack', STACK, '--yes', '--instance-type', 't3.small', ...user.context, ...args];
+    const child = spawn(process.execPath, [ACCEPTANCE, ...options], {
       cwd: user.state,
       env: { ...process.env, ...user.environment },
     });

@@ -40,6 +40,9 @@ export async function createOutputsStack(
     ControlGroup: 'none',
     SourceHash: 'none',
     BundlesBucket: 'none',
+    NodeInstanceType: 't4g.small',
+    Spot: 'false',
+    OnDemandFallback: 'false',
   };
   const all = Object.entries({ ...none, ...outputs }).map(([key, value]) => [key, { Value: value }]);
   const template = { Resources: resources, Outputs: Object.fromEntries(all) };

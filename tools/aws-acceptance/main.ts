@@ -30,13 +30,14 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
   --region REGION, --profile NAME   select the account
   --stack NAME                      name of the new stack (default: SkepAcceptance- and a random suffix)
   --context KEY=VALUE               option for skep aws deploy; repeatable
+  --instance-type TYPE              default: c7g.medium, or c7a.medium for x86_64; both have one vCPU
   --report FILE                     default: aws-acceptance.md
   --pause                           wait for Enter before destroying the stack
   --yes                             do not ask for confirmation`;
 
 const CLUSTER = 'acceptance';
 /** The smallest ring that survives its leader. With the control API, it needs as many instances as the study. */
-const SPEC = `{ name: ${CLUSTER}, bootstrap: 3, index: 0, peers: 0 }`;
+const SPEC = `name: ${CLUSTER}, bootstrap: 3, index: 0, peers: 0`;
 const SCENARIO = `name: acceptance
 cluster: { bootstrap: 1, peers: 2 }
 content: [{ name: a.bin, bytes: 2 MiB }]
@@ -54,6 +55,7 @@ const { values: flags } = parseArgs({
     profile: { type: 'string' },
     stack: { type: 'string', default: `SkepAcceptance-${randomBytes(3).toString('hex')}` },
     context: { type: 'string', multiple: true, default: [] },
+    'instance-type': { type: 'string' },
     report: { type: 'string', default: 'aws-acceptance.md' },
     pause: { type: 'boolean' },
     yes: { type: 'boolean' },
@@ -68,7 +70,14 @@ if (flags.help) {
 const { region, profile, stack } = flags;
 const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
 const inAccount = [...option('region', region), ...option('profile', profile)];
-const context = flags.context.flatMap((each) => option('context', each));
+/** Four instances with one vCPU each fit the 5 vCPUs of a new account. The study uses the same type. */
+const type =
+  flags['instance-type'] ?? (flags.context.includes('architecture=x86_64') ? 'c7a.medium' : 'c7g.medium');
+const context = [
+  '--control-instance-type',
+  type,
+  ...flags.context.flatMap((each) => option('context', each)),
+];
 const inStack = ['--stack', stack, ...inAccount];
 // A state directory of its own keeps the commands away from the user's other clusters.
 const state = mkdtempSync(join(tmpdir(), 'skep-acceptance-'));
@@ -241,7 +250,7 @@ async function cleanUp(): Promise<void> {
 }
 
 try {
-  writeFileSync(spec, SPEC);
+  writeFileSync(spec, `{ ${SPEC}, placement: { instanceTypes: [${type}] } }`);
   writeFileSync(scenario, SCENARIO);
   const mayDeploy = await step('Show the cost and get approval', async () => {
     // The price table may lack the region. The user can still decide to go on.

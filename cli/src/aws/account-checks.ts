@@ -1,6 +1,6 @@
-/** Checks whether an account can hold a deployment. Without this, CloudFormation fails only after many minutes. */
+/** Checks whether an account can hold a deployment or a run. Without this, they fail only after many minutes. */
 import type { _InstanceType, Instance } from '@aws-sdk/client-ec2';
-import { tagKeys } from '@skep/contract';
+import { type ClusterSpec, tagKeys } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import * as z from 'zod';
 import type { Context } from '../context.ts';
@@ -15,8 +15,10 @@ import type { TargetDeployment } from './deployment.ts';
 
 export interface AccountNeeds {
   /** The stack's present instances count as free, because the deployment keeps or replaces them. */
-  readonly stack: string;
-  readonly size: Pick<DeploymentSize, 'controlInstanceType' | 'nodes' | 'zones'>;
+  readonly stack?: string;
+  /** A run has no `controlInstanceType`, because its control API is already running. */
+  readonly size: Pick<DeploymentSize, 'nodes' | 'zones'> & { readonly controlInstanceType?: string };
+  readonly placement?: ClusterSpec['placement'];
   readonly context: AppContext;
 }
 
@@ -37,9 +39,10 @@ interface Quota {
   readonly request: number;
 }
 
+/** 64 vCPUs hold the cluster and the study of docs/how-to/deploy-on-aws.md. */
 const quotas = {
-  onDemand: { service: 'ec2', code: 'L-1216C47A', request: 32 },
-  spot: { service: 'ec2', code: 'L-34B43A08', request: 32 },
+  onDemand: { service: 'ec2', code: 'L-1216C47A', request: 64 },
+  spot: { service: 'ec2', code: 'L-34B43A08', request: 64 },
   lambda: { service: 'lambda', code: 'L-B99A9384', request: 1_001 },
   arm64: { service: 'codebuild', code: 'L-5ED1D25B', request: 2 },
   x86_64: { service: 'codebuild', code: 'L-9D07B6EF', request: 2 },
@@ -52,12 +55,19 @@ const MIN_CONCURRENT_FUNCTIONS = 10;
 /** Usable addresses in each subnet of a new VPC. Must match infra/lib/network.ts. */
 const addressesPerZone = { nodeSubnets: 1_019, peerSubnets: 4_091 };
 const CHECK_MS = 20_000;
-const SubnetList = z.array(z.object({ subnetId: z.string() })).min(1);
-const OwnNetwork = z.object({ nodeSubnets: SubnetList, peerSubnets: SubnetList });
+const SubnetList = z.array(z.object({ subnetId: z.string(), zone: z.string().optional() })).min(1);
+const OwnNetwork = z.object({
+  nodeSubnets: SubnetList,
+  peerSubnets: SubnetList,
+  controlSubnets: SubnetList.optional(),
+});
 
-export const accountChecks: readonly AccountCheck[] = [
-  { name: 'the CDK bootstrap', check: checkBootstrap },
-  { name: 'on-demand vCPUs', check: (account, needs) => checkVcpus(account, needs, 'onDemand') },
+export const vcpuChecks: readonly AccountCheck[] = [
+  {
+    name: 'on-demand vCPUs',
+    applies: (needs) => instancesOf(needs, 'onDemand').length > 0,
+    check: (account, needs) => checkVcpus(account, needs, 'onDemand'),
+  },
   {
     name: 'Spot vCPUs',
     applies: (needs) => instancesOf(needs, 'spot').length > 0,
@@ -65,6 +75,12 @@ export const accountChecks: readonly AccountCheck[] = [
       context.spot === 'peer' && isOn(context.onDemandFallback) ? 'lower prices' : undefined,
     check: (account, needs) => checkVcpus(account, needs, 'spot'),
   },
+];
+
+export const accountChecks: readonly AccountCheck[] = [
+  { name: 'the CDK bootstrap', check: checkBootstrap },
+  ...vcpuChecks,
+  { name: 'the instance types in each zone', check: checkOfferings },
   { name: 'concurrent Lambda functions', check: checkLambda },
   {
     name: 'concurrent CodeBuild builds',
@@ -86,8 +102,9 @@ export async function requireAccount(
   context: Context,
   { account, region }: TargetDeployment,
   needs: AccountNeeds,
+  wanted = accountChecks,
 ): Promise<void> {
-  const requirements = accountChecks
+  const requirements = wanted
     .filter(({ applies }) => applies?.(needs) ?? true)
     .map(({ name, onlyFor, check }) => ({
       name,
@@ -102,7 +119,7 @@ export async function requireAccount(
   throw new CliError(
     'account-not-ready',
     exitCodes.refused,
-    `In ${region}, the account lacks ${new Intl.ListFormat('en').format(lacking)}. Nothing was deployed. Follow the advice above, then try again.`,
+    `In ${region}, the account lacks ${new Intl.ListFormat('en').format(lacking)}. Nothing was started. Follow the advice above, then try again.`,
     { details: { checks } },
   );
 }
@@ -129,7 +146,8 @@ function instancesOf({ size, context: { spot = '' } }: AccountNeeds, market: Mar
   const nodes = size.nodes
     .filter(({ role }) => isSpot(role) === (market === 'spot'))
     .flatMap(({ count, instanceType }) => Array<string>(count).fill(instanceType));
-  return market === 'spot' ? nodes : [size.controlInstanceType, ...nodes];
+  const control = market === 'onDemand' && size.controlInstanceType;
+  return control ? [control, ...nodes] : nodes;
 }
 
 async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Market): Promise<Finding> {
@@ -150,7 +168,8 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
   });
   const note = `The quota is ${limit}, and other instances use ${used}. Skep needs ${needed} for ${countOf(wanted.length, 'instance')}.`;
   if (fitting.length < wanted.length) {
-    const fits = `Only ${fitting.length} would fit${market === 'spot' ? '' : ", counting the control API's"}.`;
+    const hasControl = market === 'onDemand' && needs.size.controlInstanceType !== undefined;
+    const fits = `Only ${fitting.length} would fit${hasControl ? ", counting the control API's" : ''}.`;
     return shortage(account, quotas[market], used + needed, `${note} ${fits}`);
   }
   const unchecked = all.find((type) => !standardFamily.test(type));
@@ -158,6 +177,49 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
     return { state: 'unknown', note: `${note} ${unchecked} has its own quota, which Skep does not check.` };
   const last = wanted.at(-1)!;
   return { state: 'ok', note: `${note} There is room for ${Math.floor(free / sum([last]))} more ${last}.` };
+}
+
+/** A node may get any type of its placement in any zone, so each zone must offer all of them. */
+async function checkOfferings(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
+  const { size, placement, context } = needs;
+  const own = OwnNetwork.safeParse(jsonOf(context.network ?? '')).data;
+  const ownZones = (...kinds: (Subnets | 'controlSubnets')[]) =>
+    own && kinds.flatMap((kind) => own[kind] ?? []).flatMap(({ zone }) => zone ?? []);
+  const nodeTypes = size.nodes.flatMap(({ instanceType }) => placement?.instanceTypes ?? instanceType);
+  const controlTypes = [size.controlInstanceType ?? []].flat();
+  const types = [...new Set([...controlTypes, ...nodeTypes])];
+  const { all, offered } = await offeringsOf(account, types);
+  const zones = placement?.zones ?? ownZones('nodeSubnets', 'peerSubnets') ?? all.slice(0, size.zones);
+  const lacking = (types: readonly string[], zones: readonly string[]) =>
+    types.flatMap((type) => zones.map((zone) => `${type} in ${zone}`)).filter((each) => !offered.has(each));
+  const controlZones = ownZones('controlSubnets') ?? zones;
+  const gaps = new Set([...lacking(controlTypes, controlZones), ...lacking(nodeTypes, zones)]);
+  if (gaps.size === 0) return { state: 'ok' };
+  const fitting = all.filter((zone) => lacking(types, [zone]).length === 0).join(', ') || 'none';
+  const advice = `Choose other types or placement.zones. These zones offer all of the types: ${fitting}.`;
+  const note = `EC2 does not offer ${new Intl.ListFormat('en').format(gaps)}. ${advice}`;
+  return { state: 'missing', note };
+}
+
+/** Returns the region's zones in CloudFormation's order, and the offerings as "TYPE in ZONE". */
+async function offeringsOf(account: AwsAccount, types: string[]) {
+  const sdk = await import('@aws-sdk/client-ec2');
+  const client = new sdk.EC2Client(account.settings);
+  const Filters = [{ Name: 'instance-type', Values: types }];
+  const request = { LocationType: 'availability-zone' as const, Filters };
+  return account.ask(async (abortSignal) => {
+    const pages = await Array.fromAsync(
+      sdk.paginateDescribeInstanceTypeOfferings({ client }, request, { abortSignal }),
+    );
+    const offerings = pages.flatMap((page) => page.InstanceTypeOfferings ?? []);
+    const describeZones = new sdk.DescribeAvailabilityZonesCommand({});
+    const { AvailabilityZones = [] } = await client.send(describeZones, { abortSignal });
+    const zones = AvailabilityZones.filter(({ ParentZoneName }) => !ParentZoneName);
+    return {
+      all: zones.flatMap(({ ZoneName }) => ZoneName ?? []).sort(),
+      offered: new Set(offerings.map(({ InstanceType, Location }) => `${InstanceType} in ${Location}`)),
+    };
+  });
 }
 
 async function checkLambda(account: AwsAccount): Promise<Finding> {

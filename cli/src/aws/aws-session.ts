@@ -5,7 +5,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ApiClient, ApiError, type NodeView } from '@skep/contract';
+import { type ApiClient, ApiError, type NodeView, peersAdded, type ScenarioPlan } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Context } from '../context.ts';
 import { saveClusterLogs } from '../daemon/cluster-logs.ts';
@@ -13,8 +13,10 @@ import type { DemoContent } from '../demo/content.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, describeFailure, isTransient, usageError } from '../failure.ts';
 import { until } from '../timing.ts';
+import { requireAccount, vcpuChecks } from './account-checks.ts';
 import type { AppContext } from './app-context.ts';
 import { type UploadedContent, uploadContent } from './content-upload.ts';
+import { deploymentSize } from './cost/deployment-size.ts';
 import { resolveDeployment, type TargetDeployment } from './deployment.ts';
 import type { StackFlags } from './flags.ts';
 import { RemoteApi } from './remote-api.ts';
@@ -79,6 +81,25 @@ export class AwsSession {
 
   get api(): ApiClient {
     return this.#connection.api;
+  }
+
+  /** Rejects with `CliError` if a run would exceed a vCPU quota, beside the instances that are running. */
+  async requireRoom(plans: readonly ScenarioPlan[]): Promise<void> {
+    const { flags, ownStack } = this.#options;
+    const deployment = await resolveDeployment(this.#context, { stack: ownStack, ...flags });
+    const { NodeInstanceType, Spot, OnDemandFallback } = await deployment.account.outputs(deployment.stack);
+    const options = { region: deployment.region, nodeInstanceType: NodeInstanceType };
+    const sizes = plans.map(({ name, cluster, timeline }) => {
+      // The peers of a churn also leave, so their total says little about the largest size.
+      const peers = cluster.peers + peersAdded(timeline.filter(({ churn }) => churn === undefined));
+      const { nodes, zones } = deploymentSize({ ...cluster, name, ephemeral: false, peers }, options);
+      return { nodes, zones, count: cluster.bootstrap + cluster.index + peers };
+    });
+    // One run follows the other, so only the largest run of each instance type matters.
+    sizes.sort((a, b) => b.count - a.count);
+    const context = { spot: Spot, onDemandFallback: OnDemandFallback };
+    for (const [size] of Map.groupBy(sizes, ({ nodes }) => nodes[0]?.instanceType).values())
+      await requireAccount(this.#context, deployment, { size: size!, context }, vcpuChecks);
   }
 
   /** Finds or creates the deployment, and connects to its control API. Rejects with `CliError`. */

@@ -19,6 +19,11 @@ export const StackOutputs = z.object({
   SourceHash: text.optional(),
   /** Name of the bucket for bundles and content. */
   BundlesBucket: text,
+  /** The instance type of nodes whose cluster lists none. */
+  NodeInstanceType: text.optional(),
+  /** The context values `spot` and `onDemandFallback`. */
+  Spot: text.default('false'),
+  OnDemandFallback: text.default('false'),
   /** URL of the load balancer, if there is one. */
   Url: text.optional(),
   LoadBalancerDnsName: text.optional(),

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ApiClient, RunRecord } from '@skep/contract';
+import type { ApiClient, RunRecord, ScenarioPlan } from '@skep/contract';
 import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
 import type { StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
@@ -14,6 +14,8 @@ import type { RunOptions, StudyRunOptions } from './run-options.ts';
 /** The connection to the control API. `end` also follows a failed `start`. */
 export interface RemoteSession {
   readonly api: ApiClient;
+  /** Rejects with `CliError` if there is no room for the nodes of one of the plans. Needs no `start`. */
+  requireRoom?(plans: readonly ScenarioPlan[]): Promise<void>;
   start(): Promise<void>;
   end(hurry: AbortSignal): Promise<void>;
 }
@@ -23,12 +25,14 @@ const PENDING_FILE = '.pending-study';
 const newId = () => randomBytes(6).toString('hex');
 
 /** See `Runner.run`. */
-export function runRemotely(
+export async function runRemotely(
   context: Context,
   session: RemoteSession,
+  plan: ScenarioPlan,
   options: RunOptions,
 ): Promise<RunRecord> {
   const { scenario, seed, listener } = options;
+  await session.requireRoom?.([plan]);
   return withSession(context, session, options, async (open) => {
     const remote = open(newId());
     let record: RunRecord | undefined;
@@ -45,7 +49,7 @@ export function runRemotely(
 }
 
 /** See `Runner.runStudy`. First collects the runs that an earlier command sent but did not download. */
-export function runStudyRemotely(
+export async function runStudyRemotely(
   context: Context,
   session: RemoteSession,
   folder: StudyFolder,
@@ -55,6 +59,8 @@ export function runStudyRemotely(
   const { scenario, seed, vary, repeats } = folder.study.manifest;
   const pending = join(folder.path, PENDING_FILE);
   const missing = new Map(runs.map((run) => [run.number, run]));
+  // A study that was already sent may be running, and its nodes would count twice.
+  if (!existsSync(pending)) await session.requireRoom?.(runs.map(({ variant }) => variant.plan));
   return withSession(context, session, options, async (open) => {
     const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
     if (earlier && (await earlier.exists()))

@@ -8,8 +8,8 @@ const load = () => import('../run/remote-runs.ts');
 
 /** The methods of a runner whose control API performs the runs. */
 export const remoteRuns = (open: Open): Pick<Runner, 'run' | 'runStudy'> => ({
-  run: async (context, _, options) =>
-    (await load()).runRemotely(context, await open(context, options), options),
+  run: async (context, plan, options) =>
+    (await load()).runRemotely(context, await open(context, options), plan, options),
   runStudy: async (context, folder, runs, options) =>
     (await load()).runStudyRemotely(context, await open(context, options), folder, runs, options),
 });

@@ -17,6 +17,8 @@ export interface SizeOptions {
   /** @default arm64 */
   readonly architecture?: Architecture | undefined;
   readonly controlInstanceType?: string | undefined;
+  /** Applies if the spec lists no instance types. */
+  readonly nodeInstanceType?: string | undefined;
   readonly contentBytes?: number | undefined;
   readonly loadBalancer?: boolean | undefined;
   readonly volumeGiB?: number | undefined;
@@ -28,7 +30,7 @@ export interface SizeOptions {
 export function deploymentSize(spec: ClusterSpec, options: SizeOptions): DeploymentSize {
   const { placement, leaseMs } = spec;
   const usualType = deploymentDefaults.instanceTypes[options.architecture ?? 'arm64'];
-  const instanceType = placement?.instanceTypes?.[0] ?? usualType;
+  const instanceType = placement?.instanceTypes?.[0] ?? options.nodeInstanceType ?? usualType;
   return {
     region: options.region,
     hours: options.hours ?? deploymentDefaults.hours,

@@ -66,7 +66,12 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const cost = printCost(output, deployed);
   const identity = await account.identity();
   output.note(`Signed in as ${identity.caller}`);
-  await requireAccount(context, deployment, { stack, size: deployed, context: appContext });
+  await requireAccount(context, deployment, {
+    stack,
+    size: deployed,
+    placement: spec.placement,
+    context: appContext,
+  });
   await confirm(context, {
     text: `Deploy the stack ${stack} to ${region} in account ${identity.account}?`,
     yes: flags.yes === true,
