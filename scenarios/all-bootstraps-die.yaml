@@ -30,11 +30,11 @@ expect:
 
 limit: 3m
 
-# EC2 needs a minute or more to replace a machine, so frozen nodes may wake before they are replaced.
-# The expectation `healed` still requires a replacement for each crashed node.
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
+# Frozen nodes may wake before that. The expectation `healed` still requires a replacement for each crashed node.
 byRunner:
   aws:
-    expect.downloads.within: 5m
-    expect.healed.within: 5m
+    expect.downloads.within: 8m
+    expect.healed.within: 7m
     expect.metrics.0.atLeast: 1
-    limit: 8m
+    limit: 9m

@@ -28,3 +28,7 @@ expect:
     - { metric: redeployments, atLeast: 1, atMost: 1 }
 
 limit: 3m
+
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
+byRunner:
+  aws: { expect.healed.within: 7m, limit: 9m }

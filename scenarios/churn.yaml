@@ -24,3 +24,7 @@ expect:
   invariants: true
 
 limit: 3m
+
+# At the estimated speeds of EC2, a peer can take 3 minutes to boot and 3 more to be reported gone.
+byRunner:
+  aws: { expect.downloads.within: 4m, limit: 9m }

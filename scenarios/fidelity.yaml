@@ -27,3 +27,7 @@ expect:
   healed: { within: 1m }
 
 limit: 2m
+
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
+byRunner:
+  aws: { expect.healed.within: 7m, limit: 8m }

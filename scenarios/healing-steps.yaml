@@ -26,3 +26,7 @@ expect:
   metrics:
     - { metric: redeployments, atLeast: 1 }
 limit: 2m
+
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
+byRunner:
+  aws: { expect.healed.within: 7m, limit: 8m }

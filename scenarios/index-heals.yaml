@@ -31,10 +31,11 @@ expect:
 
 limit: 50s
 
-# EC2 needs a minute or more to replace a machine. Each index node must be back before the next one goes.
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
+# Each index node must be back before the next one goes.
 byRunner:
   aws:
-    timeline.2.at: 190s
-    timeline.3.at: 370s
-    expect.metrics.2.atMost: 3m
-    limit: 10m
+    timeline.2.at: 380s
+    timeline.3.at: 750s
+    expect.metrics.2.atMost: 370s
+    limit: 19m

@@ -33,6 +33,6 @@ expect:
 
 limit: 6m
 
-# EC2 needs a minute or more to replace a machine.
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
 byRunner:
-  aws: { expect.healed.within: 4m }
+  aws: { expect.downloads.within: 10m, expect.healed.within: 7m, limit: 12m }

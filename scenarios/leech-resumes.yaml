@@ -4,6 +4,9 @@ question: How much time does a leech save if it keeps its disk after a crash?
 description: >
   The only leech dies at 70 %. Its replacement starts with an empty disk or with the old one.
 
+# On Kubernetes and AWS, a disk ends with its machine.
+runners: [sim, process, docker]
+
 vary:
   timeline.0.fault.disk: [lose, keep]
 repeats: 5

@@ -4,6 +4,9 @@ question: What does it cost if half of the leeches crash in the middle of their 
 description: >
   Four of eight leeches crash when the swarm has half of the file. Their replacements keep the disks or lose them.
 
+# On Kubernetes and AWS, a disk ends with its machine.
+runners: [sim, process, docker]
+
 vary:
   - { name: none, set: { timeline: [] } }
   - { name: keep }

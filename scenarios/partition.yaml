@@ -33,3 +33,7 @@ expect:
     - { metric: leaders, atMost: 1, holds: always }
 
 limit: 3m
+
+# Replacing a machine can take 6 minutes at the estimated speeds of EC2.
+byRunner:
+  aws: { expect.healed.within: 7m, limit: 9m }

@@ -5,6 +5,9 @@ description: >
   One, two or four seeders share a file with 8 or 16 leeches. In half of the runs, the first seeder dies
   when the leeches have 30 % of the file. Its replacement keeps the disk, but needs 15 s to boot.
 
+# On Kubernetes and AWS, a disk ends with its machine.
+runners: [sim, process, docker]
+
 vary:
   content.0.seeders: [1, 2, 4]
   content.0.leeches: [8, 16]

@@ -32,21 +32,30 @@ const rehearse = (name: string, ...args: string[]) =>
 /** A dry run writes nothing. */
 const unused = join(tmpdir(), 'skep-rehearsal');
 
-it.each(['leader-dies', 'all-bootstraps-die'])(
-  '%s passes at the speeds of EC2',
-  { timeout: 180_000 },
-  async (name) => {
-    const { stdout } = await rehearse(name, '--repeats', '1', '--json');
-    const verdicts = JSON.parse(stdout).rehearsals.map(({ verdict }: { verdict: string }) => verdict);
-    expect(new Set(verdicts), stdout).toEqual(new Set(['passed']));
-  },
-);
+/** Each of these waits for a machine to start or stop, so it depends on the speeds. */
+it.each([
+  'all-bootstraps-die',
+  'bootstrap-dies',
+  'churn',
+  'false-alarms',
+  'fidelity',
+  'healing-steps',
+  'index-heals',
+  'leader-dies',
+  'partition',
+])('%s passes at the speeds of EC2', { timeout: 180_000 }, async (name) => {
+  const { stdout } = await rehearse(name, '--repeats', '1', '--json');
+  const verdicts = JSON.parse(stdout).rehearsals.map(({ verdict }: { verdict: string }) => verdict);
+  expect(new Set(verdicts), stdout).toEqual(new Set(['passed']));
+});
 
-it('index-heals passes at the speeds of EC2, and a failed rehearsal only warns', {
+it('a failed rehearsal only warns', {
   timeout: 180_000,
 }, async () => {
-  const { code, stdout } = await rehearse('index-heals', '--vary', 'expect.metrics.2.atMost=3m,10s');
-  expect(stdout).toMatch(/money +about.*\n +rehearsal +atMost=3m: passed.*\n +rehearsal +atMost=10s: failed/);
+  const { code, stdout } = await rehearse('index-heals', '--vary', 'expect.metrics.2.atMost=370s,10s');
+  expect(stdout).toMatch(
+    /money +about.*\n +rehearsal +atMost=370s: passed.*\n +rehearsal +atMost=10s: failed/,
+  );
   expect(stdout).toMatch(/indexHealingTime: .*at most 10s\nWarning: /);
   expect(code).toBe(0);
 });

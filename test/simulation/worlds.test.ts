@@ -77,7 +77,7 @@ describe('a simulated cluster', () => {
     world.inject({ kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
     await world.until(() => world.generationOf('peer-1') === 2);
     await world.healed();
-    expect(world.nowMs - beganMs).toBeGreaterThan(15_000);
+    expect(world.nowMs - beganMs).toBeGreaterThan(40_000);
   });
 
   it('checks custom invariants', { timeout: TIMEOUT_MS }, async () => {

@@ -53,12 +53,15 @@ export interface FleetOptions {
 export const fleetPresets = {
   /** Local processes. */
   process: { bootMs: [150, 600], exitReportMs: [1, 20] },
-  /** EC2: slow API calls and boots, late state changes, and occasional capacity errors or lost responses. */
+  /**
+   * EC2: slow API calls and boots, late state changes, and occasional capacity errors or lost responses. The
+   * times under `byRunner.aws` in scenarios/ follow from the maximums here.
+   */
   aws: {
     responseMs: { kind: 'log-normal', medianMs: 900, sigma: 0.5, maxMs: 10_000 },
-    bootMs: { kind: 'log-normal', medianMs: 35_000, sigma: 0.35, maxMs: 180_000 },
+    bootMs: { kind: 'log-normal', medianMs: 70_000, sigma: 0.35, maxMs: 180_000 },
     exitReportMs: { kind: 'exponential', meanMs: 4_000, minMs: 500, maxMs: 60_000 },
-    stopMs: { kind: 'log-normal', medianMs: 15_000, sigma: 0.6, maxMs: 120_000 },
+    stopMs: { kind: 'log-normal', medianMs: 40_000, sigma: 0.6, maxMs: 120_000 },
     launchFailureRate: 0.01,
     unknownOutcomeRate: 0.005,
     clockSkewMs: 20,
