@@ -24,7 +24,11 @@ interface Call {
 async function serve(
   event: Partial<LifecycleEvent>,
   answer: (call: Call, count: number) => unknown,
-  { withinMs = 600_000, refusals = 0, parts = {} as Partial<StackParts> } = {},
+  {
+    withinMs = 600_000,
+    refusals = 0,
+    parts = { isRollingBack: async () => false } as Partial<StackParts>,
+  } = {},
 ) {
   const { host, advance } = createVirtualHost();
   const calls: Call[] = [];
@@ -340,5 +344,30 @@ describe('the parts that CloudFormation cannot manage alone', () => {
       MinSize: 1,
       DesiredCapacity: 1,
     });
+  });
+
+  const expired = {
+    RequestType: 'Update',
+    ResourceProperties: { ...properties, ControlGroup: 'group', ExpiresAt: '1970-01-01T00:00:00Z' },
+  } as const;
+
+  it('rolls back to an expired deployment without starting its control API', async () => {
+    const { sent } = await serveWith(expired, {
+      DescribeStacks: [{ Stacks: [{ StackStatus: 'UPDATE_ROLLBACK_IN_PROGRESS' }] }],
+    });
+    expect(Object.keys(sent)).toEqual(['DescribeStacks']);
+  });
+
+  it('rejects an update to a time that has passed', async () => {
+    const { answer } = await serve(expired, () => serving);
+    expect(answer).toMatchObject({ Status: 'FAILED', Reason: expect.stringContaining('time to live ended') });
+  });
+
+  it('finishes a rollback during which the nodes cannot start', async () => {
+    const { answer } = await serve({ RequestType: 'Update' }, () => ({ ...serving, complete: false }), {
+      withinMs: 0,
+      parts: { isRollingBack: async () => true },
+    });
+    expect(answer.Status).toBe('SUCCESS');
   });
 });

@@ -109,10 +109,17 @@ async function handleEvent(
     case 'image':
       return build(components, data, deadlineMs);
     case 'cluster':
-      if (data.ExpiresAt !== undefined && Date.parse(data.ExpiresAt) <= components.clock.wallTime())
-        throw new Error(`the time to live ended at ${data.ExpiresAt}: deploy again with a later one`);
-      if (RequestType === 'Update' && data.ControlGroup) await parts.startGroup(data.ControlGroup);
-      return createCluster(components, data, deadlineMs);
+      try {
+        if (data.ExpiresAt !== undefined && Date.parse(data.ExpiresAt) <= components.clock.wallTime())
+          throw new Error(`the time to live ended at ${data.ExpiresAt}: deploy again with a later one`);
+        if (RequestType === 'Update' && data.ControlGroup) await parts.startGroup(data.ControlGroup);
+        return await createCluster(components, data, deadlineMs);
+      } catch (error) {
+        // A rollback sends the old properties, whose cluster may have expired or may be unable to start. The
+        // deployment has already failed, and a failed rollback would also block all further deployments.
+        if (RequestType === 'Update' && (await parts.isRollingBack(StackId).catch(() => false))) return {};
+        throw error;
+      }
     case 'logs': {
       const isDenied = (error: Error) => error.name === 'AccessDeniedException';
       const untilMs = Math.min(deadlineMs, components.clock.now() + PERMISSIONS_WAIT_MS);

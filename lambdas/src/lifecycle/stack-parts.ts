@@ -23,7 +23,14 @@ export interface StackClients {
 const LOG_RETENTION_DAYS = 14;
 
 export function stackParts({ autoScaling, balancing, cloudFormation, logs }: StackClients) {
+  async function isRollingBack(stackId: string): Promise<boolean> {
+    const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
+    return Stacks[0]?.StackStatus?.includes('ROLLBACK') ?? false;
+  }
+
   return {
+    isRollingBack,
+
     /** Reuses the group that a failed deployment has left. */
     async createLogGroup(logGroupName: string, deployment: string): Promise<void> {
       const create = new CreateLogGroupCommand({ logGroupName, tags: { [tagKeys.deployment]: deployment } });
@@ -33,8 +40,7 @@ export function stackParts({ autoScaling, balancing, cloudFormation, logs }: Sta
 
     /** Keeps the group if the stack is rolling back. */
     async deleteLogGroup(logGroupName: string, stackId: string): Promise<void> {
-      const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
-      if (Stacks[0]?.StackStatus?.includes('ROLLBACK')) return;
+      if (await isRollingBack(stackId)) return;
       await ignoring('ResourceNotFoundException', logs.send(new DeleteLogGroupCommand({ logGroupName })));
     },
 
