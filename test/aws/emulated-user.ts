@@ -13,6 +13,7 @@ import { until } from '../chaos/waiting.ts';
 import { productImage } from '../containers/image.ts';
 import { startAccount } from './account.ts';
 import { CONTROL_PORT, pushImage } from './deployment.ts';
+import type { Instances } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession } from './session.ts';
@@ -24,6 +25,7 @@ export interface EmulatedUser {
   readonly environment: Readonly<Record<string, string>>;
   /** The `--context` arguments that `skep aws deploy` needs for this account. */
   readonly context: readonly string[];
+  readonly verification: Instances['verification'];
   /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;
   /** Ids of the nodes' instances that are not terminated. */
@@ -67,6 +69,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       `amiParameter=${account.amiParameter}`,
       `cidr=${account.vpcCidr}`,
     ].flatMap((each) => ['--context', each]),
+    verification: account.front.instances.verification,
     async bootstrap() {
       const output = ['--output', join(directory, 'assembly')];
       const cdk = join(root, 'node_modules/aws-cdk/bin/cdk');

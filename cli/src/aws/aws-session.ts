@@ -19,6 +19,7 @@ import { type UploadedContent, uploadContent } from './content-upload.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
 import { resolveDeployment, type TargetDeployment } from './deployment.ts';
 import type { StackFlags } from './flags.ts';
+import { waitForVerification } from './region-verification.ts';
 import { RemoteApi } from './remote-api.ts';
 import { requireSessionManager } from './session-manager.ts';
 import { deployStack, destroyStack } from './stack-lifecycle.ts';
@@ -181,6 +182,7 @@ export class AwsSession {
   async #deployStack(deployment: TargetDeployment): Promise<StackOutputs> {
     const { account } = await deployment.account.identity();
     const { clock } = this.#context.host;
+    await waitForVerification(deployment.account, clock, this.#options.note);
     this.#deployStarted = true;
     return deployStack(this.#context, {
       deployment,

@@ -7,6 +7,7 @@ import { runCdk } from './cdk.ts';
 import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
 import type { TargetDeployment } from './deployment.ts';
+import { watchVerification } from './region-verification.ts';
 
 /** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
 export const STACK_ID = 'Skep';
@@ -27,6 +28,10 @@ export async function changeStack(context: Context, change: StackChange): Promis
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const logFile = join(stateDirectory(env), 'deployments', `${stack}.log`);
   let progress = noProgress;
+  const stopWatching =
+    change.args[0] === 'deploy'
+      ? watchVerification(deployment.account, host.clock, (text) => board.print(text))
+      : undefined;
   const { exitCode, stderr } = await runCdk(change.args, {
     context: change.context,
     region,
@@ -39,7 +44,10 @@ export async function changeStack(context: Context, change: StackChange): Promis
       for (const failure of progress.failures.slice(before)) board.print(`  failed: ${failure}`);
       board.show(progressRows(progress));
     },
-  }).finally(() => board.settle());
+  }).finally(() => {
+    stopWatching?.();
+    board.settle();
+  });
   if (interrupts.signal.aborted) {
     output.note(
       progress.phase === 'resources'

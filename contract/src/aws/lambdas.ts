@@ -15,6 +15,10 @@ import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identi
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
 
+/** Explains EC2's error `PendingVerification`, which an account can get for its first launches in a region. */
+export const BEING_VERIFIED =
+  'AWS is verifying your account for this region, which usually takes a few minutes. Skep keeps trying.';
+
 /** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
   /** The deployment's name. IAM policies use this tag as a condition. */

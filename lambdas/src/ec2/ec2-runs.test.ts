@@ -82,6 +82,7 @@ describe('Ec2Runs', () => {
     ['MaxSpotInstanceCountExceeded', 400, 'refused'],
     ['Unsupported', 400, 'refused'],
     ['InstanceLimitExceeded', 400, 'refused'],
+    ['PendingVerification', 400, 'no-capacity'],
     ['VcpuLimitExceeded', 400, 'refused'],
     ['InvalidIPAddress.InUse', 400, 'no-free-address'],
     ['RequestLimitExceeded', 503, 'throttled'],
@@ -170,6 +171,7 @@ describe('Ec2Runs without an address', () => {
     [['Unsupported', 'VcpuLimitExceeded'], 'refused', /^VcpuLimitExceeded.*Service Quotas/],
     [['Unsupported'], 'refused', /^Unsupported.*placement/],
     [['Unsupported', 'InsufficientInstanceCapacity'], 'no-capacity', /^InsufficientInstanceCapacity/],
+    [['PendingVerification'], 'no-capacity', /^PendingVerification.*Skep keeps trying/],
     [['UnauthorizedOperation'], 'refused', /^UnauthorizedOperation/],
     [[], 'mismatch', /no instance and no error/],
   ])('maps the errors %j to %s', async (codes, kind, message) => {

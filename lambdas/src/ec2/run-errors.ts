@@ -1,5 +1,6 @@
 /** Classifies the errors of RunInstances and CreateFleet by their code. */
 import type { CreateFleetError } from '@aws-sdk/client-ec2';
+import { BEING_VERIFIED } from '@skep/contract';
 import type { RunOutcome } from './instances.ts';
 
 type RunError = Exclude<RunOutcome, { kind: 'instance' }>;
@@ -52,6 +53,7 @@ const UNSUPPORTED_ADVICE = 'Choose other instance types or zones in the placemen
  */
 export function classifyRunError(code: string, text = '', httpStatus = 0): RunError {
   const message = `${code}: ${text}`;
+  if (code === 'PendingVerification') return { kind: 'no-capacity', message: `${message} ${BEING_VERIFIED}` };
   const advice = quotaCodes.has(code) ? QUOTA_ADVICE : code === 'Unsupported' && UNSUPPORTED_ADVICE;
   if (advice) return { kind: 'refused', message: `${message.replace(/\.$/, '')}. ${advice}` };
   return {

@@ -61,6 +61,8 @@ export const SERVER_ERROR = 'Server.InternalError';
 const CONSOLE_BYTES = 65_536;
 
 export class Instances {
+  /** While AWS verifies an account for a region, EC2 refuses all launches after the first few. */
+  readonly verification = { isPending: false, allowedLaunches: 1, refusedLaunches: 0 };
   readonly #records: Records;
   readonly #guests: Guests;
   readonly #onChange: (instance: Instance) => void;
@@ -129,6 +131,15 @@ export class Instances {
       const earlier = this.#tokens.find(token, request, isTerminated);
       if (earlier !== undefined) return this.#get(earlier);
     }
+    if (this.verification.isPending && this.#kept.size >= this.verification.allowedLaunches) {
+      if (!request.DryRun) this.verification.refusedLaunches++;
+      throw new Ec2Error(
+        'PendingVerification',
+        'Your request for accessing resources in this region is being validated.',
+      );
+    }
+    if (request.DryRun)
+      throw new Ec2Error('DryRunOperation', 'Request would have succeeded, but DryRun flag is set.', 412);
     const template = request.LaunchTemplate && (await this.#records.template(request.LaunchTemplate));
     const ordered = launchOf(request, template);
     const launch = { ...ordered, instanceTags: [...ordered.instanceTags, ...extraTags] };

@@ -14,6 +14,7 @@ export const RunInstances = z.object({
   MinCount: z.literal('1'),
   MaxCount: z.literal('1'),
   ClientToken: z.string().max(64).optional(),
+  DryRun: z.stringbool().optional(),
   LaunchTemplate: z
     .object({
       LaunchTemplateId: z.string().optional(),

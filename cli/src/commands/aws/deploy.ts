@@ -9,6 +9,7 @@ import { printCost } from '../../aws/cost/cost-table.ts';
 import { deploymentDefaults, deploymentSize } from '../../aws/cost/deployment-size.ts';
 import { resolveDeployment } from '../../aws/deployment.ts';
 import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
+import { waitForVerification } from '../../aws/region-verification.ts';
 import { deployStack } from '../../aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../aws/stack-outputs.ts';
 import type { Context, Perform } from '../../context.ts';
@@ -76,6 +77,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     text: `Deploy the stack ${stack} to ${region} in account ${identity.account}?`,
     yes: flags.yes === true,
   });
+  await waitForVerification(account, host.clock, (text) => output.note(text));
   const startedMs = host.clock.now();
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
   const outputs = await deployStack(context, {
