@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { BEING_VERIFIED } from '@skep/contract';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
@@ -102,15 +103,22 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
   );
 
   it(
-    'the acceptance run shows the cost, deploys, replaces the leader, calls the functions and runs a study',
+    'the acceptance run deploys in a new region, extends, expires, replaces the leader and runs a study',
     async () => {
+      const { verification } = user;
+      verification.isPending = true;
       acceptance = startAcceptance('--pause');
       const { finished, output, report } = acceptance;
+      const isWaiting = () => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED);
+      await Promise.race([finished, expect.poll(isWaiting, { timeout: STEP_MS }).toBe(true)]);
+      verification.isPending = false;
       await Promise.race([
         finished,
         expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
       ]);
-      expect(report(), output()).toMatch(/Run a study \| passed/);
+      expect(report(), output()).toMatch(
+        /Extend the time to live \| passed.*Let it expire \| passed.*Run a study \| passed/s,
+      );
       expect(report(), report()).not.toContain('| failed |');
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
       expect(user.machines()).toEqual([]);

@@ -36,6 +36,7 @@ export async function createOutputsStack(
     TeardownFunction: 'none',
     BuildFunction: 'none',
     RunTestsFunction: 'none',
+    ReapFunction: 'none',
     AdminTokenSecret: 'none',
     ControlGroup: 'none',
     SourceHash: 'none',

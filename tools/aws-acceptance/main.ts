@@ -14,12 +14,17 @@ import {
   createApiClient,
   ListAnswer,
   parseMachineId,
+  ReapAnswer,
   TeardownAnswer,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { AwsAccount } from 'skep/aws/account';
+import { parseContext } from 'skep/aws/app-context';
+import { runCdk } from 'skep/aws/cdk';
+import { findLeftovers } from 'skep/aws/leftovers';
 import { requireSessionManager } from 'skep/aws/session-manager';
+import { STACK_ID } from 'skep/aws/stack-change';
 import type { StackOutputs } from 'skep/aws/stack-outputs';
 import { type Running, startCli } from 'skep/testing';
 import { Report } from './report.ts';
@@ -214,13 +219,57 @@ async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof 
   );
 }
 
+const deploy = () => skep(['aws', 'deploy', spec, ...inStack, '--ttl', TTL, '--yes', ...context]);
+
+/** Calls the reap function instead of waiting for its schedule. Returns the stack's remaining instances. */
+async function reap(): Promise<string> {
+  const { id } = (await account().stack(stack))!;
+  const { ReapFunction } = await account().outputs(stack);
+  await account().invoke(ReapFunction, {}, { stack, answer: ReapAnswer, timeoutMs: WAIT_MS });
+  const { machines } = await findLeftovers(account(), id);
+  return machines
+    .filter((each) => each.startsWith('i-'))
+    .toSorted()
+    .join(', ');
+}
+
+/** Extends the time to live, lets it expire, and deploys again. Returns whether the deployment is usable. */
+async function extendAndExpire(): Promise<boolean> {
+  const startedMs = Date.now();
+  const isExtended = await step('Extend the time to live', async () => {
+    const before = await reap();
+    // The time to live counts from each deployment, so the same value moves the expiry.
+    await deploy();
+    const after = await reap();
+    report.log(`Instances before: ${before}\nInstances after: ${after}`);
+    if (before === '' || after !== before) throw new Error('The extension did not keep the instances.');
+  });
+  if (!isExtended) return true;
+  await step('Let it expire', async () => {
+    // `skep aws deploy` allows no less than ten minutes. The CDK only needs time to finish one more update.
+    const expiresAt = new Date(Date.now() + 2 * (Date.now() - startedMs));
+    const given = flags.context.reduce((all, each) => parseContext(each, all), {});
+    const { exitCode, stderr } = await runCdk(['deploy', STACK_ID, '--require-approval', 'never'], {
+      context: { ...given, stack, spec, controlInstanceType: type, expiresAt: expiresAt.toISOString() },
+      region: await account().region(),
+      profile,
+      logFile: join(state, 'expiry.log'),
+      onLine: (line) => report.log(line),
+      signal,
+    });
+    if (exitCode !== 0) throw new Error(`The CDK exited with ${exitCode}: ${stderr}`);
+    await sleep(Math.max(0, expiresAt.getTime() - Date.now()), undefined, { signal });
+    for (let left = await reap(); left !== ''; left = await reap()) {
+      if (Date.now() > expiresAt.getTime() + WAIT_MS)
+        throw new Error(`Still running after the expiry: ${left}.`);
+      await sleep(2_000, undefined, { signal });
+    }
+  });
+  return step('Deploy again after the expiry', deploy);
+}
+
 async function deployAndExercise(): Promise<void> {
-  if (
-    !(await step('Deploy', () =>
-      skep(['aws', 'deploy', spec, ...inStack, '--ttl', TTL, '--yes', ...context]),
-    ))
-  )
-    return;
+  if (!(await step('Deploy', deploy)) || !(await extendAndExpire())) return;
   let parts: Parameters<typeof exercise> | undefined;
   await step('Connect', async () => {
     parts = [await account().outputs(stack), await connect()];

@@ -11,6 +11,7 @@ export const StackOutputs = z.object({
   TeardownFunction: text,
   BuildFunction: text,
   RunTestsFunction: text,
+  ReapFunction: text,
   /** ARN of the secret that holds `{"token": …}`. */
   AdminTokenSecret: text,
   /** Name of the Auto Scaling group that runs the control API's single instance. */
