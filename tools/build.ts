@@ -45,6 +45,7 @@ const singleFile = {
   ...shared,
   // CommonJS starts about 20 ms faster than an ES module, but it has no `import.meta`.
   format: 'cjs',
+  define: { 'import.meta.dirname': '__dirname' },
   logOverride: { 'empty-import-meta': 'error' },
   // Each process keeps the program's text in memory. Names stay, for stack traces.
   minifyWhitespace: true,
@@ -86,7 +87,7 @@ function buildTransfer(folder: string) {
   });
 }
 
-/** Builds `programs`, the agent and the pages of the control API. */
+/** Builds `programs`, the agent, their scripts and the pages of the control API. */
 async function build(folder: string, programs: Record<string, string>, options = {}): Promise<void> {
   const [dashboard, ...bundles] = await Promise.all([
     buildDashboard(),
@@ -113,7 +114,10 @@ async function build(folder: string, programs: Record<string, string>, options =
   writeFileSync(join(folder, 'pictures.json'), JSON.stringify(dashboard.pictures));
   const { resolve } = createRequire(pathOf('@skep/server/main'));
   const swaggerUi = Object.keys(swaggerUiFiles).map((name) => resolve(`swagger-ui-dist/${name}`));
-  for (const path of [pathOf('@skep/control-api/page/docs.html'), ...swaggerUi])
+  const scripts = globSync('{node-agent,control-api}/src/**/*.{sh,py}', { cwd: root }).map((path) =>
+    join(root, path),
+  );
+  for (const path of [pathOf('@skep/control-api/page/docs.html'), ...swaggerUi, ...scripts])
     cpSync(path, join(folder, basename(path)));
   const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const licenses = licensesOf([...inputs, ...swaggerUi.map((path) => relative(root, path))]);

@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path';
-import { ClusterSpec, hasGroupWith, scriptLimits, withDefaultPeers } from '@skep/contract';
+import { ClusterSpec, hasGroupWith, scriptLimits, withProgramDefaults } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import type { Host } from '@skep/p2p-core/host';
 import * as yaml from 'yaml';
@@ -23,7 +23,7 @@ export async function readSpec(
   const given = Object.entries(overrides).filter(([, value]) => value !== undefined);
   const spec = ClusterSpec.safeParse({
     name: DEFAULT_CLUSTER_NAME,
-    ...(withDefaultPeers(fromFile) as object),
+    ...(withProgramDefaults(fromFile) as object),
     ...Object.fromEntries(given),
   });
   if (spec.success) return path === undefined ? spec.data : withSources(host, path, spec.data);

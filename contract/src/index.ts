@@ -33,6 +33,7 @@ export * from './cluster/ring.ts';
 export * from './cluster/samples.ts';
 export * from './cluster/script.ts';
 export * from './cluster/self-test.ts';
+export * from './cluster/slot-names.ts';
 export * from './cluster/strategy.ts';
 export * from './cluster/swarm-detail.ts';
 export * from './cluster/torrent-holding.ts';

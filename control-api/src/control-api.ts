@@ -5,10 +5,10 @@
 import {
   attacksWithoutEnd,
   hasGroupWith,
-  isProgram,
   type Link,
   memberOf,
   type NodePieces,
+  runsProgram,
 } from '@skep/contract';
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { AgentReports } from './agents/agent-reports.ts';
@@ -33,7 +33,7 @@ import { createRoutes } from './http/routes.ts';
 import { SignIns } from './http/sign-ins.ts';
 import type { Pages } from './page/pages.ts';
 import type { Journal } from './ports/journal.ts';
-import { type Launcher, type MachineRef, machineRef } from './ports/launcher.ts';
+import { type Launcher, type MachineRef, machineRef, slotPorts } from './ports/launcher.ts';
 import type { Store } from './ports/store.ts';
 import type { Studies } from './ports/studies.ts';
 
@@ -101,6 +101,8 @@ const journalLimit = { perSecond: 4_000, burst: 500_000 };
  */
 const commitLimit = { perSecond: 10, burst: 30 };
 const STOP_GRACE_MS = 5_000;
+/** The only port that an agent takes from a program. It lies above the ports that Linux gives to connections. */
+const PROGRAM_HEALTH_PORT = 61_883;
 const MIN_SECRET_BYTES = 16;
 /** Retry interval for a deletion that could not be committed. */
 const DELETION_RETRY_MS = 500;
@@ -274,7 +276,8 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     joinSecret: joinSecret(compute, options.masterSecret, machine),
     ...(slot.role === 'bootstrap' ? { ringPort } : {}),
     listen,
-    healthPort,
+    healthPort:
+      runsProgram(slot.slot) && healthPort === slotPorts.healthPort ? PROGRAM_HEALTH_PORT : healthPort,
     reportIntervalMs: spec.reportIntervalMs,
     graceMs: spec.graceMs,
     orphanMs: spec.orphanMs,
@@ -289,6 +292,6 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
       !attacksWithoutEnd(attack?.behaviour) && { seedForMs: spec.seedForMs }),
     ...(hasGroupWith(spec, 'client') && { hasClients: true }),
     ...(spec.shaping === 'kernel' && { shapesInKernel: true as const }),
-    ...(member && isProgram(member) && { programGroup: member.group }),
+    ...(runsProgram(slot.slot) && { programGroup: member!.group }),
   };
 }

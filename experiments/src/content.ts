@@ -3,7 +3,7 @@ import type { ClusterView, ContentPlan } from '@skep/contract';
 import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { slotsOf } from './selectors.ts';
+import { torrentPeers } from './selectors.ts';
 
 export interface ExperimentContent {
   readonly infoHash: string;
@@ -28,7 +28,7 @@ export interface ContentPort {
 
 /** The slots that start with a file. */
 export function seedersOf({ seeders }: ContentPlan, view: ClusterView): readonly string[] {
-  return typeof seeders === 'number' ? slotsOf(view, 'peer').slice(0, seeders) : seeders;
+  return typeof seeders === 'number' ? torrentPeers(view).slice(0, seeders) : seeders;
 }
 
 /** Creates a torrent for a file in `contentRoot`. Rejects with MetainfoError or HostError. */

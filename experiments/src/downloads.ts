@@ -1,5 +1,5 @@
 /** Tracks the downloads of one file from the control API's node views. Does no I/O. */
-import type { ContentPlan, DownloadSummary, NodeView } from '@skep/contract';
+import { type ContentPlan, type DownloadSummary, isTorrentPeer, type NodeView } from '@skep/contract';
 import type { ExperimentContent } from './content.ts';
 
 interface Leech {
@@ -118,9 +118,9 @@ export class DownloadTracker {
     };
   }
 
-  #isLeech({ role, slot }: NodeView): boolean {
+  #isLeech({ slot }: NodeView): boolean {
     const { seeders, leeches } = this.start;
-    if (role !== 'peer' || seeders.includes(slot)) return false;
+    if (!isTorrentPeer(slot) || seeders.includes(slot)) return false;
     return leeches === 'all' || leeches.includes(slot);
   }
 

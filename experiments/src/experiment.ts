@@ -25,7 +25,7 @@ import { causeOfFailure } from './observe/cause.ts';
 import { DetailRecorder, type ReadDetail } from './observe/details.ts';
 import { measurementsOf, noMeasurements, runMetricsOf } from './observe/measurements.ts';
 import { type Collector, Observer } from './observe/observer.ts';
-import { drawBySeed, leaderSlot, SelectorError } from './selectors.ts';
+import { drawBySeed, lacksLeader, leaderSlot, SelectorError } from './selectors.ts';
 import { InconclusiveRun, Subject } from './subject.ts';
 import { Timeline } from './timeline/timeline.ts';
 
@@ -134,7 +134,7 @@ class Experiment {
     }
   }
 
-  /** Creates the cluster, and waits until all nodes serve and the ring has a leader. */
+  /** Creates the cluster, and waits until all nodes serve and its ring, if it has one, has a leader. */
   async #start(): Promise<ClusterView> {
     const { cluster, sources, directory } = this.#plan;
     const { api, clock } = this.#parts;
@@ -145,7 +145,7 @@ class Experiment {
       ephemeral: this.#options.ephemeral,
       ...(sources && { sources }),
       ...(directory && { directory }),
-      ...(hasPrograms(cluster) && { seed: this.#options.seed }),
+      ...(hasPrograms(cluster) && { seed: this.#options.seed, restart: 'never' }),
     });
     // The observer must still see all events, so the start has its own position in the journal.
     const journal = new Subject({ api, clock, signal: this.#options.signal }, this.#options.cluster);
@@ -228,7 +228,10 @@ class Experiment {
         continue;
       }
       if (observer.programFailure !== undefined)
-        return [{ expectation: 'programs', outcome: 'failed', detail: observer.programFailure }];
+        return this.#unlessSpoiled(observer, [
+          { expectation: 'programs', outcome: 'failed', detail: observer.programFailure },
+        ]);
+      if (timeline.failure !== undefined) return this.#unlessSpoiled(observer, [timeline.failure]);
       // Skip the samples that were missed during a slow poll.
       dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
       for (const each of expectations) each.sample?.(nowMs, observer);
@@ -255,6 +258,12 @@ class Experiment {
         return outcomes;
       }
     }
+  }
+
+  /** A failure says nothing about the subject if the platform has already had a problem. */
+  #unlessSpoiled({ audit }: Observer, outcomes: ExpectationOutcome[]): ExpectationOutcome[] {
+    if (audit.problem !== undefined) throw new InconclusiveRun(audit.problem);
+    return outcomes;
   }
 
   #observations(observer: Observer, nowMs: number, timelineDone: boolean): Observations {
@@ -322,5 +331,5 @@ function notServing(view: ClusterView): string | undefined {
       .map(({ slot, state, reason }) => `${slot} is ${state}${reason === undefined ? '' : ` (${reason})`}`);
     return `${shown.join(', ')}${waiting.length > shown.length ? ` and ${waiting.length - shown.length} more` : ''}`;
   }
-  return leaderSlot(view) === undefined ? 'the ring has no leader' : undefined;
+  return lacksLeader(view) ? 'the ring has no leader' : undefined;
 }

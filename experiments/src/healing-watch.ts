@@ -10,9 +10,10 @@ import {
   type Fault,
   faultDurationMs,
   type NodeView,
+  roleOf,
   type ScenarioPlan,
 } from '@skep/contract';
-import { leaderSlot, slotsKilled } from './selectors.ts';
+import { isProgramBusy, lacksLeader, slotsKilled } from './selectors.ts';
 
 /** Report intervals before a node counts as silent. Allows for one lost and one delayed report. */
 const REPORTS_MISSED = 3;
@@ -36,8 +37,7 @@ export class HealingWatch {
     this.#healthySinceMs = undefined;
     for (const slot of slotsKilled(fault)) {
       const node = nodes.find((candidate) => candidate.slot === slot);
-      const isReplaced =
-        fault.kind === 'restart' || this.#spec.heal.some((role) => slot.startsWith(`${role}-`));
+      const isReplaced = fault.kind === 'restart' || this.#spec.heal.includes(roleOf(slot));
       if (node !== undefined && isReplaced) this.#awaited.set(slot, node.generation + 1);
     }
   }
@@ -75,9 +75,10 @@ export class HealingWatch {
       if (!isHealed && (state === 'dead' || state === 'failed')) continue;
       if (!this.#hasServed.has(slot) || node.moving === 'leaving') continue;
       if (state !== 'serving') return `${slot} is ${state}`;
+      if (isProgramBusy(node)) return `the program of ${slot} is ${node.program!.state}`;
       if (generation < (this.#awaited.get(slot) ?? 0)) return `${slot} is not replaced`;
       if ((node.heardAgoMs ?? Infinity) > silenceMs) return `${slot} is silent`;
     }
-    return leaderSlot(view) === undefined ? 'the ring has no leader' : undefined;
+    return lacksLeader(view) ? 'the ring has no leader' : undefined;
   }
 }

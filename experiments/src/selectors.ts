@@ -8,6 +8,8 @@ import {
   Fault,
   type FaultPlan,
   groupNames,
+  hasProcesses,
+  isTorrentPeer,
   memberOf,
   NODE_HINT,
   type NodeChoice,
@@ -16,7 +18,8 @@ import {
   nodeKinds,
   ownMetricsOf,
   parseMachineId,
-  type Role,
+  roleOf,
+  runsProgram,
   scenarioIssues,
   wordOf,
 } from '@skep/contract';
@@ -43,9 +46,24 @@ export function isRunning({ state, moving }: NodeView): boolean {
   return (state === 'joined' || state === 'serving') && moving !== 'leaving';
 }
 
+/** True if a fault can kill or pause the node. For a program, its processes must run too. */
+export function isUp(node: NodeView): boolean {
+  return isRunning(node) && (node.program === undefined || hasProcesses(node.program));
+}
+
 /** The slot of the lease holder, or undefined if no ring member holds the lease. */
 export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | undefined {
   return lease.held ? parseMachineId(lease.holder)?.slot : undefined;
+}
+
+/** True if the cluster has a ring, and that ring has no leader. */
+export function lacksLeader(view: Pick<ClusterView, 'lease' | 'spec'>): boolean {
+  return view.spec.bootstrap > 0 && leaderSlot(view) === undefined;
+}
+
+/** True if the node's program has yet to start, to become ready or to resume. */
+export function isProgramBusy({ program }: NodeView): boolean {
+  return program !== undefined && ['starting', 'paused', 'restarting'].includes(program.state);
 }
 
 /** True if any of the fault's selectors names `leader`. */
@@ -72,9 +90,9 @@ export function isNamed(word: NodeChoice, slot: string, swarm: Swarm): boolean {
   if (word === 'leader') return slot === leaderSlot(swarm);
   if (word === 'seeder') return swarm.files.some(({ seeders }) => seeders.includes(slot));
   if (word !== 'leech')
-    return slot === word || slot.startsWith(`${word}-`) || memberOf(swarm.spec, slot)?.group === word;
+    return slot === word || roleOf(slot) === word || memberOf(swarm.spec, slot)?.group === word;
   return swarm.files.some(({ seeders, leeches }) =>
-    leeches === 'all' ? slot.startsWith('peer-') && !seeders.includes(slot) : leeches.includes(slot),
+    leeches === 'all' ? isTorrentPeer(slot) && !seeders.includes(slot) : leeches.includes(slot),
   );
 }
 
@@ -120,7 +138,7 @@ function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): s
   }
   // Running nodes come first, so that a repeated fault does not hit the dead again.
   return nodes
-    .map((node) => ({ slot: node.slot, key: `${isRunning(node) ? 0 : 1}${draw(`${label}/${node.slot}`)}` }))
+    .map((node) => ({ slot: node.slot, key: `${isUp(node) ? 0 : 1}${draw(`${label}/${node.slot}`)}` }))
     .sort((one, other) => (one.key < other.key ? -1 : 1))
     .slice(0, count)
     .map(({ slot }) => slot);
@@ -134,11 +152,11 @@ function highestOf(nodes: readonly NodeView[], metric: string): string {
   throw new SelectorError(`No node has a value above 0 for ${metric} at this time. Wait for one with when.`);
 }
 
-/** The slots of a role, except those that are leaving. */
-export function slotsOf(view: ClusterView, role: Role): string[] {
-  return view.nodes
-    .filter((node) => node.role === role && node.moving !== 'leaving')
-    .map((node) => node.slot);
+/** The peers that can seed and download, except those that are leaving. */
+export function torrentPeers({ nodes }: ClusterView): string[] {
+  return nodes
+    .filter(({ slot, moving }) => isTorrentPeer(slot) && moving !== 'leaving')
+    .map(({ slot }) => slot);
 }
 
 function selectorsOf(plan: FaultPlan): NodeSelector[] {
@@ -154,5 +172,5 @@ function isSelectorField(key: string): boolean {
 /** The slots whose machines the fault kills. */
 export function slotsKilled(fault: Fault): string[] {
   if (fault.kind !== 'crash' && fault.kind !== 'restart') return [];
-  return fault.nodes.filter((node) => node !== CONTROL_API_NODE);
+  return fault.nodes.filter((node) => node !== CONTROL_API_NODE && !runsProgram(node));
 }

@@ -9,8 +9,12 @@ import {
   type ClusterSpec,
   type ClusterView,
   type Fault,
+  type Grouping,
+  type ProgramChange,
   type Script,
   type SelfTestRun,
+  scriptTitle,
+  slotName,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
@@ -39,6 +43,7 @@ export class Subject {
   #eventsRead = 0;
   /** The number of the newest peer slot, once all requested peers are added. */
   #lastPeer = Promise.resolve(0);
+  #groups: Grouping = { peers: 0 };
 
   constructor(components: SubjectComponents, cluster: string) {
     this.#parts = components;
@@ -47,6 +52,7 @@ export class Subject {
 
   async create(spec: Omit<ClusterSpec, 'name'>): Promise<void> {
     this.#lastPeer = Promise.resolve(spec.peers);
+    this.#groups = spec;
     await this.#retry('create the cluster', async () => {
       await this.#parts.api
         .createCluster({ body: { name: this.#cluster, ...spec } })
@@ -104,15 +110,16 @@ export class Subject {
   async addPeer(): Promise<string> {
     const { api } = this.#parts;
     const params = this.#params;
+    const nameOf = (ordinal: number) => slotName(this.#groups, 'peer', ordinal);
     this.#lastPeer = this.#lastPeer.then(async (last) => {
       let attempts = 0;
       await this.#retry('add a peer', async () => {
         const nodes = attempts++ === 0 ? [] : await api.listNodes({ params });
-        if (!nodes.some(({ slot }) => slot === `peer-${last + 1}`)) await api.addNode({ params, body: {} });
+        if (!nodes.some(({ slot }) => slot === nameOf(last + 1))) await api.addNode({ params, body: {} });
       });
       return last + 1;
     });
-    return `peer-${await this.#lastPeer}`;
+    return nameOf(await this.#lastPeer);
   }
 
   /** Stops a peer gracefully and removes its slot. */
@@ -122,10 +129,18 @@ export class Subject {
     );
   }
 
-  /** Starts a script on every serving node. The id `test` keeps a retry from starting it twice. */
+  /** Sets the command and the variables for the next start of a node's program. */
+  async changeProgram(slot: string, body: ProgramChange): Promise<void> {
+    const params = { ...this.#params, slot };
+    await this.#retry(`change the program of ${slot}`, () => this.#parts.api.changeProgram({ params, body }));
+  }
+
+  /** Starts a script on its nodes. The id `test` keeps a retry from starting it twice. */
   runScript(test: string, script: Script): Promise<SelfTestRun> {
     const params = { ...this.#params, test };
-    return this.#retry(`start ${script.file}`, () => this.#parts.api.runScript({ params, body: script }));
+    return this.#retry(`start ${scriptTitle(script)}`, () =>
+      this.#parts.api.runScript({ params, body: script }),
+    );
   }
 
   /** Returns a script's results so far. */

@@ -11,7 +11,6 @@ import * as boot from './instance-boot.ts';
 type Config = MachineOrder['config'];
 
 export const FREEZER_UNIT = 'skep-freezer.socket';
-const HELPER_FILE = `${boot.PROGRAMS}/network-helper.py`;
 const MOUNT_TOOLS = '--mount type=volume,source=skep-tools,target=/.skep';
 
 /** Like `boot.file`, but takes less of the 16 KiB that EC2 allows. */
@@ -21,7 +20,6 @@ export function packedFile(path: string, permissions: string, content: string) {
 
 export function companionFiles(config: Config) {
   return [
-    ...(config.shapesInKernel ? [packedFile(HELPER_FILE, '0600', networkHelperCommand[3])] : []),
     boot.file(`${boot.PROGRAMS}/freezer`, '0700', freezerScript(config)),
     boot.file(
       `/etc/systemd/system/${FREEZER_UNIT}`,
@@ -43,7 +41,7 @@ export function startCompanions(image: string, config: Config): string {
   // If the device merged the packets that it receives, one drop would lose dozens of segments.
   const helper = `${run('network')} ${boot.CONTAINER_OPTIONS} ${boot.logOptions(undefined)} \\
   --user 0 --workdir / --cap-add NET_ADMIN '${image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' \\
-  "$device" ${networkHelperCommand.slice(0, 3).join(' ')} "$(cat ${HELPER_FILE})"
+  "$device" ${networkHelperCommand.join(' ')}
 `;
   // Docker fills the new volume from Skep's image. The program runs as the agent's user and cannot become another,
   // so the firewall's rule for that user keeps it from the metadata service too.

@@ -1,5 +1,5 @@
 /**
- * One machine of a cluster: a BitTorrent node with its services and its link to the control API.
+ * One machine of a cluster: a BitTorrent node or a user's program, its services and its link to the control API.
  * This is the production entry point; every runner, the simulator included, starts nodes here.
  */
 import type {
@@ -23,10 +23,16 @@ import { EventOutbox } from './event-outbox.ts';
 import { serveHealth } from './health.ts';
 import type { Log } from './log.ts';
 import type { Programs } from './programs/programs.ts';
-import { createServices, type Services } from './services/index.ts';
+import { createProgramServices, createServices, type Services } from './services/index.ts';
 import type { KernelTarget } from './services/network-conditions.ts';
 import { policyOf, reputationTable } from './services/reputation.ts';
-import { combinedReport, type EventStamp, type Service, type ServiceContext } from './services/service.ts';
+import {
+  combinedReport,
+  type EventStamp,
+  type MachineContext,
+  type Service,
+  type ServiceContext,
+} from './services/service.ts';
 import type { RunningStrategy, StartStrategy } from './strategy/index.ts';
 import { torrentDetails } from './torrent-details.ts';
 
@@ -67,6 +73,7 @@ export interface AgentComponents {
   readonly kernel?: KernelTarget | undefined;
   /** See `ServiceContext.groupPrograms`. By default, `programs`. */
   readonly groupPrograms?: Programs | undefined;
+  readonly setHosts?: MachineContext['setHosts'];
   /** Returns the one `eigentrust` object of the whole cluster. Only the simulator provides it. */
   readonly eigenTrust?: () => ReputationPolicy;
   /** Observes the node's DHT lookups. */
@@ -104,7 +111,8 @@ class Machine implements Agent {
   readonly #link: ControlLink;
   readonly #firstResponse = Promise.withResolvers<void>();
   #resolveEnded!: (end: AgentEnd) => void;
-  #node!: Node;
+  /** The agent of a program has none. */
+  #node: Node | undefined;
   #services!: Services;
   #strategy: RunningStrategy | undefined;
   #health!: HttpServer;
@@ -152,53 +160,54 @@ class Machine implements Agent {
     startStrategy,
     programs,
     groupPrograms = programs,
+    setHosts,
     kernel,
     addressGroupOf,
     watchLookup,
   }: AgentComponents): Promise<void> {
     const host = this.#host;
     const config = this.#config;
-    this.#strategy = config.strategy && this.#startStrategy(startStrategy, config.strategy);
-    const policies = this.#strategy?.policies;
-    const { node, service } = await this.#startNode({
-      listen: config.listen,
-      // Other nodes cannot query a node behind a NAT, so it stays out of their routing tables (BEP 43).
-      dht: { bootstrap: [], readOnly: config.nat !== undefined, watchLookup },
-      reputation: this.#policy,
-      addressGroupOf,
-      ...policies,
-      dataDirectory: config.dataDirectory,
-      memoryBytes: config.memoryBytes,
-      uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
-      downloadBytesPerSecond: config.downloadBytesPerSecond || Infinity,
-    });
-    this.#node = node;
-    this.#services = createServices(
-      {
-        config,
-        host,
-        shapedHost: this.#shapedHost,
-        controlHost: this.#controlHost,
-        kernel,
-        node: this.#node,
-        policies,
-        programs,
-        groupPrograms,
-        log: this.#log,
-        loadSearch,
-        lamport: this.#lamport,
-        client: () => this.#link.client,
-        controlSilentMs: () => this.#link.silentMs,
-        reportIntervalMs: () => this.#link.reportIntervalMs,
-        state: () => this.#state,
-        emit: (event, stamp) => this.#emit(event, stamp),
-        reportNow: () => this.#link.reportNow(),
-        checkReady: () => this.#serveIfReady(),
-        onReplaced: () => this.#end('over', 'replaced by a newer generation'),
-        onFailed: (why) => this.#end('failed', why),
-      },
-      service,
-    );
+    const context: MachineContext = {
+      config,
+      host,
+      shapedHost: this.#shapedHost,
+      controlHost: this.#controlHost,
+      kernel,
+      programs,
+      groupPrograms,
+      setHosts,
+      log: this.#log,
+      loadSearch,
+      lamport: this.#lamport,
+      client: () => this.#link.client,
+      controlSilentMs: () => this.#link.silentMs,
+      reportIntervalMs: () => this.#link.reportIntervalMs,
+      state: () => this.#state,
+      emit: (event, stamp) => this.#emit(event, stamp),
+      reportNow: () => this.#link.reportNow(),
+      checkReady: () => this.#serveIfReady(),
+      onReplaced: () => this.#end('over', 'replaced by a newer generation'),
+      onFailed: (why) => this.#end('failed', why),
+    };
+    if (config.programGroup !== undefined) this.#services = createProgramServices(context);
+    else {
+      this.#strategy = config.strategy && this.#startStrategy(startStrategy, config.strategy);
+      const policies = this.#strategy?.policies;
+      const { node, service } = await this.#startNode({
+        listen: config.listen,
+        // Other nodes cannot query a node behind a NAT, so it stays out of their routing tables (BEP 43).
+        dht: { bootstrap: [], readOnly: config.nat !== undefined, watchLookup },
+        reputation: this.#policy,
+        addressGroupOf,
+        ...policies,
+        dataDirectory: config.dataDirectory,
+        memoryBytes: config.memoryBytes,
+        uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
+        downloadBytesPerSecond: config.downloadBytesPerSecond || Infinity,
+      });
+      this.#node = node;
+      this.#services = createServices({ ...context, node, policies }, service);
+    }
     this.#health = await serveHealth(
       this.#healthHost,
       { host: '127.0.0.1', port: config.healthPort },
@@ -209,10 +218,10 @@ class Machine implements Agent {
         controlSilentMs: () => this.#link.silentMs,
       },
     );
-    this.#log.info('listening', {
+    this.#log.info(this.#node ? 'listening' : 'started', {
       slot: config.slot,
       generation: config.generation,
-      port: config.listen.port,
+      port: this.#node && config.listen.port,
     });
     this.#link.start();
   }
@@ -234,7 +243,7 @@ class Machine implements Agent {
   }
 
   detailOf(infoHash: string): TorrentDetail | undefined {
-    return torrentDetails(this.#node, [infoHash], true)[0];
+    return this.#node && torrentDetails(this.#node, [infoHash], true)[0];
   }
 
   stop(): void {
@@ -250,10 +259,12 @@ class Machine implements Agent {
       ...combinedReport(this.#services.all),
       ...(this.#instance && { instance: this.#instance() }),
       ...(this.#strategy && { strategy: this.#strategy.status() }),
-      ...(this.#isReputationWanted && { reputation: reputationTable(this.#node, this.#host.clock) }),
-      ...(this.#detailed.length > 0 && {
-        details: torrentDetails(this.#node, this.#detailed, this.#wantsQueues),
-      }),
+      ...(this.#isReputationWanted &&
+        this.#node && { reputation: reputationTable(this.#node, this.#host.clock) }),
+      ...(this.#detailed.length > 0 &&
+        this.#node && {
+          details: torrentDetails(this.#node, this.#detailed, this.#wantsQueues),
+        }),
       events: this.#outbox.next(this.#host.clock.now()),
     };
   }
@@ -307,7 +318,7 @@ class Machine implements Agent {
 
   async #shutDown(graceful: boolean): Promise<void> {
     for (const service of this.#services.closeOrder) await service.close({ graceful });
-    await this.#node.close();
+    await this.#node?.close();
     if (graceful) await this.#link.sendFinalReport(FINAL_REPORT_TIMEOUT_MS);
     else await this.#link.close();
     await this.#health.close();

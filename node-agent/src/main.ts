@@ -13,7 +13,7 @@
  * - 1: the agent failed or was denied access.
  * - 17: another process has claimed this launch, or the launch was cancelled.
  */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pid } from 'node:process';
@@ -71,6 +71,17 @@ async function waitForConfig(configPath: string): Promise<void> {
   await host.close();
 }
 
+/** The file is a mount point, so it cannot be replaced. It never shrinks, or a lookup could find it empty. */
+function hostsWriter(path: string): (lines: string) => void {
+  const original = readFileSync(path, 'latin1');
+  let length = 0;
+  return (lines) => {
+    const text = (lines + original).padEnd(length, '\n');
+    length = text.length;
+    writeFileSync(path, text, { flag: 'r+', encoding: 'latin1' });
+  };
+}
+
 async function main(): Promise<void> {
   const configPath = process.env.SKEP_CONFIG;
   if (configPath === undefined) {
@@ -96,11 +107,12 @@ async function main(): Promise<void> {
   const attacks = config.attack && (await import('./attacking-node.ts'));
   const startStrategy = config.strategy && (await import('./strategy/index.ts')).strategyStarter();
   const programs = { programs: nodePrograms, groupPrograms: config.image ? imagePrograms() : nodePrograms };
+  const setHosts = config.hostsFile === undefined ? undefined : hostsWriter(config.hostsFile);
   const device = process.env.SKEP_INSTANCE_DEVICE;
   const instance = device ? await (await import('./instance-counters.ts')).watchInstance(device) : undefined;
   const addressGroupOf = clusterAddressGroups(config.listen.host);
   const agent = await startAgent(
-    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, ...programs },
+    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, setHosts, ...programs },
     config,
   );
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());

@@ -12,9 +12,13 @@ import { isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
 const identityFiles = new Set(['machine.json', 'owner.json']);
 
 /** Does nothing unless the cluster is ephemeral. */
-export function removeEphemeralData(config: Pick<AgentConfig, 'ephemeralDirectory' | 'ephemeralRoot'>): void {
+export function removeEphemeralData(
+  config: Pick<AgentConfig, 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'>,
+): void {
   const { ephemeralDirectory: own, ephemeralRoot: root } = config;
-  if (own !== undefined) rmSync(own, { recursive: true, force: true });
+  // The data directory of a program is a link to a place inside its own directory.
+  for (const path of own === undefined ? [] : [config.dataDirectory, own])
+    rmSync(path, { recursive: true, force: true });
   if (root === undefined) return;
   const others = identitiesBelow(root).filter((identity) => identity.pid !== process.pid);
   if (!others.some(isAlive)) rmSync(root, { recursive: true, force: true });

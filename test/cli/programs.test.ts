@@ -5,20 +5,25 @@ import { join } from 'node:path';
 import type { RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { afterAll, expect, it } from 'vitest';
+import { describeProgramLife } from './program-life.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
 
 async function run(name: string, app: object, fields: object = {}, runner = 'process') {
-  const cluster = { bootstrap: 1, reportInterval: '200ms', groups: { app } };
+  const cluster = { reportInterval: '200ms', groups: { app } };
   writeFileSync(at(`${name}.yaml`), JSON.stringify({ name, cluster, for: '1s', limit: '50s', ...fields }));
   const ran = await runCli(['run', at(`${name}.yaml`), '--runner', runner, '--out', at(name)], at('state'));
   const read = (file: string) => readFileSync(globSync(at(`${name}/**/${file}`))[0]!, 'utf8');
   return { ...ran, said: ran.stdout + ran.stderr, read };
 }
 
-it('gives each node its identity, and selects, replaces and judges nodes by their own metrics', async () => {
+describeProgramLife('commands on processes', {
+  run: (args) => runCli([...args, '--runner', 'process'], at('state')),
+});
+
+it('gives each node its identity, and selects, restarts and judges nodes by their own metrics', async () => {
   writeFileSync(
     at('app.mjs'),
     `import { readFileSync } from 'node:fs';
@@ -40,9 +45,9 @@ it('gives each node its identity, and selects, replaces and judges nodes by thei
     timeline: [
       {
         when: { metric: 'app.rank.max', atLeast: 1 },
-        fault: { kind: 'crash', nodes: { highest: 'app.rank' } },
+        fault: { kind: 'crash', nodes: { highest: 'app.rank' }, for: '100ms' },
       },
-      { when: { metric: 'app.generation', of: 'peer-2', atLeast: 2 }, addPeers: 1 },
+      { when: { metric: 'app.generation', of: 'app-2', atLeast: 2 }, addPeers: 1 },
     ],
     expect: {
       metrics: [
@@ -53,11 +58,11 @@ it('gives each node its identity, and selects, replaces and judges nodes by thei
   });
   expect(code, said).toBe(0);
   const record: RunRecord = JSON.parse(read('run.json'));
-  expect(record.redeployments.map(({ slot }) => slot)).toEqual(['peer-2']);
+  expect(record.redeployments).toEqual([]);
   const greetings = (slot: string) => read(`logs/${slot}.log`).match(/at [\d.]+ with seed \d+/g)!;
-  const [first, second] = greetings('peer-2');
+  const [first, second] = greetings('app-2');
   expect(second).toBe(first);
-  expect(greetings('peer-1')).not.toContain(first);
+  expect(greetings('app-1')).not.toContain(first);
 });
 
 it('keeps measuring a program while a fault cuts its network', async () => {

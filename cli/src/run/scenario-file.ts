@@ -7,6 +7,7 @@ import {
   imagesOf,
   type ScenarioIssue,
   type ScenarioPlan,
+  scriptFields,
   scriptLimits,
 } from '@skep/contract';
 import {
@@ -76,14 +77,21 @@ export async function loadStudy(
 
 /** Tells the user that the study runs code, if it does. */
 function scriptWarning({ variants }: StudyPlan): string | undefined {
+  const quoted = (command: unknown) => `\`${printable(shortened([command].flat().join(' ')))}\``;
   const files = new Set(
-    variants.flatMap(({ plan }) => plan.timeline.flatMap(({ script }) => script?.file ?? [])),
+    variants.flatMap(({ plan }) =>
+      plan.timeline.flatMap(({ script, upgrade }) => {
+        const { file, command = upgrade?.command } =
+          script === undefined ? { file: undefined } : scriptFields(script);
+        return file ?? (command === undefined ? [] : quoted(command));
+      }),
+    ),
   );
   for (const { command, image, strategy } of variants.flatMap(({ plan }) =>
     Object.values(plan.cluster.groups ?? {}),
   )) {
     if (image !== undefined) files.add(`the image ${image}`);
-    else if (command !== undefined) files.add(`\`${printable(shortened([command].flat().join(' ')))}\``);
+    else if (command !== undefined) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }
   if (files.size === 0) return undefined;

@@ -13,6 +13,7 @@ import {
   TorrentView,
 } from '../cluster/cluster.ts';
 import { ClusterName, ClusterUid, InfoHash, SlotName } from '../cluster/identity.ts';
+import { ProgramChange } from '../cluster/programs.ts';
 import { RedeploymentId, RedeploymentView } from '../cluster/redeployment.ts';
 import { ReputationView } from '../cluster/reputation.ts';
 import { Script } from '../cluster/script.ts';
@@ -121,6 +122,16 @@ export const endpoints = {
     summary: 'Kills a slot’s machine to simulate a crash. The cluster must detect the failure itself.',
     params: clusterSlot,
     status: 202,
+    response: NodeView,
+  }),
+  changeProgram: endpoint({
+    method: 'PUT',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/program',
+    access: 'admin',
+    summary: 'Changes the command or the variables of a node’s program. They apply from its next start.',
+    params: clusterSlot,
+    body: ProgramChange,
+    status: 200,
     response: NodeView,
   }),
   nodeLogs: endpoint({

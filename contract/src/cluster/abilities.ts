@@ -2,7 +2,7 @@
 import type { Fault } from '../faults/fault.ts';
 import { manyAddresses } from './attackers.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { countAttackers, hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
+import { countAttackers, countTorrentPeers, hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -40,7 +40,10 @@ const MAX_WITH_ADDRESSES = 128;
 /** Each peer receives the addresses of all honest nodes, so the commands grow with the square of this. */
 const MAX_ATTACKED_PEERS = 1_000;
 
-type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'sources' | 'reputation' | 'seedForMs'>;
+type Spec = Pick<
+  ClusterSpec,
+  'bootstrap' | 'index' | 'peers' | 'groups' | 'sources' | 'reputation' | 'seedForMs'
+>;
 
 export interface Refusal {
   /** The field of the spec to change. */
@@ -66,6 +69,11 @@ export function groupRefusal(spec: Spec): Refusal | undefined {
       grouped > spec.peers,
       'groups',
       `The groups have ${grouped} peers, but the cluster has only ${spec.peers}. Increase peers.`,
+    ],
+    [
+      spec.bootstrap === 0 && (!hasPrograms(spec) || spec.index + countTorrentPeers(spec) > 0),
+      'bootstrap',
+      'Only a cluster of programs can do without bootstrap nodes. Use at least 1.',
     ],
     [
       unread,
@@ -113,9 +121,23 @@ export function describeMissingImage(image: string): string {
   );
 }
 
-/** Explains why a runner cannot carry out a fault. */
-export function faultRefusal(fault: Pick<Fault, 'kind'> & { disk?: string }, abilities: Abilities = {}) {
-  return fault.disk === 'keep' && abilities.losesDisks
+/** The fields of a fault that decide which nodes and runners can have it. */
+type FaultOptions = Pick<Fault, 'kind'> & { forMs?: number; disk?: string; power?: boolean };
+
+/** Explains why a fault cannot act on a node. `isProgram` says whether that node runs a program. */
+export function faultRefusal(
+  { kind, forMs, disk, power }: FaultOptions,
+  isProgram: boolean,
+  abilities: Abilities = {},
+): string | undefined {
+  if (isProgram) {
+    if (kind === 'clock' || kind === 'disk')
+      return `A ${kind} fault would not reach a program. Use crash, stop, pause, restart, partition or degrade.`;
+    return power ? 'Skep cannot cut the power of a program. Remove `power`, or use `disk: lose`.' : undefined;
+  }
+  if (kind === 'stop' || (kind === 'crash' && forMs !== undefined))
+    return `Only programs can ${kind === 'stop' ? 'stop' : 'crash for a set time'}. For other nodes, use restart, or crash without \`for\`.`;
+  return disk === 'keep' && abilities.losesDisks
     ? 'On this runner, a disk ends with its machine. Use `disk: lose`, or another runner.'
     : undefined;
 }

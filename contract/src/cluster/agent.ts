@@ -81,6 +81,8 @@ export const AgentConfig = z
     shapesInKernel: z.literal(true).optional(),
     /** The group of a peer that runs a program. The peer waits for `run-program`. */
     programGroup: z.string().optional(),
+    /** A file that the launcher mounts at /etc/hosts. The agent keeps the names of all peers in it. */
+    hostsFile: z.string().min(1).optional(),
     /**
      * Set in ephemeral clusters. The agent removes this directory when it is orphaned, which means that the
      * control API has not responded for `orphanMs`.

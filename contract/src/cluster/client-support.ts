@@ -105,8 +105,9 @@ function customRefusal(spec: Spec, inKernel: boolean): string | undefined {
 
 /** Explains why a fault cannot reach the cluster's other clients or programs. */
 export function clientFaultRefusal(kind: Fault['kind'], spec: Spec): string | undefined {
-  if (!hasForeignCode(spec) || kind === 'crash' || kind === 'pause' || kind === 'restart') return undefined;
-  const missed = `A ${kind} fault would not reach other clients or programs`;
-  if (!isNetworkFault(kind)) return `${missed}. Use crash, pause, restart, partition or degrade.`;
-  return spec.shaping === 'kernel' ? undefined : `${missed} without kernel shaping. Set \`shaping: kernel\`.`;
+  if ((kind === 'clock' || kind === 'disk') && hasGroupWith(spec, 'client'))
+    return `A ${kind} fault would not reach other clients. Use crash, pause, restart, partition or degrade.`;
+  return isNetworkFault(kind) && hasForeignCode(spec) && spec.shaping !== 'kernel'
+    ? `A ${kind} fault would not reach other clients or programs without kernel shaping. Set \`shaping: kernel\`.`
+    : undefined;
 }

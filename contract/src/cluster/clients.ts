@@ -8,9 +8,6 @@ export type ClientName = z.infer<typeof ClientName>;
 export const Shaping = z.enum(['kernel', 'client']);
 export type Shaping = z.infer<typeof Shaping>;
 
-/** The abstract Unix socket at which an agent reaches the program that sets those rules. */
-export const NETWORK_HELPER_SOCKET = 'skep-network';
-
 export const KernelFacts = z
   .object({
     release: z.string().max(100),

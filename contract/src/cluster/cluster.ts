@@ -41,10 +41,13 @@ export const ClusterSpec = z
     name: ClusterName.describe('Name of the cluster.'),
     bootstrap: z
       .int()
-      .min(1)
+      .min(0)
       .max(MAX_BOOTSTRAP)
       .default(3)
-      .describe('Number of bootstrap nodes. Prefer an odd number, because elections need a majority.'),
+      .describe(
+        'Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run ' +
+          'programs, a file without this field gets none.',
+      ),
     index: z
       .int()
       .min(0)
@@ -73,6 +76,10 @@ export const ClusterSpec = z
           'in the folder of this file.',
       ),
     seed: z.string().max(200).optional().describe('The random seed for programs. By default, a random one.'),
+    restart: z
+      .enum(['on-failure', 'never'])
+      .optional()
+      .describe('Whether a program that fails starts again. By default, `on-failure`.'),
     shaping: Shaping.optional().describe(
       '`kernel` applies the network and its faults to every program of a node. It is the default for programs, ' +
         "NAT and a mix of clients that needs it. `client` uses the clients' own rate limits instead.",

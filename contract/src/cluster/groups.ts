@@ -2,7 +2,9 @@
 import * as z from 'zod';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
+import type { Role } from './identity.ts';
 import { commandFields, programFields } from './programs.ts';
+import { prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
 /** The group of the peers that are in no other. */
@@ -70,7 +72,7 @@ const Group = z
       ],
       [isProgram(group) && (strategy || attack), 'command', 'a program has no strategy or attack: remove it'],
       [group.env && !command && !image, 'env', 'there is no command to pass these to: add command or image'],
-      ...(['ready', 'scrape'] as const).map(
+      ...(['ready', 'scrape', 'after'] as const).map(
         (field) => [group[field] && !isProgram(group), field, 'only a program has this: remove it'] as const,
       ),
       [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],
@@ -100,6 +102,22 @@ export const Groups = z.record(z.string(), Group).superRefine((groups, context) 
     if (reserved.includes(name)) problem([name], 'this name has another meaning in Skep: choose another');
     else if (!/^[a-z][a-zA-Z0-9]{0,29}$/.test(name))
       problem([name], 'name a group with up to 30 letters and digits, such as freeRiders');
+    else if (isProgram(groups[name]!) && name !== name.toLowerCase())
+      problem([name], `this name becomes part of host names, so write it as ${name.toLowerCase()}`);
+    const programs = names.filter((other) => other !== name && isProgram(groups[other]!));
+    const awaited = new Set(groups[name]!.after);
+    const unknown = [...awaited].find((other) => !programs.includes(other));
+    for (const other of awaited) for (const next of groups[other]?.after ?? []) awaited.add(next);
+    if (unknown !== undefined)
+      problem(
+        [name, 'after'],
+        `${unknown} is no other group of programs: use ${programs.join(', ') || 'none'}`,
+      );
+    else if (awaited.has(name))
+      problem(
+        [name, 'after'],
+        'these groups would wait for each other forever: remove after from one of them',
+      );
   }
 });
 
@@ -112,7 +130,7 @@ export interface Grouping {
 /** What the group of one peer tells it. */
 export interface Member extends Omit<Group, 'count' | 'attack'> {
   readonly group: string;
-  readonly attack?: AttackConfig;
+  readonly attack?: AttackConfig | undefined;
 }
 
 function addressCounts({ attack, ...given }: Pick<Group, 'attack' | 'identities' | 'subnets'>) {
@@ -138,36 +156,66 @@ export function groupNames({ groups = {} }: Grouping): string[] {
   return names.length === 0 ? [] : [...names, OTHERS];
 }
 
-/** A cache, because the control API looks up a peer's group for every report. */
-const knownMembers = new WeakMap<Grouping, { initial: Member[]; honest: Member[] }>();
+/** An initial peer of a group, and its number among the peers of that group, from 1. */
+type Numbered = Member & { readonly number?: number };
 
-/** Peers without a group come first, because the first peers seed. The groups alternate in the other slots. */
+/** A cache, because the control API looks up a peer's group for every report. */
+const knownMembers = new WeakMap<Grouping, { initial: Numbered[]; honest: Numbered[] }>();
+
+/**
+ * Peers without a group come first, because the first peers seed. The groups alternate in the other slots. Programs
+ * come last, so that they leave no gaps between the names of the other peers.
+ */
 function membersOf(spec: Grouping) {
+  if (knownMembers.has(spec)) return knownMembers.get(spec)!;
   const groups = sizedGroups(spec);
-  const grouped: Member[] = [];
+  const grouped: Numbered[] = [];
   let index = 0;
   for (let round = 0; groups.some(({ count }) => count > round); round++) {
     for (const group of groups.filter(({ count }) => count > round)) {
       const { name, attack: behaviour } = group;
       const attack = behaviour && { behaviour, ...addressCounts(group), index: index++ };
-      grouped.push({ ...group, group: name, attack });
+      grouped.push({ ...group, group: name, attack, number: round + 1 });
     }
   }
   const others = Array<Member>(Math.max(0, spec.peers - grouped.length)).fill({ group: OTHERS });
-  const initial = [...others, ...grouped];
-  return { initial, honest: initial.filter(({ attack }) => attack === undefined) };
+  const initial = [...others, ...grouped.sort((one, other) => +isProgram(one) - +isProgram(other))];
+  const members = { initial, honest: initial.filter(({ attack }) => attack === undefined) };
+  knownMembers.set(spec, members);
+  return members;
 }
 
-/**
- * The group and the settings of a peer slot. Undefined for other roles, and in a cluster without groups. Peers that
- * join later repeat the pattern of the initial peers, without the attackers.
- */
+/** Peers that join later repeat the pattern of the initial peers, without the attackers. */
+function memberAt(spec: Grouping, ordinal: number): { member: Numbered; round: number } {
+  const { initial, honest } = membersOf(spec);
+  const later = ordinal - 1 - initial.length;
+  if (later < 0) return { member: initial[ordinal - 1]!, round: 0 };
+  const member = honest[later % honest.length] ?? { group: OTHERS };
+  return { member, round: 1 + Math.floor(later / honest.length) };
+}
+
+/** The name of the slot with this number among the slots of its role, such as `peer-3` or `redis-1`. */
+export function slotName(spec: Grouping, role: Role, ordinal: number): string {
+  if (role !== 'peer' || !hasPrograms(spec)) return `${role}-${ordinal}`;
+  const { member, round } = memberAt(spec, ordinal);
+  if (!isProgram(member)) return `peer-${ordinal}`;
+  const { count } = sizedGroups(spec).find(({ name }) => name === member.group)!;
+  return `${member.group}-${round * count + member.number!}`;
+}
+
+/** The names of the first `count` peers, by default those that the cluster starts with. */
+export function peerNames(spec: Grouping, count = spec.peers): string[] {
+  return Array.from({ length: count }, (_, at) => slotName(spec, 'peer', at + 1));
+}
+
+/** The group and the settings of a peer slot. Undefined for other roles, and in a cluster without groups. */
 export function memberOf(spec: Grouping, slot: string): Member | undefined {
-  if (groupNames(spec).length === 0 || !slot.startsWith('peer-')) return undefined;
-  if (!knownMembers.has(spec)) knownMembers.set(spec, membersOf(spec));
-  const { initial, honest } = knownMembers.get(spec)!;
-  const index = Number(slot.slice('peer-'.length)) - 1;
-  return initial[index] ?? honest[(index - initial.length) % honest.length] ?? { group: OTHERS };
+  if (groupNames(spec).length === 0) return undefined;
+  const group = prefixOf(slot);
+  if (group === 'peer') return memberAt(spec, Number(slot.slice('peer-'.length))).member;
+  return Object.hasOwn(spec.groups!, group)
+    ? { ...spec.groups![group], attack: undefined, group }
+    : undefined;
 }
 
 /** A slot's attack, or undefined if it is honest. */
@@ -198,22 +246,29 @@ export function isProgram(group: { client?: unknown; command?: unknown; image?: 
   return group.client === undefined && (group.command ?? group.image) !== undefined;
 }
 
-/** Whether the peer in `slot` runs a program. */
-export function runsProgram(spec: Grouping, slot: string): boolean {
-  const member = memberOf(spec, slot);
-  return member !== undefined && isProgram(member);
-}
-
 /** Whether any group runs a program. */
 export function hasPrograms({ groups = {} }: Pick<Grouping, 'groups'>): boolean {
   return Object.values(groups).some(isProgram);
 }
 
-/** Fills in `peers` in an unchecked cluster with programs, which by default has only the peers of its groups. */
-export function withDefaultPeers(cluster: unknown): unknown {
-  const Counted = z.looseObject({ count: z.int().default(1) });
-  const { data } = z.looseObject({ groups: z.record(z.string(), Counted) }).safeParse(cluster);
-  const groups = Object.values(data?.groups ?? {});
-  if (!groups.some((group) => isProgram(group as object))) return cluster;
-  return { peers: groups.reduce((sum, { count }) => sum + count, 0), ...(cluster as object) };
+/** The number of initial peers that seed and download. */
+export function countTorrentPeers(spec: Grouping): number {
+  return sizedGroups(spec).reduce((left, group) => left - (isProgram(group) ? group.count : 0), spec.peers);
+}
+
+/**
+ * Fills in the defaults of an unchecked cluster with programs. It has only the peers of its groups. If all of them run
+ * programs, it has no ring.
+ */
+export function withProgramDefaults(cluster: unknown): unknown {
+  const Counted = z.looseObject({ count: z.union([z.int(), z.string()]).default(1) });
+  const Sized = z.looseObject({ groups: z.record(z.string(), Counted), peers: z.int().optional() });
+  const data = Sized.safeParse(cluster).data as (Partial<Grouping> & { index?: unknown }) | undefined;
+  if (data === undefined || !hasPrograms(data)) return cluster;
+  const counts = Object.values(data.groups!).map(({ count }) => count);
+  const sum = counts.every((count) => typeof count === 'number') ? counts.reduce((a, b) => a + b) : undefined;
+  const { peers = sum } = data;
+  if (peers === undefined) return cluster;
+  const needsRing = data.index || countTorrentPeers({ ...data, peers }) > 0;
+  return { peers, ...(!needsRing && { bootstrap: 0 }), ...(cluster as object) };
 }

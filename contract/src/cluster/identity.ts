@@ -16,16 +16,17 @@ export const ClusterUid = z.string().regex(/^[0-9a-f]{32}$/);
 export const Role = z.enum(['bootstrap', 'index', 'peer']).meta({ id: 'Role' });
 export type Role = z.infer<typeof Role>;
 
-const SLOT_PATTERN = `(${Role.options.join('|')})-[1-9][0-9]{0,5}`;
+export const SLOT_PATTERN = '[a-z][a-z0-9]{0,29}-[1-9][0-9]{0,5}';
 const GENERATION_PATTERN = '[1-9][0-9]{0,9}';
 
-/** `role-ordinal`: a place in the cluster that outlives the machine in it. */
+/** A place in the cluster that outlives the machine in it. */
 export const SlotName = z
   .string()
   .regex(new RegExp(`^${SLOT_PATTERN}$`), 'use a node name such as peer-1 or index-2')
   .meta({
     id: 'SlotName',
-    description: 'A place in the cluster: role and ordinal, for instance bootstrap-2.',
+    description:
+      'A place in the cluster: a role or the group of a program, and a number, such as bootstrap-2.',
   });
 export type SlotName = z.infer<typeof SlotName>;
 

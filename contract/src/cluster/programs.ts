@@ -1,7 +1,11 @@
 /** Programs: commands and images of the user's that run as nodes. See docs/reference/programs.md. */
 import * as z from 'zod';
+import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { Address, SlotName } from './identity.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
+
+/** How long a program may take to end after SIGTERM. */
+export const PROGRAM_STOP_MS = 10_000;
 
 const Text = z.string().min(1).max(4_096);
 /** YAML reads `8080` and `true` as a number and a boolean, but a program receives them as texts. */
@@ -22,9 +26,12 @@ const Readiness = z
       "A port and a path that must answer with 2xx, such as ':80/health'.",
     ),
     log: Text.optional().describe('A text that the program must print.'),
+    command: UserCommand.optional().describe(
+      'A command that must exit with 0. It runs where the program runs.',
+    ),
     withinMs: z.int().min(1_000).max(280_000).default(60_000).describe('Max time to become ready.'),
   })
-  .refine(({ tcp, http, log }) => (tcp ?? http ?? log) !== undefined, 'set tcp, http or log');
+  .refine(({ withinMs: _, ...signs }) => Object.keys(signs).length > 0, 'set tcp, http, log or command');
 
 /** The fields of a group that start a command or an image. A `custom` client has them too. */
 export const commandFields = {
@@ -45,6 +52,11 @@ export const commandFields = {
 
 /** The fields of a group that only a program has. */
 export const programFields = {
+  after: z
+    .array(z.string().max(30), { error: 'Write a list of groups, such as [redis].' })
+    .max(20)
+    .optional()
+    .describe('Groups of programs. This group first starts when all their nodes are ready.'),
   ready: Readiness.optional().describe(
     'When the program counts as ready. By default, when it has run for one second.',
   ),
@@ -58,7 +70,26 @@ export const programFields = {
     .describe('The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.'),
 };
 
-/** Start this program, and keep its list of nodes current. */
+/** The settings with which a node starts its program from now on. */
+export const ProgramChange = z
+  .strictObject({
+    command: UserCommand.optional().describe('Replaces the command.'),
+    env: commandFields.env.describe('Adds or replaces environment variables.'),
+  })
+  .meta({ id: 'ProgramChange' });
+export type ProgramChange = z.infer<typeof ProgramChange>;
+
+/** A fault that acts on the processes of a program. The agent applies each `id` once. */
+const ProgramFault = z.object({
+  id: FaultId,
+  kind: z.enum(['crash', 'stop', 'pause', 'restart']),
+  /** Missing for a fault without a duration. The program comes back or resumes when this becomes false. */
+  isActive: z.boolean().optional(),
+  losesDisk: z.boolean(),
+});
+export type ProgramFault = z.infer<typeof ProgramFault>;
+
+/** Start this program, apply its faults, and keep its list of nodes current. */
 export const RunProgram = z.object({
   kind: z.literal('run-program'),
   ...commandFields,
@@ -70,16 +101,43 @@ export const RunProgram = z.object({
   seed: z.string(),
   /** See `ClusterSpec.directory`. */
   directory: z.string().optional(),
+  restartsOnFailure: z.boolean(),
+  /** All groups of programs, including those that have no nodes. */
+  groups: z.array(z.string()),
   nodes: z.array(z.object({ name: SlotName, group: z.string(), address: Address.shape.host })),
+  /** The recent faults of this machine, oldest first. */
+  faults: z.array(ProgramFault),
 });
 export type RunProgram = z.infer<typeof RunProgram>;
 
+export const ProgramState = z
+  .enum(['starting', 'ready', 'paused', 'restarting', 'stopped', 'exited', 'failed'])
+  .describe(
+    '`restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished ' +
+      'with exit code 0.',
+  );
+export type ProgramState = z.infer<typeof ProgramState>;
+
 export const ProgramStatus = z
-  .object({ metrics: OwnMetrics.describe('The latest value of each metric of the program.') })
+  .object({
+    state: ProgramState,
+    starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
+    appliedFaults: AppliedFaults.describe('The latest faults that have reached the program.'),
+    metrics: OwnMetrics.describe('The last value of each metric since that start.'),
+  })
   .meta({ id: 'ProgramStatus' });
 export type ProgramStatus = z.infer<typeof ProgramStatus>;
 
-/** The latest values that a node's program or strategy has recorded. */
-export function ownMetricsOf(node: Partial<Record<'program' | 'strategy', ProgramStatus | undefined>>) {
-  return (node.program ?? node.strategy)?.metrics;
+/** Whether a program has processes, so that a fault can kill or pause it. */
+export function hasProcesses({ state }: ProgramStatus): boolean {
+  return state === 'starting' || state === 'ready' || state === 'paused';
+}
+
+/** The current values of a node's program or strategy. A program that is down or paused has none. */
+export function ownMetricsOf(node: {
+  program?: ProgramStatus | undefined;
+  strategy?: Pick<ProgramStatus, 'metrics'> | undefined;
+}) {
+  if (node.program === undefined) return node.strategy?.metrics;
+  return ['starting', 'ready', 'exited'].includes(node.program.state) ? node.program.metrics : undefined;
 }

@@ -1,5 +1,6 @@
 /** Test scripts: programs that every node runs as a self-test. A script passes if it exits with 0. */
 import * as z from 'zod';
+import { SlotName } from './identity.ts';
 
 export const scriptLimits = {
   /** Size of the source as a JSON string. The source shares a stored row with the run's list of machines. */
@@ -34,7 +35,11 @@ export const Script = z
       .max(200)
       .refine((file) => !/\p{C}/u.test(file), 'Remove the control characters from the name.')
       .refine(scriptLanguage, 'Use a script whose name ends in .sh, .py or .ts.')
-      .describe('The name of the script. Its extension (.sh, .py or .ts) selects the language.'),
+      .optional()
+      .describe(
+        'The name of the script. Its extension (.sh, .py or .ts) selects the language. Without it, `source` is a ' +
+          'shell command that runs where the program of the node runs.',
+      ),
     source: z
       .string()
       .regex(/\S/, 'The script is empty. Add the commands to run.')
@@ -43,6 +48,7 @@ export const Script = z
         'The script is too long. Keep it under 64 KiB.',
       )
       .describe('The text of the script.'),
+    nodes: z.array(SlotName).min(1).max(10_000).optional().describe('By default, every serving node.'),
     limitMs: z
       .int()
       .min(1, 'Use a time limit above 0.')
@@ -52,3 +58,11 @@ export const Script = z
   })
   .meta({ id: 'Script' });
 export type Script = z.infer<typeof Script>;
+
+const MAX_TITLE_LENGTH = 60;
+
+/** The name of a script's file, or the beginning of its command. */
+export function scriptTitle({ file, source }: Pick<Script, 'file' | 'source'>): string {
+  const command = source.trim().replace(/[\s\p{C}]+/gu, ' ');
+  return file ?? (command.length > MAX_TITLE_LENGTH ? `${command.slice(0, MAX_TITLE_LENGTH)}…` : command);
+}

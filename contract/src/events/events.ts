@@ -26,11 +26,15 @@ function event<Shape extends z.ZodRawShape>(description: string, data: Shape) {
 
 /** The control API's events about the whole cluster. */
 const clusterEvents = {
-  'cluster-created': event('The cluster was created with these numbers of nodes.', {
-    bootstrap: number,
-    index: number.optional(),
-    peers: number,
-  }),
+  'cluster-created': event(
+    'The cluster was created with these numbers of nodes. `programs` reads `redis=3 client=1`.',
+    {
+      bootstrap: number,
+      index: number.optional(),
+      peers: number,
+      programs: text.optional(),
+    },
+  ),
   'cluster-deleting': event('The deletion of the cluster began.', {}),
   'cluster-deleted': event('All machines have stopped.', {}),
   'lease-granted': event('The watchdog took the lease.', { term, holder: z.literal('watchdog') }),
@@ -167,8 +171,16 @@ const nodeEvents = {
   'peer-banned': event('The node banned a peer.', { address: text, reason: text, forMs: number }),
   'client-failed': event('The BitTorrent client of the node failed.', { message: text }),
   'program-event': event('The program of the node printed an event.', { message: text }),
+  'program-started': event('The program of the node started. `start` counts from 1.', { start: number }),
+  'program-ready': event('The program of the node became ready.', { start: number }),
+  'program-stopped': event(
+    'Skep ended all processes of the program. `signal` is the last one that it sent.',
+    {
+      signal: z.enum(['SIGTERM', 'SIGKILL']),
+    },
+  ),
   'program-exited': event('The program of the node ended with exit code 0. The node stays.', {}),
-  'program-failed': event('The program of the node failed, so the node stops.', { message: text }),
+  'program-failed': event('The program of the node failed.', { message: text }),
   'shaping-failed': event('The node could not apply its network conditions, and exits.', { message: text }),
   'strategy-log': event('The strategy of the node called `console.log`.', { message: text }),
   'strategy-failed': event("The strategy of the node failed. The node goes on with Skep's defaults.", {
@@ -188,6 +200,7 @@ const runEvents = {
   'peers-added': event('The run added peers.', { count: number }),
   'peer-arrived': event('Churn added a peer.', { slot: text }),
   'peer-left': event('A peer left, because of `leave` or `churn`.', { slot: text, finished: z.boolean() }),
+  'node-upgraded': event('The program of a node is ready again after `upgrade`.', { slot: text }),
   'condition-met': event('The condition of a timeline entry became true.', { condition: text }),
   'script-result': event('A script ended on one node.', {
     script: text,

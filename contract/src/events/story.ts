@@ -1,8 +1,9 @@
 /**
  * Turns a cluster's events into the life of each node, the leaders, the faults and the healings. The dashboard,
  * the demo, `/metrics`, the space-time diagram and the results of a run all use it, so they agree.
- * It imports only types, which keeps zod out of the dashboard.
+ * It imports no schemas, which keeps zod out of the dashboard.
  */
+import { runsProgram } from '../cluster/slot-names.ts';
 import type { RedeploymentRecord } from '../study/bundle.ts';
 import type { JournalEvent, RunAction } from './events.ts';
 
@@ -203,9 +204,11 @@ class Teller {
     changes.push({ atMs: this.#nowMs, life, generation });
   }
 
-  #create({ bootstrap, index = 0, peers }: Extract<JournalEvent, { kind: 'cluster-created' }>['data']): void {
-    for (const [role, count] of Object.entries({ bootstrap, index, peer: peers }))
-      for (let number = 1; number <= count; number++) this.#set(`${role}-${number}`, 'starting');
+  #create(data: Extract<JournalEvent, { kind: 'cluster-created' }>['data']): void {
+    const { bootstrap, index = 0, peers, programs } = data;
+    const groups = programs?.split(' ').map((group) => group.split('=')) ?? [];
+    for (const [name, count] of [...Object.entries({ bootstrap, index, peer: peers }), ...groups])
+      for (let number = 1; number <= Number(count); number++) this.#set(`${name}-${number}`, 'starting');
   }
 
   #advance(slot: string, generation: number, life: Life, step?: Step): void {
@@ -234,8 +237,9 @@ class Teller {
     this.story.faults.push({ ...fault, hitLeader, fromMs: this.#nowMs, untilMs: this.#nowMs + forMs });
     if (fault.kind !== 'crash' && fault.kind !== 'restart') return;
     for (const slot of fault.slots) {
-      if (slot === 'control-api' || ['dead', 'ending', 'stopped'].includes(this.#current(slot).life))
-        continue;
+      // The machine of a program survives these faults.
+      if (slot === 'control-api' || runsProgram(slot)) continue;
+      if (['dead', 'ending', 'stopped'].includes(this.#current(slot).life)) continue;
       this.#healing(slot, fault.kind);
       this.#set(slot, 'killed');
       this.#depose(slot);

@@ -30,17 +30,42 @@ const Nodes = z.array(FaultNode).min(1).max(MAX_REMOTES).describe('The affected 
 const MAX_DURATION_MS = 86_400_000;
 const ForMs = z.int().min(1).max(MAX_DURATION_MS).describe('Duration of the fault.');
 
-const CrashFault = z.strictObject({
-  kind: z.literal('crash').describe("Kills the machine's process immediately."),
-  nodes: Nodes,
-  power: z
-    .boolean()
-    .optional()
-    .describe('If true, also discards writes that were not synced to disk, if the runner supports it.'),
-});
+const Disk = z.enum(['keep', 'lose']);
+
+/** The fields of a fault after which a program can come back. */
+const returnFields = {
+  forMs: ForMs.optional().describe(
+    'Time until the program starts again. Without it, the program stays down.',
+  ),
+  disk: Disk.optional().describe('Whether the program comes back with its data. By default, it does.'),
+};
+const returnRule = [
+  ({ disk, forMs }: { disk?: unknown; forMs?: unknown }) => disk === undefined || forMs !== undefined,
+  { path: ['disk'] as string[], message: 'the node does not come back: add forMs, or use restart' },
+] as const;
+
+const CrashFault = z
+  .strictObject({
+    kind: z.literal('crash').describe('Kills a machine, or all processes of a program, immediately.'),
+    nodes: Nodes,
+    ...returnFields,
+    power: z
+      .boolean()
+      .optional()
+      .describe('If true, also discards writes that were not synced to disk, if the runner supports it.'),
+  })
+  .refine(...returnRule);
+
+const StopFault = z
+  .strictObject({
+    kind: z.literal('stop').describe('Sends SIGTERM to all processes of a program, and SIGKILL after 10 s.'),
+    nodes: Slots,
+    ...returnFields,
+  })
+  .refine(...returnRule);
 
 const PauseFault = z.strictObject({
-  kind: z.literal('pause').describe('Freezes the machine, then resumes it.'),
+  kind: z.literal('pause').describe('Freezes a machine, or all processes of a program, then resumes them.'),
   nodes: Nodes,
   forMs: ForMs,
 });
@@ -48,11 +73,12 @@ const PauseFault = z.strictObject({
 const RestartFault = z.strictObject({
   kind: z
     .literal('restart')
-    .describe("Kills the machine and starts the slot's next generation, even if `heal` excludes its role."),
+    .describe(
+      'Kills a program and starts it again, also one that is down. On other nodes, kills the machine and starts ' +
+        "the slot's next generation, even if `heal` excludes its role.",
+    ),
   nodes: Nodes,
-  disk: z
-    .enum(['keep', 'lose'])
-    .describe("Whether the new machine keeps or loses the data on the slot's disk."),
+  disk: Disk.describe('Whether the node keeps or loses its data.'),
 });
 
 const PartitionFault = z.strictObject({
@@ -115,6 +141,7 @@ const DiskFault = z
 export const Fault = z
   .discriminatedUnion('kind', [
     CrashFault,
+    StopFault,
     PauseFault,
     RestartFault,
     PartitionFault,
@@ -127,6 +154,13 @@ export const Fault = z
     description: 'A fault to inject into a running cluster. Times are in milliseconds.',
   });
 export type Fault = z.infer<typeof Fault>;
+
+/** Whether a fault acts on the processes of a node, and not on its network, clock or disk. */
+export function isProcessFault<F extends Pick<Fault, 'kind'>>(
+  fault: F,
+): fault is Extract<F, { kind: 'crash' | 'stop' | 'pause' | 'restart' }> {
+  return ['crash', 'stop', 'pause', 'restart'].includes(fault.kind);
+}
 
 /** Whether a fault lists the control API on either side. Only then does it affect the reports of a program. */
 export function namesControlApi(fault: Fault): boolean {
@@ -148,10 +182,16 @@ export const FaultView = z
 export type FaultView = z.infer<typeof FaultView>;
 
 /**
- * The time until a cluster can begin to recover from a fault. It is 0 for a crash, a restart, and a clock
- * that stays wrong.
+ * The time until a cluster can begin to recover from a fault. It is 0 for a fault without a duration, and for a
+ * clock that stays wrong.
  */
-export function faultDurationMs({ kind, forMs = 0 }: { kind: Fault['kind']; forMs?: number }): number {
+export function faultDurationMs({
+  kind,
+  forMs = 0,
+}: {
+  kind: Fault['kind'];
+  forMs?: number | undefined;
+}): number {
   return kind === 'clock' && forMs === MAX_DURATION_MS ? 0 : forMs;
 }
 

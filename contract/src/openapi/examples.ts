@@ -97,6 +97,7 @@ export const examples: Examples = {
   addNode: { body: { role: 'peer' }, response: { ...the.node, state: 'launching', torrents: [] } },
   removeNode: { response: { ...the.node, state: 'stopping' } },
   killNode: { response: the.node },
+  changeProgram: { body: { env: { LOG_LEVEL: 'debug' } }, response: the.node },
   nodeLogs: { response: 'peer-1@1 is serving\n' },
   getReputation: { response: the.reputation },
   getLease: { response: the.lease },

@@ -42,6 +42,7 @@ export const ownProblems: Record<EndpointName, readonly ProblemCode[]> = {
   addNode: ['cluster-deleting', 'node-not-found', 'ring-changing', 'ring-size', 'no-free-address'],
   removeNode: ['cluster-deleting', 'node-not-found', 'ring-changing', 'ring-size'],
   killNode: ['node-not-found'],
+  changeProgram: ['node-not-found'],
   nodeLogs: ['node-not-found'],
   getReputation: ['node-not-found', 'node-silent'],
   getLease: [],

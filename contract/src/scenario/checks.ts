@@ -1,9 +1,17 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
-import { groupRefusal } from '../cluster/abilities.ts';
+import { type Abilities, faultRefusal, groupRefusal } from '../cluster/abilities.ts';
 import { clientFaultRefusal } from '../cluster/client-support.ts';
-import { groupNames, hasPrograms, memberOf } from '../cluster/groups.ts';
+import {
+  countTorrentPeers,
+  groupNames,
+  hasPrograms,
+  isProgram,
+  memberOf,
+  peerNames,
+} from '../cluster/groups.ts';
+import { isTorrentPeer, prefixOf, roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isOwnMetric, isRunMetric, metricNamed, parseGroupMetric } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation, windowFields } from './conditions.ts';
@@ -19,7 +27,15 @@ import {
   selectorFields,
   wordOf,
 } from './selectors.ts';
-import { actionNames, countActions, firstTimeMs, peersAdded, type TimelineEntry } from './timeline.ts';
+import {
+  actionNames,
+  countActions,
+  firstTimeMs,
+  peersAdded,
+  type ScriptPlan,
+  type TimelineEntry,
+  type UpgradePlan,
+} from './timeline.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
 export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
@@ -49,7 +65,6 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...expectationProblems(plan),
     ...groupProblems(plan),
     ...contentProblems(plan),
-    ...scriptProblems(plan),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
       below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),
@@ -96,7 +111,13 @@ function expectationProblems({
       problem(['expect', key], 'there is nothing to download: add content');
     }
   }
-  if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
+  if (expect.healed !== undefined && cluster.bootstrap === 0) {
+    const advice = 'expect a metric of the program instead, such as { metric: app.isLeader.sum, atLeast: 1 }';
+    problem(
+      ['expect', 'healed'],
+      `this judges Skep’s own ring, which a cluster of programs lacks: ${advice}`,
+    );
+  } else if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
     problem(['expect', 'healed'], 'there is no fault to heal from: add one to the timeline');
   }
   if (expect.lastFinisher !== undefined && network?.links === undefined) {
@@ -119,7 +140,7 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
   return [
     ...(refusal ? [{ path: ['cluster', fileField(refusal.field).name], message: refusal.message }] : []),
     ...broken([
-      content.length > 0 && hasPrograms(cluster),
+      content.length > 0 && hasPrograms(cluster) && countTorrentPeers(cluster) === 0,
       'content',
       'a program downloads no content: remove this, or set client: custom if it is a BitTorrent client',
     ]),
@@ -133,43 +154,36 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
   ];
 }
 
-function scriptProblems({ timeline }: ScenarioPlan): Contradiction[] {
-  const message = 'the text of the script is missing: add source, or let skep run read it from the file';
-  return timeline.flatMap(({ script }, index) =>
-    script !== undefined && script.source === undefined
-      ? [{ path: ['timeline', index, 'script'], message }]
-      : [],
-  );
-}
-
 function contentProblems({ content, cluster, timeline, limitMs, expect }: ScenarioPlan): Contradiction[] {
   const isDownloadExpected = expect.downloads !== undefined || expect.lastFinisher !== undefined;
+  const peersAfter = (added: number) => namesOfPeers(cluster, added).filter(isTorrentPeer);
+  const [initial, all] = [peersAfter(0), peersAfter(peersAdded(timeline))];
+  if (initial.length === 0 && hasPrograms(cluster)) return [];
   return content.flatMap(({ name, seeders, leeches, atMs }, index) => {
     const found: Contradiction[] = [];
     const problem = (key: string, message: string) => found.push({ path: ['content', index, key], message });
     if (content.findIndex((other) => other.name === name) !== index)
       problem('name', 'another file has this name');
     if (atMs > limitMs) problem('at', 'the run ends before this time: increase limit');
-    if (typeof seeders === 'number' && seeders > cluster.peers) {
+    if (typeof seeders === 'number' && seeders > initial.length) {
       problem(
         'seeders',
-        `the cluster has only ${cluster.peers} peers: increase cluster.peers or use fewer seeders`,
+        `the cluster has only ${initial.length} peers: increase cluster.peers or use fewer seeders`,
       );
     }
     if (Array.isArray(seeders)) {
-      const unknown = seeders.find((slot) => !isPeerUpTo(slot, cluster.peers));
+      const unknown = seeders.find((slot) => !initial.includes(slot));
       if (unknown !== undefined) problem('seeders', `${unknown} is not one of the initial peers`);
     }
-    const peers = cluster.peers + peersAdded(timeline);
     const seederCount = countSeeders({ seeders });
-    const left = Math.max(0, cluster.peers + peersAddedBefore(name, atMs, timeline) - seederCount);
+    const left = Math.max(0, peersAfter(peersAddedBefore(name, atMs, timeline)).length - seederCount);
     if (typeof leeches === 'number' && leeches > left) {
       problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
     }
-    if (isDownloadExpected && content.every((plan) => countLeeches(plan, peers) === 0))
+    if (isDownloadExpected && content.every((plan) => countLeeches(plan, all.length) === 0))
       problem('leeches', 'no peer downloads this file: increase cluster.peers or use fewer seeders');
     if (Array.isArray(leeches)) {
-      const unknown = leeches.find((slot) => !isPeerUpTo(slot, peers));
+      const unknown = leeches.find((slot) => !all.includes(slot));
       if (unknown !== undefined) problem('leeches', `${unknown} is not a peer in this scenario`);
     }
     const added = timeline.filter(({ addContent }) => addContent === name).length;
@@ -182,7 +196,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
 const MAX_PER_ENTRY = 10_000;
 
 function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { atMs, everyMs, untilMs, afterMs, when, fault, leave, addContent, churn } = entry;
+  const { atMs, everyMs, untilMs, afterMs, when, fault, leave, addContent, churn, script, upgrade } = entry;
   const actions = actionNames.filter((name) => entry[name] !== undefined).length;
   const repeats = everyMs !== undefined;
   const count = countActions(entry);
@@ -211,6 +225,8 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
     ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
     ...choicesOf(leave ?? []).flatMap((choice) => leaveProblems(plan, choice)),
+    ...(typeof script === 'object' ? below(['script'], scriptProblems(plan, script)) : []),
+    ...(upgrade === undefined ? [] : below(['upgrade'], upgradeProblems(plan, upgrade))),
   ];
 }
 
@@ -219,6 +235,62 @@ function leaveProblems(plan: ScenarioPlan, choice: NodeChoice): Contradiction[] 
     ? 'only peers can leave: use a crash fault for other nodes'
     : choiceProblem(choice, countNodes(plan));
   return message === undefined ? [] : [{ path: ['leave'], message }];
+}
+
+function scriptProblems(plan: ScenarioPlan, script: Exclude<ScriptPlan, string>): Contradiction[] {
+  const { file, source, command, nodes = [] } = script;
+  return [
+    ...broken(
+      [(file === undefined) === (command === undefined), '', 'set either file or command'],
+      [command !== undefined && source !== undefined, 'source', 'this is the text of a file: remove it'],
+      [
+        file !== undefined && source === undefined,
+        '',
+        'the text of the script is missing: add source, or let skep run read it from the file',
+      ],
+      [
+        choicesOf(nodes).includes(CONTROL_API_NODE),
+        'nodes',
+        'the control API runs no scripts: name only nodes',
+      ],
+    ),
+    ...selectorProblems(plan, 'nodes', nodes),
+  ];
+}
+
+function upgradeProblems(plan: ScenarioPlan, { nodes, command, env }: UpgradePlan): Contradiction[] {
+  const found = selectorProblems(plan, 'nodes', nodes);
+  return broken(
+    [(command ?? env) === undefined, '', 'nothing would change: set command or env'],
+    [
+      found.length === 0 && mayRunPrograms(plan.cluster, nodes).includes(false),
+      'nodes',
+      'only programs can be upgraded: name a group that has a command or an image',
+    ],
+  ).concat(found);
+}
+
+/** For the nodes that a selector can select, whether they run programs. It can have both answers. */
+function mayRunPrograms(cluster: ScenarioPlan['cluster'], selector: NodeSelector): boolean[] {
+  return choicesOf(selector).flatMap((choice) => {
+    const word = wordOf(choice);
+    if (word === 'peer' && hasPrograms(cluster)) return countTorrentPeers(cluster) > 0 ? [true, false] : true;
+    return word !== CONTROL_API_NODE && isProgram(cluster.groups?.[prefixOf(word)] ?? {});
+  });
+}
+
+/** Explains why a fault cannot act on one of the nodes that it may select. */
+export function plannedFaultRefusal({ cluster }: ScenarioPlan, fault: FaultPlan, abilities?: Abilities) {
+  const refusals = mayRunPrograms(cluster, fault.nodes).map((each) => faultRefusal(fault, each, abilities));
+  return refusals.find((refusal) => refusal !== undefined);
+}
+
+function selectorProblems(plan: ScenarioPlan, field: string, selector: NodeSelector): Contradiction[] {
+  return choicesOf(selector).flatMap((choice) => {
+    const isEmpty = typeof choice === 'object' && 'some' in choice && countOfShare(choice.some, 1) === 0;
+    const message = isEmpty ? 'select at least one node' : choiceProblem(choice, countNodes(plan));
+    return message === undefined ? [] : { path: [field], message };
+  });
 }
 
 function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Contradiction[] {
@@ -277,29 +349,40 @@ function windowProblems({ limitMs }: ScenarioPlan, expectation: MetricExpectatio
 /** A mistake in the timeline can add peers without end. */
 const MAX_COUNTED_PEERS = 100_000;
 
-/** The largest possible number of nodes of each kind. */
-function countNodes({ cluster, timeline, content }: ScenarioPlan): Record<string, number> {
-  const peer = cluster.peers + peersAdded(timeline);
+function namesOfPeers(cluster: ScenarioPlan['cluster'], added: number): string[] {
+  return peerNames(cluster, Math.min(cluster.peers + added, MAX_COUNTED_PEERS));
+}
+
+/** A cache, because a timeline can have thousands of selectors. */
+const knownCounts = new WeakMap<ScenarioPlan, Record<string, number>>();
+
+/** The largest possible number of nodes of each kind and group. Each peer's name counts as 1. */
+function countNodes(plan: ScenarioPlan): Record<string, number> {
+  if (knownCounts.has(plan)) return knownCounts.get(plan)!;
+  const { cluster, timeline, content } = plan;
+  const names = namesOfPeers(cluster, peersAdded(timeline));
+  const torrentPeers = names.filter(isTorrentPeer).length;
   const inAllFiles = (count: (file: ContentPlan) => number) =>
     Math.min(
-      peer,
+      torrentPeers,
       content.reduce((sum, file) => sum + count(file), 0),
     );
-  const groups = Object.fromEntries(groupNames(cluster).map((name) => [name, 0]));
-  for (let ordinal = 1; cluster.groups && ordinal <= Math.min(peer, MAX_COUNTED_PEERS); ordinal++) {
-    const group = memberOf(cluster, `peer-${ordinal}`)?.group;
-    if (group !== undefined) groups[group]! += 1;
-  }
-  return {
-    ...groups,
-    ...{ bootstrap: cluster.bootstrap, index: cluster.index, peer },
+  const counts = {
+    ...Object.fromEntries(groupNames(cluster).map((name) => [name, 0])),
+    ...{ bootstrap: cluster.bootstrap, index: cluster.index, peer: names.length },
     seeder: inAllFiles(countSeeders),
-    leech: inAllFiles((file) => countLeeches(file, peer)),
-  };
+    leech: inAllFiles((file) => countLeeches(file, torrentPeers)),
+  } as Record<string, number>;
+  for (const name of names) {
+    counts[name] = 1;
+    const group = memberOf(cluster, name)?.group;
+    if (group !== undefined) counts[group]! += 1;
+  }
+  knownCounts.set(plan, counts);
+  return counts;
 }
 
 function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
-  const counts = countNodes(plan);
   const found = broken([
     choicesOf(fault.nodes).includes(CONTROL_API_NODE) &&
       fault.kind !== 'partition' &&
@@ -309,14 +392,11 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
   ]);
   for (const key of Object.keys(selectorFields) as (keyof typeof selectorFields)[]) {
     const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
-    if (selector === undefined) continue;
-    for (const choice of choicesOf(selector)) {
-      const isEmpty = typeof choice === 'object' && 'some' in choice && countOfShare(choice.some, 1) === 0;
-      const problem = isEmpty ? 'a fault needs at least one node' : choiceProblem(choice, counts);
-      if (problem !== undefined) found.push({ path: [key], message: problem });
-    }
+    if (selector !== undefined) found.push(...selectorProblems(plan, key, selector));
   }
-  const refusal = clientFaultRefusal(fault.kind, { shaping: 'kernel', ...plan.cluster });
+  const refusal =
+    clientFaultRefusal(fault.kind, { shaping: 'kernel', ...plan.cluster }) ??
+    (found.length === 0 && plannedFaultRefusal(plan, fault));
   if (refusal) found.push({ path: ['kind'], message: refusal });
   // Check the rules that span several fields of the fault, using placeholder nodes.
   const whole = Fault.safeParse({
@@ -336,16 +416,19 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
 
 function choiceProblem(choice: NodeChoice, counts: Readonly<Record<string, number>>): string | undefined {
   const word = wordOf(choice);
+  if (word === 'leader' && counts.bootstrap === 0)
+    return 'this means the leader of Skep’s own ring, which a cluster of programs lacks: select your program’s leader by a metric, as in { highest: app.isLeader }';
   if (word !== 'leader' && !word.includes('-') && !Object.hasOwn(counts, word)) return NODE_HINT;
   if (typeof choice === 'object') {
     const count = counts[word]!;
     const isTooMany = 'some' in choice && countOfShare(choice.some, count) > count;
     return isTooMany ? `there are only ${count} ${word} nodes` : choiceProblem(word, counts);
   }
-  const [role, ordinal] = choice.split('-');
+  const [prefix, ordinal] = choice.split('-');
   if (counts[choice] === 0) return `there are no ${choice} nodes in this scenario`;
   if (ordinal === undefined || choice === CONTROL_API_NODE) return undefined;
-  return Number(ordinal) <= counts[role!]! ? undefined : `there is no ${choice} in this scenario`;
+  const exists = roleOf(choice) === 'peer' ? counts[choice] : Number(ordinal) <= counts[prefix!]!;
+  return exists ? undefined : `there is no ${choice} in this scenario`;
 }
 
 /** The number of peers that the timeline has certainly added when it adds a file. */
@@ -367,9 +450,4 @@ function countSeeders({ seeders }: Pick<ContentPlan, 'seeders'>): number {
 function countLeeches({ seeders, leeches }: ContentPlan, peers: number): number {
   if (leeches === 'all') return Math.max(0, peers - countSeeders({ seeders }));
   return typeof leeches === 'number' ? leeches : leeches.length;
-}
-
-function isPeerUpTo(slot: string, peers: number): boolean {
-  const [role, ordinal] = slot.split('-');
-  return role === 'peer' && Number(ordinal) <= peers;
 }

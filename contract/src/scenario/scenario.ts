@@ -133,6 +133,7 @@ export const ScenarioForm = z.strictObject({
     sources: true,
     directory: true,
     seed: true,
+    restart: true,
   })
     .prefault({})
     .describe('Size and settings of the cluster.'),

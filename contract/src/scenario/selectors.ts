@@ -1,6 +1,6 @@
 /** Selectors name nodes in scenarios, on the command line and in Python. */
 import * as z from 'zod';
-import { Role } from '../cluster/identity.ts';
+import { Role, SLOT_PATTERN } from '../cluster/identity.ts';
 import { Fault } from '../faults/fault.ts';
 
 export const NODE_HINT =
@@ -13,9 +13,7 @@ export const nodeKinds: readonly string[] = [...Role.options, 'seeder', 'leech']
 const KIND = '[a-z][a-zA-Z0-9]{0,29}';
 
 /** A slot, all nodes of a kind or a group, the current leader, or the control API. */
-const NodeWord = z
-  .string()
-  .regex(new RegExp(`^((${Role.options.join('|')})-[1-9][0-9]{0,5}|${KIND}|control-api)$`), NODE_HINT);
+const NodeWord = z.string().regex(new RegExp(`^(${SLOT_PATTERN}|${KIND}|control-api)$`), NODE_HINT);
 
 const SomeNodes = z.strictObject({
   some: z

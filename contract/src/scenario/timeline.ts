@@ -1,5 +1,6 @@
 /** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
 import * as z from 'zod';
+import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
 import { Condition, TimeMs } from './conditions.ts';
 import { FaultPlans, NodeSelector } from './selectors.ts';
@@ -19,12 +20,28 @@ export const ChurnPlan = z.strictObject({
 });
 export type ChurnPlan = z.infer<typeof ChurnPlan>;
 
-/** `source` is optional so that editors accept a file without it. A checked plan always has it. */
-export const ScriptPlan = Script.extend({
+/** `source` is optional so that editors accept a file without it. A checked plan has it whenever it has `file`. */
+const ScriptFields = Script.extend({
   file: Script.shape.file.describe('Path of a .sh, .py or .ts file, relative to the scenario.'),
   source: Script.shape.source.optional().describe('The text of the script. By default, `skep` reads `file`.'),
+  command: Script.shape.source
+    .optional()
+    .describe('A shell command, instead of `file`. It runs where the program runs, with its variables.'),
+  nodes: NodeSelector.optional().describe('The nodes that run the script. By default, every serving node.'),
 });
+export const ScriptPlan = z.union([Script.shape.source, ScriptFields]);
 export type ScriptPlan = z.infer<typeof ScriptPlan>;
+
+/** The fields of a script, also of one that is written as a plain command. */
+export function scriptFields(plan: ScriptPlan): z.infer<typeof ScriptFields> {
+  return typeof plan === 'string' ? ScriptFields.parse({ command: plan }) : plan;
+}
+
+export const UpgradePlan = z.strictObject({
+  nodes: NodeSelector.describe('The programs to upgrade, in this order.'),
+  ...ProgramChange.shape,
+});
+export type UpgradePlan = z.infer<typeof UpgradePlan>;
 
 /** To add an action, list it here and in experiments/src/timeline/actions.ts. */
 const Actions = z.strictObject({
@@ -42,7 +59,11 @@ const Actions = z.strictObject({
       "The run's seed determines all these times.",
   ),
   script: ScriptPlan.optional().describe(
-    'A test script to run on every serving node. The run passes only if it exits with 0 on all of them.',
+    'A test script or a shell command to run on the nodes. The run fails as soon as it fails on one of them.',
+  ),
+  upgrade: UpgradePlan.optional().describe(
+    'Gives programs another command or other variables. Stops and starts them one at a time, and waits until ' +
+      'each is ready.',
   ),
 });
 export const actionNames = Actions.keyof().options;

@@ -2,6 +2,7 @@
 
 import {
   attackOf,
+  isTorrentPeer,
   type Link,
   MAX_DETAILED_TORRENTS,
   type NodePieces,
@@ -69,7 +70,7 @@ export class SwarmWatch {
     const firstWaitMs = Math.min(MAX_FIRST_WAIT_MS, record.about.spec.reportIntervalMs + 500);
     const readyMs = known !== undefined && known.untilMs > nowMs ? known.readyMs : nowMs + firstWaitMs;
     watches.delete(infoHash);
-    const peers = [...record.slots.values()].filter(({ role }) => role === 'peer');
+    const peers = [...record.slots.values()].filter(({ slot }) => isTorrentPeer(slot));
     watches.set(infoHash, {
       readyMs,
       untilMs: nowMs + WATCH_MS,

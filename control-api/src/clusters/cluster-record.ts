@@ -1,5 +1,5 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
-import type { RingConfiguration } from '@skep/contract';
+import { hasPrograms, type RingConfiguration } from '@skep/contract';
 import type { Change, ClusterState } from '../decisions/decision.ts';
 import {
   type AboutRow,
@@ -174,9 +174,9 @@ export class ClusterRecord implements ClusterState {
     return before?.state !== value?.state || before?.reason !== value?.reason || before?.host !== value?.host;
   }
 
-  /** A peer's start concerns no other peer, unless it makes a new address known (see decisions/addresses.ts). */
+  /** A peer's start concerns no other peer, unless it makes a new address known or programs wait for it. */
   #isPeerStarting({ table, id, value }: Change): boolean {
-    if (table !== 'machines' || value === undefined) return false;
+    if (table !== 'machines' || value === undefined || hasPrograms(this.about.spec)) return false;
     const before = this.#maps.machines.get(id);
     if (value.host !== undefined && (before?.host !== value.host || before.state !== 'joined')) return false;
     return this.slots.get(value.slot)?.role === 'peer' && ['joined', 'serving'].includes(value.state);

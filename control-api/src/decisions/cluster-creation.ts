@@ -1,5 +1,13 @@
 /** Builds the initial rows of clusters and slots. */
-import type { ClusterSpec, RingConfiguration, Role } from '@skep/contract';
+import {
+  type ClusterSpec,
+  countTorrentPeers,
+  isProgram,
+  type RingConfiguration,
+  type Role,
+  sizedGroups,
+  slotName,
+} from '@skep/contract';
 import type { NewSlot } from '../ports/launcher.ts';
 import { keptRingAddress } from './addresses.ts';
 import { type Change, type Decided, put } from './decision.ts';
@@ -26,12 +34,15 @@ export function decideCreateCluster(
 ): Decided<undefined> {
   const left = [...addresses];
   const slotsOf = (role: Role, count: number) =>
-    left.splice(0, count).map((each, index) => newSlot(role, index + 1, each));
+    left.splice(0, count).map((each, index) => newSlot(spec, role, index + 1, each));
   const slots = [
     ...slotsOf('bootstrap', spec.bootstrap),
     ...slotsOf('index', spec.index),
     ...slotsOf('peer', spec.peers),
   ];
+  const programs = sizedGroups(spec)
+    .filter(isProgram)
+    .map(({ name, count }) => `${name}=${count}`);
   return {
     answer: undefined,
     changes: [
@@ -53,15 +64,16 @@ export function decideCreateCluster(
         data: {
           bootstrap: spec.bootstrap,
           ...(spec.index === 0 ? {} : { index: spec.index }),
-          peers: spec.peers,
+          peers: countTorrentPeers(spec),
+          ...(programs.length > 0 && { programs: programs.join(' ') }),
         },
       },
     ],
   };
 }
 
-export function newSlot(role: Role, ordinal: number, addresses: SlotPlace): SlotRow {
-  return { slot: `${role}-${ordinal}`, role, ordinal, addresses, generation: 1 };
+export function newSlot(spec: ClusterSpec, role: Role, ordinal: number, addresses: SlotPlace): SlotRow {
+  return { slot: slotName(spec, role, ordinal), role, ordinal, addresses, generation: 1 };
 }
 
 /** The rows of a new slot: the slot itself, its first machine and the launch effect. */

@@ -55,11 +55,15 @@ export function commandsFor(
   const address = addressOf(state, slot);
   // The agent has joined before its launch returned. It waits, because no other node can reach it yet.
   if (address === undefined) return [];
-  const commands: PublicCommand[] = [
-    { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
+  const common = [
     ...conditionsCommand(state, slot, networkContext, now),
     ...selfTestCommands(state, machine),
     ...scriptCommands(state, address, machine),
+  ];
+  if (runsProgram(slot.slot)) return [...common, ...programCommands(state, slot)];
+  const commands: PublicCommand[] = [
+    { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
+    ...common,
   ];
   if (slot.role === 'bootstrap') {
     const { createdAtMs, spec } = state.about;
@@ -70,11 +74,7 @@ export function commandsFor(
   } else if (slot.role === 'index') {
     commands.push(serveIndexCommand(state, slot, address.host), ...heartbeatCommands(state, slot));
   } else {
-    commands.push(
-      ...useIndexCommands(state),
-      ...programCommands(state, slot),
-      ...heartbeatCommands(state, slot),
-    );
+    commands.push(...useIndexCommands(state), ...heartbeatCommands(state, slot));
     commands.push(...clientCommands(state, slot, address.host), ...attackCommands(state, slot));
     for (const torrent of state.torrents.values()) {
       const command = holdTorrent(state, torrent, slot.slot);
@@ -159,7 +159,7 @@ function conditionsCommand(
   const { network } = about.spec;
   if (about.spec.shaping === 'client') return [];
   // A program does not use the control API. Its agent's reports only measure it, so they must arrive on time.
-  const spared = runsProgram(about.spec, slot.slot) ? networkContext.controlApiHosts : [];
+  const spared = runsProgram(slot.slot) ? networkContext.controlApiHosts : [];
   const spare = (conditions: Conditions): Conditions =>
     conditions.paths && spared.length > 0
       ? { ...conditions, paths: [{ with: spared }, ...conditions.paths] }

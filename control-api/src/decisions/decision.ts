@@ -2,7 +2,14 @@
  * A decision is a pure function from (state, request, now) to row changes, events and an answer.
  * `Clusters.transact` commits the result by compare-and-set, and repeats the decision after a conflict.
  */
-import type { JournalEvent, ProblemCode, RingConfiguration } from '@skep/contract';
+import {
+  groupNames,
+  type JournalEvent,
+  type ProblemCode,
+  prefixOf,
+  type RingConfiguration,
+  Role,
+} from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
 import {
   type AboutRow,
@@ -138,4 +145,11 @@ export function pendingLaunches(state: ClusterState, machine: MachineRow): reado
         effect.kind === 'launch' && effect.slot === machine.slot && effect.generation === machine.generation,
     )
     .map(([key]) => key);
+}
+
+/** Sorts slots by role and ordinal. Programs come last, in the order of their groups. */
+export function inSlotOrder({ about }: ClusterState): (one: SlotRow, other: SlotRow) => number {
+  const prefixes = [...Role.options, ...groupNames(about.spec)];
+  const rankOf = ({ slot }: SlotRow) => prefixes.indexOf(prefixOf(slot));
+  return (one, other) => rankOf(one) - rankOf(other) || one.ordinal - other.ordinal;
 }

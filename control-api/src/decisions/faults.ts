@@ -1,6 +1,7 @@
 /**
  * Decisions about faults. Crash, pause and restart create effects on the current machines. Other faults only
- * add a row, from which commands are derived. The row stores the expiry time, so faults still expire after
+ * add a row, from which commands are derived. So do all faults of programs, because their agents apply them.
+ * The row stores the expiry time, so faults still expire after
  * the control API restarts.
  */
 
@@ -11,8 +12,10 @@ import {
   type Fault,
   type FaultNode,
   faultRefusal,
+  isProcessFault,
   MAX_FAULTS,
   namesControlApi,
+  runsProgram,
 } from '@skep/contract';
 import { isKept } from './addresses.ts';
 import {
@@ -54,8 +57,11 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
   const refusal = refusalOf(state, input);
   if (refusal !== undefined) return refusal;
   const id = String(about.nextFault ?? 1);
-  const forMs = 'forMs' in fault ? fault.forMs : 0;
+  const forMs = ('forMs' in fault && fault.forMs) || 0;
   const left = targetsOf(state, fault);
+  const programs = (isProcessFault(fault) ? fault.nodes.filter(runsProgram) : []).map((slot) =>
+    machineKey(slot, state.slots.get(slot)!.generation),
+  );
   const row: FaultRow = {
     id,
     fault,
@@ -64,6 +70,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
     untilMs: now + forMs,
     ...(fault.kind === 'pause' ? { machines: left } : {}),
     ...(left.length === 0 ? {} : { left }),
+    ...(programs.length === 0 ? {} : { programs }),
   };
   const batch = new FaultBatch(state, input.reportedTerm, now);
   batch.add([put.about({ ...about, nextFault: Number(id) + 1 }), ...pruneFaults(state)]);
@@ -80,7 +87,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
 
 /** The machines that a fault kills, pauses or restarts when it is injected. */
 function targetsOf(state: ClusterState, fault: Fault): readonly Attempt[] {
-  const slots = [...new Set(fault.nodes)].filter((node) => state.slots.has(node));
+  const slots = [...new Set(fault.nodes)].filter((node) => state.slots.has(node) && !runsProgram(node));
   switch (fault.kind) {
     case 'crash':
     case 'pause':
@@ -158,10 +165,13 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       `${about.name} already has ${active} active faults. Cancel one or wait for one to expire.`,
     );
   }
-  const unable = faultRefusal(fault, input.abilities);
+  const unable = fault.nodes
+    .map((node) => faultRefusal(fault, runsProgram(node), input.abilities))
+    .find((refusal) => refusal !== undefined);
   if (unable !== undefined) return impossible(unable);
   switch (fault.kind) {
     case 'crash':
+    case 'stop':
     case 'pause':
     case 'restart':
       if (namesControlApi(fault)) {
@@ -172,7 +182,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
           `A ${fault.kind} can name at most ${MAX_TARGETS} nodes. Split it into several faults.`,
         );
       }
-      if (fault.kind === 'pause' && !input.canPause) {
+      if (fault.kind === 'pause' && !input.canPause && !fault.nodes.every(runsProgram)) {
         return impossible('the machines of this runner cannot be paused');
       }
       return undefined;

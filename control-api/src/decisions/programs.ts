@@ -1,52 +1,84 @@
-/** Derives the command of a peer that runs a program. */
+/** Derives the command of a peer that runs a program, and changes its settings. */
 
-import { isProgram, memberOf, type RunProgram } from '@skep/contract';
-import { addressedSlots, hostOf } from './addresses.ts';
-import { type ClusterState, currentMachine } from './decision.ts';
-import type { SlotRow } from './rows.ts';
+import {
+  isProcessFault,
+  isProgram,
+  memberOf,
+  type ProgramChange,
+  type ProgramFault,
+  type RunProgram,
+  runsProgram,
+  sizedGroups,
+} from '@skep/contract';
+import { addressedSlots } from './addresses.ts';
+import { type ClusterState, currentMachine, type Decision, inSlotOrder, put, refuse } from './decision.ts';
+import { machineKey, type SlotRow } from './rows.ts';
 
-/** Empty for a peer without a program. The command changes whenever a peer joins, leaves or moves. */
+/** Empty while the program must wait. The command changes whenever a peer joins, leaves or moves. */
 export function programCommands(state: ClusterState, own: SlotRow): RunProgram[] {
   const { spec, uid } = state.about;
-  const member = memberOf(spec, own.slot);
-  if (member === undefined || !isProgram(member)) return [];
-  // A program reads `SKEP_PEERS` only when it starts, so it waits for the addresses that will come soon.
+  const { group, command, image, env, ready, scrape, metrics, after = [] } = memberOf(spec, own.slot)!;
   const isStarting = currentMachine(state, own).state === 'joined';
-  if (isStarting && [...state.slots.values()].some((row) => awaitsAddress(state, row))) return [];
-  const { group, command, image, env, ready, scrape, metrics } = member;
+  if (isStarting && [...state.slots.values()].some((row) => delaysStart(state, row, after))) return [];
+  const order = inSlotOrder(state);
   const nodes = addressedSlots(state)
     .filter(({ row }) => row.role === 'peer' && !row.leaving)
-    .sort((one, other) => one.row.ordinal - other.row.ordinal)
+    .sort((one, other) => order(one.row, other.row))
     .map(({ row: { slot }, address }) => ({
       name: slot,
       group: memberOf(spec, slot)!.group,
       address: address.host,
     }));
-  // Peers that have left count too, so that the index of a slot never changes.
-  let index = 0;
-  for (let at = 1; at < own.ordinal; at++) if (memberOf(spec, `peer-${at}`)!.group === group) index++;
-  const { directory, seed = uid } = spec;
+  const { directory, seed = uid, restart } = spec;
   return [
     {
       kind: 'run-program',
-      command,
-      image,
-      env,
-      ready,
-      scrape,
-      metrics,
-      group,
-      index,
-      seed,
-      directory,
-      nodes,
+      ...{ image, ready, scrape, metrics, group, seed, directory, nodes },
+      command: own.program?.command ?? command,
+      env: { ...env, ...own.program?.env },
+      index: Number(own.slot.split('-')[1]) - 1,
+      restartsOnFailure: restart !== 'never',
+      groups: sizedGroups(spec).flatMap((each) => (isProgram(each) ? each.name : [])),
+      faults: faultsOf(state, own),
     },
   ];
 }
 
-/** A replacement that has failed to launch does not count, or it could keep other slots from healing. */
-function awaitsAddress(state: ClusterState, row: SlotRow): boolean {
-  if (row.role !== 'peer' || hostOf(state, row) !== undefined) return false;
-  const { state: at, generation } = currentMachine(state, row);
-  return at === 'launching' || at === 'joined' || (at === 'failed' && generation === 1);
+/**
+ * A program may read the addresses and look up the names of its peers only once, when it starts. So it waits for
+ * the peers that are launching. A replacement that has failed to launch does not count, or it could keep other slots
+ * from healing.
+ */
+function delaysStart(state: ClusterState, row: SlotRow, after: readonly string[]): boolean {
+  if (row.role !== 'peer' || row.leaving) return false;
+  const { state: at, generation, name } = currentMachine(state, row);
+  if (after.includes(memberOf(state.about.spec, row.slot)!.group)) return at !== 'serving';
+  // An agent can join before its launch has returned its address.
+  return (
+    at === 'launching' || (at === 'joined' && name === undefined) || (at === 'failed' && generation === 1)
+  );
+}
+
+function faultsOf({ faults }: ClusterState, { slot, generation }: SlotRow): ProgramFault[] {
+  return [...faults.values()]
+    .sort((one, other) => Number(one.id) - Number(other.id))
+    .flatMap(({ id, fault, state, programs }) => {
+      if (!isProcessFault(fault) || !programs?.includes(machineKey(slot, generation))) return [];
+      const losesDisk = 'disk' in fault && fault.disk === 'lose';
+      return { id, kind: fault.kind, losesDisk, ...('forMs' in fault && { isActive: state === 'active' }) };
+    });
+}
+
+/** Stores the settings for the next start of a slot's program. Earlier changes stay, unless these replace them. */
+export function decideChangeProgram(
+  state: ClusterState,
+  name: string,
+  change: ProgramChange,
+): Decision<SlotRow> {
+  const slot = state.slots.get(name);
+  if (slot === undefined || !runsProgram(name))
+    return refuse('node-not-found', `${state.about.name} has no node ${name} that runs a program`);
+  const { command = slot.program?.command, env } = change;
+  const changed = { ...slot, program: { command, env: { ...slot.program?.env, ...env } } };
+  return { answer: changed, changes: [put.slot(changed)], guards: ['about'] };
 }

@@ -4,6 +4,7 @@ import type {
   FaultView,
   MachinePlacement,
   NodeState,
+  ProgramChange,
   RedeploymentView,
   RingConfiguration,
   Role,
@@ -53,6 +54,8 @@ export interface SlotRow {
   readonly generation: number;
   /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */
   readonly bootstrap?: readonly string[];
+  /** The settings in which the slot's program differs from its group. */
+  readonly program?: ProgramChange;
   /** Set when a redeployment is cancelled. The slot stays empty until an operator redeploys it. */
   readonly held?: true;
   /** The slot is being removed, so it gets no more launches or redeployments. */
@@ -119,6 +122,8 @@ export interface MetainfoPartRow {
 export interface FaultRow extends FaultView {
   /** The machines that a pause fault pauses. */
   readonly machines?: readonly Attempt[];
+  /** The keys of the machines whose agents apply the fault to their programs. */
+  readonly programs?: readonly string[];
   /** Machines still to kill, pause, resume or restart, because they did not fit in earlier commits. */
   readonly left?: readonly Attempt[];
 }

@@ -12,10 +12,12 @@ import {
   isBehindNat,
   type MachineId,
   parseMachineId,
+  runsProgram,
   type Script,
   type SelfTestReport,
   type SelfTestResult,
   scriptLimits,
+  scriptTitle,
 } from '@skep/contract';
 import { addressOf } from './addresses.ts';
 import {
@@ -24,6 +26,7 @@ import {
   currentMachine,
   type Decided,
   type Decision,
+  inSlotOrder,
   put,
   refuse,
   remove,
@@ -57,8 +60,8 @@ export function decideRunScript(
 ): Decision<TestRow> {
   const known = state.tests.get(id);
   if (known !== undefined) {
-    const isSame = (['file', 'source', 'limitMs'] as const).every(
-      (key) => known.script?.[key] === script[key],
+    const isSame = (['file', 'source', 'limitMs', 'nodes'] as const).every(
+      (key) => String(known.script?.[key]) === String(script[key]),
     );
     return isSame
       ? { answer: known }
@@ -76,7 +79,18 @@ function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>)
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted and cannot be tested`);
   }
-  const machines = servingMachines(state);
+  const { script } = run;
+  // The built-in checks test Skep's BitTorrent node, which a program does not have.
+  const serving = servingMachines(state).filter(({ slot }) => script || !runsProgram(slot));
+  const named = new Set(script?.nodes);
+  const machines = serving.filter(({ slot }) => named.size === 0 || named.has(slot));
+  if (machines.length < named.size) {
+    const absent = [...named].find((name) => !machines.some(({ slot }) => slot === name));
+    return refuse('node-not-found', `${absent} is not serving in ${about.name}. Name other nodes.`);
+  }
+  if (script === undefined && about.spec.bootstrap === 0) {
+    return refuse('node-not-found', 'Programs have no built-in checks. Run a script of your own.');
+  }
   if (machines.length === 0) {
     return refuse('node-not-found', `No node of ${about.name} is serving. Wait for the nodes to start.`);
   }
@@ -92,7 +106,7 @@ function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>)
     events: [
       {
         kind: 'tests-started',
-        data: { test: run.id, nodes: machines.length, ...(run.script && { script: run.script.file }) },
+        data: { test: run.id, nodes: machines.length, ...(script && { script: scriptTitle(script) }) },
       },
     ],
   };
@@ -198,7 +212,7 @@ export function scriptCommands(
 ): Extract<Command, { kind: 'run-script' }>[] {
   return runningTests(state).flatMap(({ id, script }) =>
     script !== undefined && isAwaited(state, machine, { id })
-      ? [{ kind: 'run-script', id, script, address }]
+      ? [{ kind: 'run-script', id, script: { ...script, nodes: undefined }, address }]
       : [],
   );
 }
@@ -211,13 +225,10 @@ function runningChecks(state: ClusterState): TestRow | undefined {
   return runningTests(state).find((row) => row.script === undefined);
 }
 
-/** Sorted by role and ordinal. */
 function servingMachines(state: ClusterState): MachineRow[] {
   return [...state.slots.values()]
     .filter(({ leaving }) => !leaving)
-    .sort((one, other) =>
-      one.role === other.role ? one.ordinal - other.ordinal : one.role < other.role ? -1 : 1,
-    )
+    .sort(inSlotOrder(state))
     .map((slot) => currentMachine(state, slot))
     .filter((machine) => machine.state === 'serving');
 }

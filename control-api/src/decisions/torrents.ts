@@ -1,4 +1,5 @@
 /** Decisions that add, change and remove a cluster's torrents. */
+import { isTorrentPeer } from '@skep/contract';
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
 import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
@@ -41,6 +42,9 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so torrents cannot be added`);
   }
+  if (about.spec.bootstrap === 0) {
+    return refuse('node-not-found', `${about.name} runs only programs. Use a cluster with BitTorrent peers.`);
+  }
   if (state.torrents.has(torrent.infoHash)) {
     return refuse(
       'torrent-exists',
@@ -71,7 +75,7 @@ function refuseNonPeers(state: ClusterState, torrent: TorrentRow): Refused | und
     ...torrent.seeds.map((seed) => seed.slot),
     ...(torrent.leeches === 'all' ? [] : torrent.leeches),
   ];
-  const unfit = named.find((slot) => state.slots.get(slot)?.role !== 'peer');
+  const unfit = named.find((slot) => !state.slots.has(slot) || !isTorrentPeer(slot));
   if (unfit !== undefined) {
     return refuse(
       'node-not-found',

@@ -209,10 +209,11 @@ export class Healing {
 
   /**
    * Bootstrap slots whose report is overdue by more than `graceMs` plus `watchdogMs`. A report is due one
-   * interval after the previous one, because a long poll can last that long.
+   * interval after the previous one, because a long poll can last that long. Without a ring, all silent slots.
    */
   #silent(record: ClusterRecord, silenceSinceMs: number, now: number): ReadonlySet<string> {
-    const { graceMs, watchdogMs, reportIntervalMs } = record.about.spec;
+    const { bootstrap, graceMs, watchdogMs, reportIntervalMs } = record.about.spec;
+    if (bootstrap === 0) return new Set(this.#components.silence.of(record).map(({ slot }) => slot));
     const silent = new Set<string>();
     for (const slot of record.slots.values()) {
       if (slot.role !== 'bootstrap') continue;

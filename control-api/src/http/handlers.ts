@@ -35,6 +35,7 @@ import { decideCancelRedeployment } from '../decisions/healing/operator.ts';
 import { decideAddNode } from '../decisions/healing/ring-change.ts';
 import { decideBlock } from '../decisions/index-nodes.ts';
 import { decideJoin } from '../decisions/join.ts';
+import { decideChangeProgram } from '../decisions/programs.ts';
 import type { Attempt, MachineRow, SlotPlace, SlotRow } from '../decisions/rows.ts';
 import { decideRemoveTorrent, decideSetLeeches } from '../decisions/torrents.ts';
 import type { Healing } from '../healing/healing.ts';
@@ -263,6 +264,12 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       await clusters
         .transact(record, (_, at) => ({ answer: undefined, events: [{ ...event, ageMs: at - killedMs }] }))
         .catch(() => undefined);
+      return nodeView(record, slot, liveness, now());
+    },
+
+    async changeProgram({ params, body }) {
+      const record = find(params.cluster);
+      const slot = await clusters.transact(record, (state) => decideChangeProgram(state, params.slot, body));
       return nodeView(record, slot, liveness, now());
     },
 

@@ -134,7 +134,10 @@ it('reports the metrics of programs by group, and on request by node', async () 
   const view = await (await startCluster()).admin.getCluster({ params });
   const nodes = [2, 6].map((delayMs, at) => ({
     ...{ ...view.nodes[1]!, slot: `peer-${at + 1}` },
-    ...{ group: 'app', program: { metrics: { delayMs } } },
+    ...{
+      group: 'app',
+      program: { state: 'ready' as const, starts: 1, appliedFaults: [], metrics: { delayMs } },
+    },
   }));
   const clusters = [{ ...view, nodes, torrents: [], faults: [], redeployments: [], healings: [] }];
   const text = prometheusText({ ...empty, clusters }, true);

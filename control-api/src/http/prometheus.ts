@@ -14,6 +14,7 @@ import {
   type ReputationView,
   Role,
   RunState,
+  roleOf,
   type StudyView,
   TorrentHolding,
   type TorrentView,
@@ -116,7 +117,7 @@ function addHealing(text: MetricsText, labels: Labels, { redeployments, healings
   const complete = healings
     .filter(({ steps }) => steps.serving !== undefined)
     .sort((one, other) => one.endMs! - other.endMs!);
-  const latest = new Map(complete.map((healing) => [healing.slot.split('-')[0]!, healing]));
+  const latest = new Map(complete.map((healing) => [roleOf(healing.slot), healing]));
   for (const [role, { fromMs, endMs, steps }] of latest) {
     const ofRole = { ...labels, role };
     text.add('last_healing_timestamp_seconds', 'When the latest healing ended.', ofRole, seconds(endMs));

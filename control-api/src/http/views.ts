@@ -9,13 +9,14 @@ import {
   type NodeView,
   type RedeploymentView,
   type SelfTestRun,
+  scriptTitle,
   type TorrentView,
 } from '@skep/contract';
 import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from '../agents/reachability.ts';
 import { formatActor } from '../decisions/actor.ts';
 import { addressOf } from '../decisions/addresses.ts';
-import { type ClusterState, currentMachine } from '../decisions/decision.ts';
+import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, SlotRow, TestRow, TorrentRow } from '../decisions/rows.ts';
 import { resultsOf } from '../decisions/self-tests.ts';
@@ -95,12 +96,9 @@ function movingOf({ ring }: ClusterState, { slot, role, leaving }: SlotRow): Pic
   return member?.voter === false ? { moving: 'joining' } : {};
 }
 
-/** Sorted by role and ordinal. */
 export function nodeViews(state: ClusterState, liveness: Liveness, now: number): NodeView[] {
   return [...state.slots.values()]
-    .sort((one, other) =>
-      one.role === other.role ? one.ordinal - other.ordinal : one.role < other.role ? -1 : 1,
-    )
+    .sort(inSlotOrder(state))
     .map((slot) => nodeView(state, slot, liveness, now));
 }
 
@@ -156,7 +154,7 @@ export function reportedTorrentView(state: ClusterState, row: TorrentRow, livene
   return torrentView(row);
 }
 
-export function faultView({ machines: _, left: _1, ...view }: FaultRow): FaultView {
+export function faultView({ machines: _, left: _1, programs: _2, ...view }: FaultRow): FaultView {
   return view;
 }
 
@@ -164,7 +162,7 @@ export function selfTestRun(state: ClusterState, row: TestRow): SelfTestRun {
   const { machines, script, ...view } = row;
   return {
     ...view,
-    ...(script && { script: script.file }),
+    ...(script && { script: scriptTitle(script) }),
     nodes: machines.length,
     results: resultsOf(state, row),
   };

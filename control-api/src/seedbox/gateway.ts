@@ -2,7 +2,7 @@
  * Moves files into clusters and out of them. It starts a seedbox on first use. That seedbox has no DHT and no
  * trackers, and accepts no connections, so it reaches only the peers that the gateway names.
  */
-import { isBehindNat, type NodeView } from '@skep/contract';
+import { isBehindNat, isTorrentPeer, type NodeView } from '@skep/contract';
 import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
@@ -152,7 +152,7 @@ export class Gateway {
 export function peersToCall(nodes: readonly NodeView[], infoHash: string, isImport: boolean): NodeView[] {
   const stateOf = (node: NodeView) => node.torrents.find((held) => held.infoHash === infoHash)?.state;
   const active = nodes
-    .filter((node) => node.role === 'peer' && node.state === 'serving' && !node.silent)
+    .filter((node) => isTorrentPeer(node.slot) && node.state === 'serving' && !node.silent)
     .filter((node) => ![undefined, 'stopped', 'error'].includes(stateOf(node)));
   const seeds = active.filter((node) => stateOf(node) === 'seeding');
   const leeches = active.filter((node) => stateOf(node) !== 'seeding');

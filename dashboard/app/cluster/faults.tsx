@@ -10,7 +10,7 @@ import { amend } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
 
-type Kind = Fault['kind'];
+type Kind = Exclude<Fault['kind'], 'stop'>;
 
 interface Form {
   readonly action: string;

@@ -9,7 +9,7 @@ import {
   type RunRecord,
 } from '@skep/contract';
 import { type DownloadStart, DownloadTracker, timeQuantile } from '../downloads.ts';
-import { isRunning, slotsOf } from '../selectors.ts';
+import { isRunning, torrentPeers } from '../selectors.ts';
 import { BusyShare } from './busy-share.ts';
 import type { Traffic } from './traffic.ts';
 
@@ -43,7 +43,7 @@ export class AttackWatch {
 
   trackDownloads(start: DownloadStart): void {
     const { view } = this.#sources;
-    const leeches = (start.leeches === 'all' ? slotsOf(view, 'peer') : start.leeches).filter((slot) =>
+    const leeches = (start.leeches === 'all' ? torrentPeers(view) : start.leeches).filter((slot) =>
       riders.has(attackOf(view.spec, slot)?.behaviour),
     );
     const tracker = new DownloadTracker({ ...start, leeches });

@@ -7,12 +7,13 @@ import {
   type Fault,
   faultDurationMs,
   formatMetric,
+  isProcessFault,
   type NodeView,
   namesControlApi,
   runsProgram,
   type ScenarioPlan,
 } from '@skep/contract';
-import { isRunning } from '../selectors.ts';
+import { isProgramBusy, isRunning, isUp } from '../selectors.ts';
 
 /** Max time for a machine to start or to be killed. */
 export const MACHINE_TIMEOUT_MS = 300_000;
@@ -81,10 +82,11 @@ export class Audit {
 
   /** `nodes` is the state just before the injection. A fault without a target is a problem. */
   expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
-    const needsMachine = fault.kind === 'crash' || fault.kind === 'pause';
-    if (needsMachine && !nodes.some((node) => fault.nodes.includes(node.slot) && isRunning(node))) {
+    const needsTarget = isProcessFault(fault) && fault.kind !== 'restart';
+    if (needsTarget && !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))) {
+      const target = fault.nodes.some(runsProgram) ? 'program' : 'machine';
       this.flag(
-        `The ${fault.kind} fault found no running machine in ${fault.nodes.join(', ')}. Change its time or nodes.`,
+        `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`,
       );
     }
     const forMs = faultDurationMs(fault);
@@ -97,13 +99,18 @@ export class Audit {
     }
   }
 
-  /** Agents apply network, disk and clock faults themselves, and confirm each by its `id` in their reports. */
+  /** Agents apply network, disk and clock faults and all faults of programs. They confirm each by its `id`. */
   expectConfirmation(fault: Fault, id: string, nodes: readonly NodeView[], nowMs: number): void {
-    if (!('forMs' in fault) || fault.kind === 'pause') return;
-    const deadlineMs = nowMs + fault.forMs + MACHINE_TIMEOUT_MS;
+    const deadlineMs = nowMs + (('forMs' in fault && fault.forMs) || 0) + MACHINE_TIMEOUT_MS;
+    if (isProcessFault(fault)) {
+      const isSeen = ({ program }: NodeView) => program?.appliedFaults.includes(id) === true;
+      for (const slot of fault.nodes.filter(runsProgram))
+        this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
+      return;
+    }
     for (const before of nodes.filter(isRunning)) {
       const { slot } = before;
-      if (!fault.nodes.includes(slot) && !blocksReports(fault, slot, this.#plan)) continue;
+      if (!fault.nodes.includes(slot) && !blocksReports(fault, slot)) continue;
       // A node that the fault silences or kills cannot confirm it.
       const isSeen = (node: NodeView) =>
         node.appliedFaults?.includes(id) ||
@@ -136,10 +143,15 @@ export class Audit {
     const watched = this.#slots.get(slot) ?? { sinceMs: nowMs, generation };
     this.#slots.set(slot, watched);
     if (state === 'serving' && heardAgoMs !== undefined) watched.heardAtMs = nowMs - heardAgoMs;
-    if (this.#updateExcuse(node, watched)) return;
-    if (state === 'dead' || generation !== watched.generation) {
-      this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
-    }
+    // A program that cannot start after a fault must fail the run, so the run waits for that start.
+    if (isProgramBusy(node))
+      this.#nodeDoubt = `The program of ${slot} is still ${node.program!.state}. Increase limit.`;
+    const isLost = state === 'dead' || generation !== watched.generation;
+    const isExcused = this.#updateExcuse(node, watched);
+    // No fault ends the machine of a program.
+    if (isLost && runsProgram(slot)) this.flagCause(unplanned(`The machine of ${slot} died`));
+    if (isExcused) return;
+    if (isLost) this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
     if (watched.heardAtMs === undefined) {
       this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
       if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt);
@@ -167,14 +179,15 @@ export class Audit {
 
   /** How the fault shows in a node's state. Undefined if samples cannot show it. */
   #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
+    if (isProcessFault(fault) && runsProgram(before.slot)) return undefined;
     const isNamed = fault.nodes.includes(before.slot);
     const isReplaced = (node: NodeView) =>
       node.generation > before.generation || node.attempt > before.attempt;
     const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
-    if (fault.forMs < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
-    return blocksReports(fault, before.slot, this.#plan) ? isAway : undefined;
+    if (fault.forMs! < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
+    return blocksReports(fault, before.slot) ? isAway : undefined;
   }
 
   /** True if the node's reports are overdue. */
@@ -190,6 +203,7 @@ export class Audit {
 
 /** True if the fault can silence the node or cause its replacement. */
 function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
+  if (runsProgram(slot) && !namesControlApi(fault)) return false;
   if (fault.nodes.includes(slot)) return true;
   if (fault.kind !== 'partition' && fault.kind !== 'degrade') return false;
   const others = fault.kind === 'partition' ? fault.from : fault.with;
@@ -197,9 +211,9 @@ function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
   return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(CONTROL_API_NODE));
 }
 
-function blocksReports(fault: Fault, slot: string, { cluster }: ScenarioPlan): boolean {
+function blocksReports(fault: Fault, slot: string): boolean {
+  if (runsProgram(slot) && !namesControlApi(fault)) return false;
   if (fault.kind !== 'partition') return fault.kind === 'pause' && fault.nodes.includes(slot);
-  if (runsProgram(cluster, slot) && !namesControlApi(fault)) return false;
   const separates = (inside: string, outside: string) =>
     fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);
   return (

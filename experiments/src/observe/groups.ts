@@ -7,7 +7,6 @@ import {
   isProgram,
   memberOf,
   type OwnMetric,
-  ownMetricsOf,
   parseOwnMetric,
   type RunningClient,
   type RunRecord,
@@ -57,7 +56,7 @@ export class GroupWatch {
       if (!('strategy' in settings) && !isProgram(settings)) continue;
       if (strategy?.failure !== undefined)
         throw new InconclusiveRun(`The strategy of ${name} failed on ${slot}. ${strategy.failure}`);
-      for (const [metric, value] of Object.entries(ownMetricsOf(node) ?? {})) {
+      for (const [metric, value] of Object.entries((node.program ?? strategy)?.metrics ?? {})) {
         if (!group.recorded.has(metric) && group.recorded.size < strategyLimits.metrics)
           group.recorded.set(metric, new Map());
         group.recorded.get(metric)?.set(slot, value);

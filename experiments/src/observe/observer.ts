@@ -223,7 +223,7 @@ export class Observer {
       for (const { slot, generation } of this.#view.nodes)
         if (slotsKilled(fault).includes(slot)) this.#removeLeech(slot, generation);
     }
-    const forMs = 'forMs' in fault ? fault.forMs : 0;
+    const forMs = ('forMs' in fault && fault.forMs) || 0;
     const madeWith = this.kernel && kernelMeans(fault, this.kernel);
     this.faults.push({
       atMs: Math.floor(atMs),

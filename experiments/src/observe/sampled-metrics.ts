@@ -4,6 +4,7 @@ import {
   type Condition,
   choicesOf,
   isOwnMetric,
+  isTorrentPeer,
   type NodeView,
   type OwnMetric,
   ownMetricsOf,
@@ -54,14 +55,15 @@ const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> 
     const rows = live.reduce((sum, { index }) => sum + Math.min(index?.rows ?? 0, files), 0);
     return indexSlots * files === 0 ? undefined : rows / (indexSlots * files);
   },
-  serving: ({ live }) => live.length,
+  serving: ({ live }) =>
+    live.filter(({ program }) => program === undefined || program.state === 'ready').length,
   // Reports have different ages, so a deposed leader can appear beside its successor.
   leaders: ({ live }) =>
     live.filter(({ ringRole, term }) => ringRole === 'leader' && term === newestTerm(live)).length,
   term: ({ live }) => newestTerm(live),
   dhtNodes: ({ live }) => mean(live.flatMap(({ dhtNodes }) => dhtNodes ?? [])),
   connections: ({ live }) =>
-    mean(live.filter(({ role }) => role === 'peer').map((node) => total([node], 'peers'))),
+    mean(live.filter(({ slot }) => isTorrentPeer(slot)).map((node) => total([node], 'peers'))),
   downloadRate: ({ live }) => (live.length === 0 ? undefined : total(live, 'downloadRate')),
   uploadRate: ({ live }) => (live.length === 0 ? undefined : total(live, 'uploadRate')),
   downloaded: ({ traffic, includes }) => traffic.total('downloadedBytes', includes),
@@ -101,7 +103,7 @@ const ofAllPeers: readonly string[] = [
 export function isStale(condition: Condition, sources: Sources): boolean {
   const { running } = scopeOf(condition, sources);
   const silent = running.filter((node) => node.state === 'serving' && sources.audit.isSilent(node));
-  if (ofAllPeers.includes(condition.metric)) return silent.some(({ role }) => role === 'peer');
+  if (ofAllPeers.includes(condition.metric)) return silent.some(({ slot }) => isTorrentPeer(slot));
   return condition.metric !== 'serving' && silent.length > 0 && silent.length === running.length;
 }
 

@@ -44,6 +44,6 @@ it('refuses a scenario whose scripts were not inlined', () => {
 it('varies whole scripts, but not a file name without its source', async () => {
   const plan = async (vary: string) => planStudy(await inlineScripts(`${TEXT}vary: ${vary}`, read), options);
   const { variants } = await plan('[{ name: x, set: { timeline.0.script: { file: x.sh } } }]');
-  expect(variants[0]!.plan.timeline[0]!.script!.source).toBe(sourceOf('x.sh'));
+  expect(variants[0]!.plan.timeline[0]!.script).toMatchObject({ source: sourceOf('x.sh') });
   await expect(plan('{ timeline.0.script.file: [x.sh, y.sh] }')).rejects.toThrow('whole script');
 });

@@ -9,7 +9,7 @@ import {
   studyFields,
   type Variant,
   type VaryParameters,
-  withDefaultPeers,
+  withProgramDefaults,
 } from '@skep/contract';
 import { stringify } from 'yaml';
 import * as z from 'zod';
@@ -174,7 +174,7 @@ function checkVariant(source: ScenarioSource, choice: Choice, { check }: StudyOp
 
 function withPeers(scenario: unknown): unknown {
   const { data } = z.looseObject({ cluster: z.looseObject({}) }).safeParse(scenario);
-  return data ? { ...(scenario as object), cluster: withDefaultPeers(data.cluster) } : scenario;
+  return data ? { ...(scenario as object), cluster: withProgramDefaults(data.cluster) } : scenario;
 }
 
 function unknownVariants({ expect }: ScenarioPlan, choices: readonly Choice[]): ScenarioIssue[] {

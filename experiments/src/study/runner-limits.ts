@@ -1,8 +1,8 @@
 import {
   abilityRefusal,
   clientRefusal,
-  faultRefusal,
   fileField,
+  plannedFaultRefusal,
   runnerAbilities,
   type ScenarioIssue,
   type ScenarioPlan,
@@ -20,7 +20,7 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
     return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
   if (runner !== 'sim') {
     return plan.timeline.flatMap(({ fault }, index) => {
-      const message = fault && faultRefusal(fault, runnerAbilities[runner]);
+      const message = fault && plannedFaultRefusal(plan, fault, runnerAbilities[runner]);
       return message ? [{ path: ['timeline', index, 'fault'], message }] : [];
     });
   }

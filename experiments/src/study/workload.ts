@@ -1,5 +1,12 @@
 /** Predicts the size of a run from its plan. Each runner turns that size into time, memory and money. */
-import { type ContentPlan, firstTimeMs, peersAdded, type ScenarioPlan } from '@skep/contract';
+import {
+  type ContentPlan,
+  firstTimeMs,
+  isTorrentPeer,
+  peerNames,
+  peersAdded,
+  type ScenarioPlan,
+} from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 
 export interface Workload {
@@ -32,7 +39,7 @@ export function workloadOf(plan: ScenarioPlan): Workload {
   const downloadMs = downloads.reduce((sum, { tookMs }) => sum + tookMs, 0);
   const ends = timeline.map((entry) => {
     const { untilMs = firstTimeMs(entry), fault, churn, addPeers, addContent } = entry;
-    if (fault !== undefined) return untilMs + ('forMs' in fault ? fault.forMs : 0);
+    if (fault !== undefined) return untilMs + (('forMs' in fault && fault.forMs) || 0);
     return untilMs + (churn?.forMs ?? 0) + (addPeers || addContent ? downloadMs : 0);
   });
   const busyMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs)) + SETTLE_MS;
@@ -50,7 +57,7 @@ export function workloadOf(plan: ScenarioPlan): Workload {
 function downloadOf(plan: ScenarioPlan, file: ContentPlan, peers: number): { bytes: number; tookMs: number } {
   const pick = (slots: string[], choice: ContentPlan['leeches']) =>
     typeof choice === 'object' ? choice : slots.slice(0, choice === 'all' ? undefined : choice);
-  const slots = Array.from({ length: peers }, (_, index) => `peer-${index + 1}`);
+  const slots = peerNames(plan.cluster, peers).filter(isTorrentPeer);
   const seeders = pick(slots, file.seeders);
   const leeches = pick(
     slots.filter((slot) => !seeders.includes(slot)),

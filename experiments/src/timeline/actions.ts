@@ -7,13 +7,21 @@ import type {
   NodeSelector,
   ScenarioPlan,
   TimelineEntry,
+  UpgradePlan,
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 import type { ContentPort } from '../content.ts';
 import { seedersOf } from '../content.ts';
 import type { Observer } from '../observe/observer.ts';
 import { swarmOf } from '../observe/sampled-metrics.ts';
-import { type Draw, leaderSlot, needsLeader, resolveFault, resolveNodes, slotsOf } from '../selectors.ts';
+import {
+  type Draw,
+  leaderSlot,
+  needsLeader,
+  resolveFault,
+  resolveNodes,
+  torrentPeers,
+} from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { churn } from './churn.ts';
 import { runScript } from './script.ts';
@@ -48,6 +56,7 @@ const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) =
   addContent,
   churn,
   script: runScript,
+  upgrade,
 };
 
 /** Performs an action. Later timed entries wait for the result, so slow work belongs in `run.background`. */
@@ -79,7 +88,7 @@ async function leave(
 async function addContent(name: string, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
   const plan = run.plan.content.find((each) => each.name === name)!;
-  const peers = slotsOf(observer.view, 'peer');
+  const peers = torrentPeers(observer.view);
   const seeders = seedersOf(plan, observer.view);
   const others = peers.filter((slot) => !seeders.includes(slot));
   const leeches = typeof plan.leeches === 'number' ? others.slice(0, plan.leeches) : plan.leeches;
@@ -100,6 +109,39 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   );
 }
 
+const UPGRADE_POLL_MS = 100;
+
+/** A program that fails after its upgrade ends the run, and with it the wait. */
+async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): Promise<void> {
+  const { observer, subject } = run;
+  const programOf = (slot: string) => observer.view.nodes.find((node) => node.slot === slot)?.program;
+  await observer.poll();
+  const slots = resolveNodes(nodes, swarmOf(observer), run.draw, run.label);
+  run.background(async () => {
+    for (const slot of slots) {
+      await subject.changeProgram(slot, change);
+      await observer.poll();
+      const startsBefore = programOf(slot)?.starts ?? 0;
+      await inject({ kind: 'stop', nodes: [slot], forMs: 1 }, run);
+      for (let isReady = false; !isReady && !observer.audit.departed.has(slot); ) {
+        await run.sleep(UPGRADE_POLL_MS);
+        await observer.poll();
+        const { starts = 0, state } = programOf(slot) ?? {};
+        isReady = starts > startsBefore && (state === 'ready' || state === 'exited');
+      }
+      observer.emit({ kind: 'node-upgraded', data: { slot } });
+    }
+  });
+}
+
+async function inject(fault: Fault, { observer, subject, onFault }: ActionContext): Promise<void> {
+  observer.trackFault(fault);
+  observer.emit({ kind: 'fault', data: eventDataOf(fault) });
+  onFault?.(fault);
+  const id = await subject.inject(fault);
+  observer.audit.expectConfirmation(fault, id, observer.view.nodes, observer.now());
+}
+
 /** Max time that a fault which selects `leader` waits for an election. */
 const LEADER_TIMEOUT_MS = 60_000;
 const LEADER_POLL_MS = 200;
@@ -110,20 +152,13 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
     await observer.poll();
     return !needsLeader(plan) || leaderSlot(observer.view) !== undefined;
   };
-  const inject = async () => {
-    const fault = resolveFault(plan, swarmOf(observer), run.draw, run.label);
-    observer.trackFault(fault);
-    observer.emit({ kind: 'fault', data: eventDataOf(fault) });
-    run.onFault?.(fault);
-    const id = await run.subject.inject(fault);
-    observer.audit.expectConfirmation(fault, id, observer.view.nodes, observer.now());
-  };
-  if (await canResolve()) return inject();
+  const resolve = () => resolveFault(plan, swarmOf(observer), run.draw, run.label);
+  if (await canResolve()) return inject(resolve(), run);
   run.background(async () => {
     const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + LEADER_TIMEOUT_MS;
     while (observer.now() < giveUpAtMs) {
       await run.sleep(LEADER_POLL_MS);
-      if (await canResolve()) return inject();
+      if (await canResolve()) return inject(resolve(), run);
     }
     throw new InconclusiveRun('Cannot inject a fault into the leader: the ring had no leader for a minute.');
   });

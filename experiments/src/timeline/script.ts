@@ -1,12 +1,15 @@
-/** The timeline action that runs a test script on every serving node. */
+/** The timeline action that runs a test script on the nodes. */
 import {
   combinedOutcome,
   type ExpectationOutcome,
   formatTime,
-  Script,
   type ScriptPlan,
   type SelfTestResult,
+  scriptFields,
+  scriptTitle,
 } from '@skep/contract';
+import { swarmOf } from '../observe/sampled-metrics.ts';
+import { resolveNodes } from '../selectors.ts';
 import type { ActionContext } from './actions.ts';
 
 const POLL_MS = 250;
@@ -15,10 +18,15 @@ const MAX_LINE_LENGTH = 200;
 /** Starts the script, and collects its results in the background. Each node's result becomes an event. */
 export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
-  const title = `${plan.file} at ${formatTime(Math.round(observer.now() / 1_000) * 1_000)}`;
-  let test = await subject.runScript(run.draw(run.label).slice(0, 16), Script.parse(plan));
+  const { file, source, command, nodes: selector, limitMs } = scriptFields(plan);
+  if (selector !== undefined) await observer.poll();
+  const nodes =
+    selector === undefined ? undefined : resolveNodes(selector, swarmOf(observer), run.draw, run.label);
+  const script = { file, source: (command ?? source)!, nodes, limitMs };
+  const title = `${scriptTitle(script)} at ${formatTime(Math.round(observer.now() / 1_000) * 1_000)}`;
+  let test = await subject.runScript(run.draw(run.label).slice(0, 16), script);
   run.background(async () => {
-    while (test.state !== 'done') {
+    while (test.state !== 'done' && !test.results.some(({ outcome }) => outcome === 'failed')) {
       await run.sleep(POLL_MS);
       test = await subject.testRun(test.id);
     }
@@ -26,15 +34,19 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
       const { detail = '', output = '' } = checks[0] ?? {};
       observer.emit({
         kind: 'script-result',
-        data: { script: plan.file, test: test.id, slot, outcome, detail, output },
+        data: { script: scriptTitle(script), test: test.id, slot, outcome, detail, output },
       });
     }
-    run.judge(scriptOutcome(title, test.results));
+    run.judge(scriptOutcome(title, test.results, test.nodes));
   });
 }
 
 /** Combines the results of all nodes, and quotes the first node that explains a bad outcome. */
-export function scriptOutcome(title: string, results: readonly SelfTestResult[]): ExpectationOutcome {
+export function scriptOutcome(
+  title: string,
+  results: readonly SelfTestResult[],
+  nodes = results.length,
+): ExpectationOutcome {
   const outcome = combinedOutcome(results);
   const same = results.filter((result) => combinedOutcome([result]) === outcome);
   const verb = outcome === 'inconclusive' ? 'has no result' : outcome;
@@ -42,7 +54,7 @@ export function scriptOutcome(title: string, results: readonly SelfTestResult[])
   return {
     expectation: 'script',
     outcome: outcome === 'inconclusive' ? 'not-judged' : outcome,
-    detail: `${title} ${verb} on ${same.length} of ${results.length} nodes${example}`,
+    detail: `${title} ${verb} on ${same.length} of ${nodes} nodes${example}`,
   };
 }
 

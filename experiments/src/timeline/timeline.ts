@@ -55,6 +55,11 @@ export class Timeline {
     this.#schedule(due.map((step) => ({ ...step, atMs: nowMs + (step.entry.afterMs ?? 0) })));
   }
 
+  /** The first action that has failed. It ends the run at once. */
+  get failure(): ExpectationOutcome | undefined {
+    return this.#outcomes.find(({ outcome }) => outcome === 'failed');
+  }
+
   get isDone(): boolean {
     return this.#tasks.size === 0 && this.#waiting.size === 0 && this.#errors.length === 0;
   }

@@ -8,7 +8,7 @@ import {
   LifecycleProperties,
   StandUpAnswer,
   TeardownAnswer,
-  withDefaultPeers,
+  withProgramDefaults,
 } from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -157,7 +157,7 @@ async function createCluster(
   deadlineMs: number,
 ): Promise<Attributes> {
   if (Spec === undefined) return {};
-  const spec = ClusterSpec.parse(withDefaultPeers(JSON.parse(Spec)));
+  const spec = ClusterSpec.parse(withProgramDefaults(JSON.parse(Spec)));
   for (;;) {
     const request = { action: 'stand-up', spec, waitMs: nextWaitMs(components.clock, deadlineMs) };
     const answer = await call(components, deadlineMs, Deploy, request, StandUpAnswer);

@@ -7,10 +7,11 @@ import { networkInterfaces, release } from 'node:os';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import type { AgentConfig } from '@skep/contract';
-import { NETWORK_HELPER_SOCKET } from '@skep/contract/cluster/clients';
 import type { KernelTarget } from '../services/network-conditions.ts';
 import { type NetworkHelper, openKernelNetwork } from './kernel-network.ts';
 
+/** The abstract Unix socket of skep-network-helper.py. */
+const HELPER_SOCKET = '\0skep-network';
 const RETRY_MS = 20;
 const MAX_TRIES = 2_000;
 
@@ -38,7 +39,7 @@ function deviceOf(host: string): string {
 /** The helper starts at the same time as the agent, so it may not listen yet. */
 async function reachHelper(): Promise<Socket> {
   for (let tries = 0; tries < MAX_TRIES; tries++) {
-    const socket = connect(`\0${NETWORK_HELPER_SOCKET}`);
+    const socket = connect(HELPER_SOCKET);
     try {
       await once(socket, 'connect');
       return socket;

@@ -1,16 +1,11 @@
+# shellcheck shell=sh
 # The entry point of the user's image, run by Skep's static BusyBox. The arguments are the image's own command.
-# It runs each job that image-programs.ts names in the pipe `jobs`. A job is a folder with a script and four pipes.
+# It runs each job that proxy.sh names in the pipe `jobs`. A job is a folder with a script and four pipes.
 
 run() {
-  exec 4<"$job/signals" 5>"$job/exit"
-  /.skep/busybox setsid /.skep/busybox sh "$job/script" "$@" >"$job/out" 2>"$job/err" 4<&- 5>&- &
-  pid=$!
-  # A line from the agent asks the program to stop. The end of the pipe kills it.
-  { while read -r _ <&4; do kill "$pid"; done; kill -KILL "-$pid"; } 5>&- &
-  wait "$pid"
-  code=$?
-  kill -KILL "-$pid"
-  echo "$code" >&5
+  exec 4>"$job/code"
+  /.skep/busybox setsid /.skep/busybox sh "$job/script" "$@" <"$job/in" >"$job/out" 2>"$job/err" 4>&-
+  echo $? >&4
 }
 
 # The agent runs as another user, and must be able to read and remove the program's files.

@@ -1,114 +1,151 @@
-/** Starts programs as child processes, each in its own process group. Needs a POSIX shell. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
+/**
+ * Starts programs as child processes. Each has a guard, which signals all of its processes and kills them when the
+ * agent dies. skep-guard.sh explains how it finds them. Needs a POSIX shell.
+ */
+import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import {
   MAX_OUTPUT_BYTES,
   type Program,
   type ProgramExit,
   ProgramNotFound,
+  type ProgramSpec,
   type Programs,
 } from './programs.ts';
 
-/**
- * Each program has a guard, which kills it when the guard's stdin closes. The kernel closes that pipe when
- * the agent dies, so this works after SIGKILL too. On Linux, the guard also finds descendants that left the
- * process group, by the id that they inherited. It repeats the search because they may be forking.
- */
-const GUARD_SCRIPT = `
-read -r group && { read -r _; kill -s KILL -- "-$group"; }
-for _ in 1 2 3 4 5 6 7 8; do
-  pids=$(grep -lsF "SKEP_PROGRAM_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3)
-  [ -n "$pids" ] || break
-  kill -s KILL $pids
-done`;
-
 /** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
 const DRAIN_MS = 1_000;
+/** Intervals between the checks of whether a program has processes: while it runs, and while it starts or ends. */
+const [DAEMON_POLL_MS, QUICK_POLL_MS] = [250, 20];
+/** Marks are amounts of memory in KiB. They lie far above any real amount, in case a program reads its limit. */
+const LOWEST_MARK = 2 ** 40;
 
-export const nodePrograms: Programs = {
-  async start({ command, args, directory, startIn, env, onOutput }) {
-    if (command === undefined) throw new Error('This machine has no image. Set a command.');
-    const home = resolve(directory);
-    await mkdir(home, { recursive: true });
-    const id = randomUUID();
-    const guard = await startGuard(id);
-    try {
-      const child = spawn(command === 'node' ? process.execPath : command, args, {
-        cwd: startIn !== undefined && existsSync(startIn) ? startIn : home,
-        env: {
-          PATH: process.env.PATH,
-          HOME: home,
-          TMPDIR: home,
-          LANG: 'C.UTF-8',
-          ...env,
-          SKEP_PROGRAM_ID: id,
-        },
-        detached: true,
-        stdio: ['ignore', 'pipe', 'pipe'],
-      });
-      await once(child, 'spawn');
-      guard.watch(child.pid!);
-      for (const name of ['stdout', 'stderr'] as const)
-        child[name].on('data', (data) => onOutput?.(data, name));
-      return supervise(child, guard);
-    } catch (error) {
-      await guard.killAll();
-      throw (error as NodeJS.ErrnoException).code === 'ENOENT' ? new ProgramNotFound(command) : error;
-    }
-  },
-};
-
-interface Guard {
-  watch(group: number): void;
-  killAll(): Promise<void>;
+/** The place where programs run. */
+export interface Shell {
+  /** False if the child process only stands for a process in another container. */
+  readonly isLocal: boolean;
+  /** Runs a script of this folder, with the mark and the command of `spec` as its arguments. */
+  run(
+    script: 'start.sh' | 'skep-guard.sh',
+    mark: number,
+    spec?: Partial<ProgramSpec>,
+  ): ChildProcessWithoutNullStreams;
 }
 
-async function startGuard(id: string): Promise<Guard> {
-  const guard = spawn('/bin/sh', ['-c', GUARD_SCRIPT, 'skep-guard', id], {
-    env: { PATH: process.env.PATH },
-    detached: true,
-    stdio: ['pipe', 'ignore', 'ignore'],
-  });
-  await once(guard, 'spawn');
-  const exited = exitOf(guard);
-  // A write fails if another process killed the guard. That must not crash the agent.
-  guard.stdin.on('error', () => undefined);
+export function guardedPrograms(shell: Shell): Programs {
   return {
-    watch: (group) => guard.stdin.write(`${group}\n`),
-    async killAll() {
-      guard.stdin.end();
-      await exited;
+    async start(spec) {
+      await mkdir(spec.directory, { recursive: true });
+      const mark = randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
+      const guard = new Guard(await spawned(shell.run('skep-guard.sh', mark)));
+      try {
+        const child = await spawned(shell.run('start.sh', mark, spec));
+        child.stdin.end();
+        guard.watch(shell.isLocal ? child.pid! : '');
+        const program = supervise(child, guard, spec);
+        // In another container, a signal could otherwise arrive before the program.
+        while (!shell.isLocal && child.exitCode === null && !(await guard.send('0')))
+          await setTimeout(QUICK_POLL_MS);
+        return program;
+      } catch (error) {
+        await guard.killAll();
+        throw error;
+      }
     },
   };
 }
 
-function supervise(child: ChildProcess, guard: Guard): Program {
-  const pipes = [child.stdout!, child.stderr!];
+export const nodePrograms = guardedPrograms({
+  isLocal: true,
+  run(script, mark, { command, args = [], directory, startIn, env: given } = {}) {
+    const home = directory && resolve(directory);
+    const cwd = startIn !== undefined && existsSync(startIn) ? startIn : (home ?? '/');
+    const env = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8', ...given };
+    const words = command === undefined ? [] : [command === 'node' ? process.execPath : command, ...args];
+    const folders = words[0]?.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
+    if (command !== undefined && !folders.some((folder) => existsSync(resolve(cwd, folder, words[0]!))))
+      throw new ProgramNotFound(command);
+    return spawn('/bin/sh', [join(import.meta.dirname, script), String(mark), ...words], {
+      cwd,
+      env,
+      detached: true,
+    });
+  },
+});
+
+async function spawned(child: ChildProcessWithoutNullStreams): Promise<ChildProcessWithoutNullStreams> {
+  await once(child, 'spawn');
+  // A write fails if the process has ended. That must not crash the agent.
+  child.stdin.on('error', () => undefined);
+  return child;
+}
+
+class Guard {
+  readonly #process: ChildProcessWithoutNullStreams;
+  readonly #exited: Promise<unknown>;
+  readonly #answers: AsyncIterator<string>;
+
+  constructor(process: ChildProcessWithoutNullStreams) {
+    this.#process = process;
+    this.#exited = exitOf(process);
+    this.#answers = createInterface({ input: process.stdout })[Symbol.asyncIterator]();
+    process.stderr.resume();
+  }
+
+  watch(group: number | ''): void {
+    this.#process.stdin.write(`${group}\n`);
+  }
+
+  /** Returns whether the program has a process. As in kill(2), the signal `0` only asks that. */
+  async send(signal: '0' | 'STOP' | 'CONT' | 'TERM'): Promise<boolean> {
+    if (this.#process.stdin.writable) this.#process.stdin.write(`${signal}\n`);
+    return Boolean((await this.#answers.next()).value);
+  }
+
+  async killAll(): Promise<void> {
+    this.#process.stdin.end();
+    await this.#exited;
+  }
+}
+
+function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: ProgramSpec): Program {
   let tail = Buffer.alloc(0);
-  for (const pipe of pipes) {
-    pipe.on('data', (chunk: Buffer) => {
+  for (const name of ['stdout', 'stderr'] as const) {
+    child[name].on('data', (chunk: Buffer) => {
       tail = Buffer.concat([tail, chunk]).subarray(-MAX_OUTPUT_BYTES);
+      spec.onOutput?.(chunk, name);
     });
   }
   const drained = new Promise((done) => child.once('close', done));
+  let isStopping = false;
   const exited = exitOf(child).then(async (exit) => {
+    // SIGTERM ends a shell at once, but the program behind it may need time to save its data.
+    const mayGoOn = () => isStopping || (spec.mayDetach === true && exit.code === 0);
+    while (mayGoOn() && (await guard.send('0')))
+      await setTimeout(isStopping ? QUICK_POLL_MS : DAEMON_POLL_MS);
     await guard.killAll();
     await waitAtMost(DRAIN_MS, drained);
-    for (const pipe of pipes) pipe.destroy();
+    for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
     return exit;
   });
   return {
     group: child.pid!,
     exited,
     output: () => tail.toString(),
+    pause: () => guard.send('STOP'),
+    resume: () => guard.send('CONT'),
     async stop(graceMs = 0) {
-      if (graceMs > 0 && child.kill('SIGTERM')) await waitAtMost(graceMs, exited);
-      child.kill('SIGKILL');
+      isStopping = true;
+      if (graceMs > 0 && (await guard.send('TERM'))) await waitAtMost(graceMs, exited);
+      await guard.killAll();
+      // Another process may have killed the guard.
+      void waitAtMost(DRAIN_MS, exited).then(() => child.kill('SIGKILL'));
       return exited;
     },
   };

@@ -6,6 +6,7 @@ import { userCommand } from './user-command.ts';
 function read(...chunks: string[]) {
   const seen = { lines: [] as string[], events: [] as string[], problems: [] as string[] };
   const output = new ProgramOutput({ now: () => 0 } as Clock, {
+    onPrinted: () => undefined,
     onLine: (line) => seen.lines.push(line),
     onEvent: (message) => seen.events.push(message),
     onProblem: (problem) => seen.problems.push(problem),

@@ -13,6 +13,9 @@ const MAX_LINE_LENGTH = 16_384;
 const MAX_EVENT_LENGTH = 300;
 
 export interface OutputListener {
+  /** Receives every line, including those with metrics and events. */
+  onPrinted(line: string): void;
+  /** Receives the lines that belong in the log. */
   onLine(line: string): void;
   onEvent(message: string): void;
   /** `problem` continues the sentence "The program …". No calls follow. */
@@ -54,6 +57,7 @@ export class ProgramOutput {
 
   #read(line: string): void {
     if (this.#hasProblem) return;
+    this.#listener.onPrinted(line);
     const problem = this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now())
       ? this.#interpret(line)
       : `printed more than ${outputLimit.perSecond / 1_024} KiB per second. Lower its log level`;

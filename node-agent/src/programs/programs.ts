@@ -17,6 +17,8 @@ export interface ProgramSpec {
   readonly directory: string;
   /** Replaces `directory` as the working directory, if it exists. */
   readonly startIn?: string | undefined;
+  /** If the command exits with 0, the program lives on while any of its processes does. @default false */
+  readonly mayDetach?: boolean;
   /** Receives each chunk of stdout and stderr. */
   readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
   /** The program inherits only PATH from the agent. */
@@ -25,13 +27,16 @@ export interface ProgramSpec {
 
 /** A running program. Its descendants end with it, and it ends with the agent, even after SIGKILL. */
 export interface Program {
-  /** The ID of its process group. Missing if it runs in another container. */
-  readonly group?: number;
+  /** The ID of its process group, or that of its proxy if it runs in another container. */
+  readonly group: number;
   /** Resolves when the program has exited and its descendants have been killed. Never rejects. */
   readonly exited: Promise<ProgramExit>;
   /** The last `MAX_OUTPUT_BYTES` of stdout and stderr, in order of arrival. */
   output(): string;
-  /** Kills the program and its descendants. With `graceMs`, first sends SIGTERM and waits up to that long. */
+  /** Freezes all its processes. Like `resume`, returns whether it had any. */
+  pause(): Promise<boolean>;
+  resume(): Promise<boolean>;
+  /** Kills all its processes. With `graceMs`, first sends SIGTERM to them and waits up to that long. */
   stop(graceMs?: number): Promise<ProgramExit>;
 }
 

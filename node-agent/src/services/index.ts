@@ -11,7 +11,7 @@ import { createReputationService } from './reputation.ts';
 import { createRingService } from './ring.ts';
 import { createSelfTestService } from './self-test.ts';
 import { ScriptService } from './self-test-scripts.ts';
-import type { Service, ServiceContext } from './service.ts';
+import type { MachineContext, Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 import { createTrackerService } from './tracker.ts';
 
@@ -19,6 +19,13 @@ export interface Services {
   /** In the order in which they apply commands. */
   readonly all: readonly Service[];
   readonly closeOrder: readonly Service[];
+}
+
+/** The services of a node that runs a program of the user's. It has no BitTorrent node. */
+export function createProgramServices(context: MachineContext): Services {
+  const program = new ProgramService(context);
+  const all = [createNetworkConditionsService(context), program, new ScriptService(context, program)];
+  return { all, closeOrder: all };
 }
 
 /** `attack` is the service of an attacking node, which reaches nobody until that has applied its command. */
@@ -42,7 +49,6 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
     createReputationService(context),
     createAnnouncerService(context),
     torrents,
-    context.config.programGroup ? new ProgramService(context) : undefined,
     selfTest,
     new ScriptService(context),
     createIndexNodeService(context),

@@ -6,7 +6,7 @@ import type { Command, Conditions, KernelFacts } from '@skep/contract';
 import { combineConditions } from '@skep/contract/faults/combine-conditions';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import type { Clock, Timer } from '@skep/p2p-core/host';
-import type { Service, ServiceContext } from './service.ts';
+import type { MachineContext, Service } from './service.ts';
 
 /** Implemented by ShapedHost. A target that needs time resolves to whether the conditions now apply. */
 export interface ConditionsTarget {
@@ -28,7 +28,7 @@ interface Fault {
   readonly endsAtMs: number;
 }
 
-export function createNetworkConditionsService(context: ServiceContext): Service {
+export function createNetworkConditionsService(context: MachineContext): Service {
   const { host, shapedHost, kernel } = context;
   const target = kernel === undefined ? shapedHost : splitTarget(context, kernel);
   return new NetworkConditionsService({ clock: host.clock, target });
@@ -38,7 +38,7 @@ export function createNetworkConditionsService(context: ServiceContext): Service
  * The kernel takes the network conditions, and the ShapedHost keeps the clock and the disk. The link to the
  * control API has a ShapedHost of its own, because a socket file does not pass through the network.
  */
-function splitTarget(context: ServiceContext, kernel: KernelTarget): ConditionsTarget {
+function splitTarget(context: MachineContext, kernel: KernelTarget): ConditionsTarget {
   const { shapedHost, controlHost, emit, onFailed, state } = context;
   const fail = (error: Error): false => {
     if (state() === 'stopping') return false;

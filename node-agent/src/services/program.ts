@@ -1,202 +1,197 @@
-/** Runs the program of a peer's group. docs/reference/programs.md describes what the program can rely on. */
-import type { AgentConfig, Command, RunProgram } from '@skep/contract';
-import { strategyLimits } from '@skep/contract/cluster/strategy';
+/**
+ * Runs the program of a peer's group, and applies its faults. The agent outlives every start of the program, so the
+ * node keeps its address, its data and its log. docs/reference/programs.md describes what the program can rely on.
+ */
+import type { Command, ProgramFault, ProgramState, RunProgram } from '@skep/contract';
+import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
+import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { messageOf } from '@skep/contract/unknown-values';
-import { readAtMost } from '@skep/p2p-core/bytes';
-import { sleep } from '@skep/p2p-core/timing';
-import { ProgramOutput, sumOfSeries } from '../programs/output.ts';
-import type { Program } from '../programs/programs.ts';
+import type { Timer } from '@skep/p2p-core/host';
+import { type Backoff, backoffMs, SerialQueue } from '@skep/p2p-core/timing';
+import { ProgramStart } from '../programs/program-start.ts';
+import type { ProgramSpec } from '../programs/programs.ts';
 import { userCommand } from '../programs/user-command.ts';
-import type { Service, ServiceContext } from './service.ts';
+import type { MachineContext, Service } from './service.ts';
 
-/** A program without `ready` is ready when it has run for this long. */
-const DEFAULT_READY_MS = 1_000;
-const READY_POLL_MS = 100;
-const PROBE_TIMEOUT_MS = 2_000;
-const STOP_GRACE_MS = 2_000;
-const MAX_SCRAPE_BYTES = 8 * 2 ** 20;
-const logEnd = { lines: 15, characters: 1_400 };
-
-/** The variables that tell a program, and a test script beside it, about the other nodes. */
-export function groupVariables({
-  programGroup,
-  dataDirectory,
-}: Pick<AgentConfig, 'programGroup' | 'dataDirectory'>) {
-  return { SKEP_GROUP: programGroup!, SKEP_NODES: `${dataDirectory}/program/nodes.json` };
-}
+const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 
 export class ProgramService implements Service {
-  readonly #context: ServiceContext;
-  readonly #end = new AbortController();
-  readonly #output: ProgramOutput;
+  readonly #context: MachineContext;
+  /** Starts and faults happen one at a time. They run in the background, so that the agent keeps reporting. */
+  readonly #steps = new SerialQueue();
+  readonly #dataFolder: string;
+  readonly #nodesFile: string;
   #command: RunProgram | undefined;
-  #program: Program | undefined;
-  #scraped: Record<string, number> = {};
-  #hasPrintedReady = false;
-  #isReady = false;
+  #current: ProgramStart | undefined;
+  /** The state apart from a pause. */
+  #state: Exclude<ProgramState, 'paused'> = 'starting';
+  #starts: number;
+  /** Whether the program starts as soon as no fault keeps it down. */
+  #shouldStart = true;
+  /** The faults that keep the program down or paused. */
+  #holding: ProgramFault[] = [];
+  #appliedFaults: string[] = [];
+  #hasBeenReady = false;
+  #failures = 0;
+  #restartTimer: Timer | undefined;
+  #isClosed = false;
 
-  constructor(context: ServiceContext) {
+  constructor(context: MachineContext) {
+    const { dataDirectory, generation } = context.config;
     this.#context = context;
-    this.#output = new ProgramOutput(context.host.clock, {
-      onLine: (line) => {
-        context.log.info('output', { line });
-        const text = this.#command?.ready?.log;
-        if (text !== undefined && line.includes(text)) this.#hasPrintedReady = true;
-      },
-      onEvent: (message) => context.emit({ kind: 'program-event', data: { message } }),
-      onProblem: (problem) => this.#fail(problem),
-    });
+    this.#dataFolder = `${dataDirectory}/program`;
+    this.#nodesFile = `${dataDirectory}/nodes.json`;
+    this.#starts = generation - 1;
   }
 
-  /** The program starts in the background, so that the agent keeps reporting. */
   async apply(commands: readonly Command[]): Promise<void> {
     const command = commands.find((each) => each.kind === 'run-program');
     const before = this.#command;
     if (command === undefined) return;
     const nodes = JSON.stringify(command.nodes);
-    if (nodes === JSON.stringify(before?.nodes)) return;
-    const path = groupVariables(this.#context.config).SKEP_NODES;
-    await this.#context.host.files.writeAtomic(path, new TextEncoder().encode(nodes));
+    if (nodes !== JSON.stringify(before?.nodes)) {
+      await this.#context.host.files.writeAtomic(this.#nodesFile, new TextEncoder().encode(nodes));
+      this.#context.setHosts?.(command.nodes.map(({ address, name }) => `${address} ${name}\n`).join(''));
+    }
     this.#command = command;
-    if (before === undefined)
-      this.#run(command).catch((error) => this.#fail(`could not run: ${messageOf(error)}`));
+    for (const fault of command.faults)
+      if (!before?.faults.some(({ id }) => id === fault.id)) this.#step(() => this.#applyFault(fault));
+    this.#step(() => this.#recover());
   }
 
   isReady(): boolean {
-    return this.#isReady;
+    return this.#hasBeenReady;
   }
 
   report() {
-    const metrics = Object.entries({ ...this.#scraped, ...Object.fromEntries(this.#output.metrics) });
-    return { program: { metrics: Object.fromEntries(metrics.slice(0, strategyLimits.metrics)) } };
+    const { isPaused, metrics = {} } = this.#current ?? {};
+    const state: ProgramState = isPaused ? 'paused' : this.#state;
+    return { program: { state, starts: this.#starts, appliedFaults: this.#appliedFaults, metrics } };
   }
 
   async close({ graceful }: { graceful: boolean }): Promise<void> {
-    const hasFailed = this.#end.signal.aborted;
-    this.#end.abort();
-    await this.#program?.stop(graceful && !hasFailed ? STOP_GRACE_MS : 0);
+    this.#isClosed = true;
+    await this.#steps.run(() => this.#stop(graceful ? PROGRAM_STOP_MS : 0));
   }
 
-  async #run(command: RunProgram): Promise<void> {
-    const { host, groupPrograms, config, emit, checkReady } = this.#context;
-    if (groupPrograms === undefined) throw new Error('this machine cannot start programs');
-    const { group, index, nodes, seed, scrape } = command;
+  /** The variables that tell the program, and a test script beside it, about its node and the other nodes. */
+  variables(): Record<string, string> {
+    const { host, config } = this.#context;
+    const { group, groups, index, nodes, seed } = this.#command!;
     const hash = host.compute.hash('sha256', new TextEncoder().encode(`${seed}/${config.slot}`));
-    const directory = `${config.dataDirectory}/program/data`;
-    const program = await groupPrograms.start({
-      ...userCommand(command, {
-        SKEP_SLOT: config.slot,
-        SKEP_GENERATION: String(config.generation),
-        ...groupVariables(config),
-        SKEP_INDEX: String(index),
-        SKEP_ADDRESS: config.listen.host,
-        SKEP_PEERS: nodes.flatMap((node) => (node.group === group ? node.address : [])).join(' '),
-        // 31 bits fit the integers of every language.
-        SKEP_SEED: String(new DataView(hash.buffer, hash.byteOffset).getUint32(0) >>> 1),
-        SKEP_DATA: directory,
-        // Python would otherwise keep its metrics in a buffer, because stdout is a pipe.
-        PYTHONUNBUFFERED: '1',
-      }),
-      directory,
-      startIn: command.directory,
-      onOutput: (chunk, stream) => this.#output.take(chunk, stream),
-    });
-    this.#program = program;
-    if (this.#end.signal.aborted) return void program.stop();
-    void program.exited.then(({ code, signal }) => {
-      this.#output.flush();
-      const ending = `ended with ${signal ?? `exit code ${code}`}`;
-      if (!this.#isReady) this.#fail(`${ending} before it was ready`);
-      else if (code !== 0) this.#fail(ending);
-      else if (!this.#end.signal.aborted) emit({ kind: 'program-exited', data: {} });
-    });
-    await this.#awaitReady(command);
-    this.#isReady = true;
-    checkReady();
-    while (scrape !== undefined) {
-      await sleep(host.clock, config.reportIntervalMs, this.#end.signal);
-      await this.#scrape(command);
-    }
-  }
-
-  async #awaitReady(command: RunProgram): Promise<void> {
-    const { clock } = this.#context.host;
-    const { signal } = this.#end;
-    const { tcp, http, log, withinMs = 60_000 } = command.ready ?? {};
-    const giveUpAtMs = clock.now() + withinMs;
-    const missingSign = async () => {
-      const { host } = this.#context.config.listen;
-      if (log !== undefined && !this.#hasPrintedReady) return `it did not print "${log}"`;
-      if (tcp !== undefined && !(await this.#accepts(tcp)))
-        return `nothing listens at ${host}:${tcp}. Make it listen at $SKEP_ADDRESS`;
-      if (http !== undefined && (await this.#get(http)) === undefined)
-        return `${host}${http} did not answer with 2xx`;
-      if (command.scrape !== undefined && !(await this.#scrape(command)))
-        return `${host}${command.scrape} served no metrics`;
-      return undefined;
+    const addressesOf = (name: string) =>
+      nodes.flatMap((node) => (node.group === name ? node.address : [])).join(' ');
+    return {
+      SKEP_SLOT: config.slot,
+      SKEP_GENERATION: String(this.#starts),
+      SKEP_GROUP: group,
+      SKEP_INDEX: String(index),
+      SKEP_ADDRESS: config.listen.host,
+      SKEP_NODES: this.#nodesFile,
+      SKEP_PEERS: addressesOf(group),
+      ...Object.fromEntries(groups.map((name) => [`SKEP_PEERS_${name.toUpperCase()}`, addressesOf(name)])),
+      // 31 bits fit the integers of every language.
+      SKEP_SEED: String(new DataView(hash.buffer, hash.byteOffset).getUint32(0) >>> 1),
+      SKEP_DATA: this.#dataFolder,
+      // Python would otherwise keep its metrics in a buffer, because stdout is a pipe.
+      PYTHONUNBUFFERED: '1',
     };
-    await sleep(clock, command.ready ? 0 : DEFAULT_READY_MS, signal);
-    for (let missing = await missingSign(); missing !== undefined; missing = await missingSign()) {
-      if (clock.now() > giveUpAtMs) this.#fail(`was not ready after ${withinMs / 1_000} s: ${missing}`);
-      await sleep(clock, READY_POLL_MS, signal);
-    }
-    signal.throwIfAborted();
   }
 
-  #accepts(port: number): Promise<boolean> {
-    const { host, config } = this.#context;
-    return new Promise((resolve) => {
-      const connection = host.net.connectTcp(
-        { host: config.listen.host, port },
-        {
-          onOpen: () => {
-            resolve(true);
-            connection.destroy();
-          },
-          onBytes: (view) => view.length,
-          onClose: () => resolve(false),
-        },
-      );
+  /** Returns a command with the variables and the folders of the program, and with the variables in `more`. */
+  specOf(command: RunProgram['command'], more: ProgramSpec['env'] = {}): ProgramSpec {
+    const { env, directory: startIn } = this.#command!;
+    return {
+      ...userCommand({ command, env }, { ...more, ...this.variables() }),
+      directory: this.#dataFolder,
+      startIn,
+    };
+  }
+
+  #step(work: () => Promise<void>): void {
+    const { reportNow, onFailed } = this.#context;
+    const report = () => JSON.stringify({ ...this.report().program, metrics: undefined });
+    const step = async () => {
+      const before = report();
+      if (!this.#isClosed) await work();
+      if (report() !== before) reportNow();
+    };
+    // A fault that did not work is Skep's problem, and must not count as a failure of the program.
+    this.#steps.run(step).catch((error) => onFailed(messageOf(error)));
+  }
+
+  async #applyFault(fault: ProgramFault): Promise<void> {
+    const { id, kind, losesDisk } = fault;
+    if (kind === 'pause') {
+      if (this.#current?.isRunning) this.#holding.push(fault);
+      await this.#current?.setPaused(true);
+    } else {
+      // A pause ends with the processes that it froze.
+      this.#holding =
+        kind === 'restart' ? [] : [...this.#holding.filter((each) => each.kind !== 'pause'), fault];
+      const staysDown = this.#holding.some((each) => each.isActive === undefined);
+      this.#state = staysDown ? 'stopped' : 'restarting';
+      await this.#stop(kind === 'stop' ? PROGRAM_STOP_MS : 0);
+      if (losesDisk) await this.#emptyDataFolder();
+      this.#shouldStart = true;
+    }
+    this.#appliedFaults = [...this.#appliedFaults, id].slice(-MAX_FAULTS);
+  }
+
+  /** Resumes or starts the program if the faults that prevented this have ended. */
+  async #recover(): Promise<void> {
+    const command = this.#command!;
+    this.#holding = this.#holding.filter(
+      ({ id, isActive }) =>
+        isActive === undefined || command.faults.some((each) => each.id === id && each.isActive),
+    );
+    if (this.#holding.length > 0) return;
+    await this.#current?.setPaused(false);
+    if (!this.#shouldStart) return;
+    await this.#stop(0);
+    this.#shouldStart = false;
+    this.#state = 'starting';
+    this.#starts += 1;
+    this.#context.emit({ kind: 'program-started', data: { start: this.#starts } });
+    this.#current = new ProgramStart(this.#context, {
+      command,
+      specOf: (each) => this.specOf(each),
+      onState: (state, message) => this.#onState(state, message),
+    });
+    await this.#current.launch();
+  }
+
+  #onState(state: 'ready' | 'exited' | 'failed', message = ''): void {
+    const { host, emit, checkReady, reportNow } = this.#context;
+    this.#state = state;
+    if (state === 'ready') {
+      emit({ kind: 'program-ready', data: { start: this.#starts } });
+      this.#hasBeenReady = true;
+      this.#failures = 0;
+      checkReady();
+    } else if (state === 'exited') emit({ kind: 'program-exited', data: {} });
+    else emit({ kind: 'program-failed', data: { message } });
+    reportNow();
+    if (state !== 'failed' || !this.#command!.restartsOnFailure) return;
+    this.#restartTimer = host.clock.setTimer(backoffMs(restartAfterFailure, this.#failures++), () => {
+      this.#shouldStart = true;
+      this.#step(() => this.#recover());
     });
   }
 
-  /** The body at a port and path of this machine. Undefined after any error. */
-  async #get(target: string): Promise<string | undefined> {
-    const { host, config } = this.#context;
-    try {
-      const init = { signal: this.#end.signal, timeoutMs: PROBE_TIMEOUT_MS };
-      const response = await host.http.fetch(`http://${config.listen.host}${target}`, init);
-      const body = await readAtMost(response.body, MAX_SCRAPE_BYTES);
-      return response.ok ? body && new TextDecoder().decode(body) : undefined;
-    } catch {
-      return undefined;
-    }
+  async #stop(graceMs: number): Promise<void> {
+    this.#restartTimer?.cancel();
+    const wasRunning = this.#current?.isRunning;
+    const isInTime = await this.#current?.stop(graceMs);
+    if (wasRunning)
+      this.#context.emit({ kind: 'program-stopped', data: { signal: isInTime ? 'SIGTERM' : 'SIGKILL' } });
   }
 
-  /** Returns false if the endpoint did not answer. Its metrics then have no value, because an old one would mislead. */
-  async #scrape({ scrape, metrics = {} }: RunProgram): Promise<boolean> {
-    const text = await this.#get(scrape!);
-    this.#scraped = {};
-    for (const [name, series] of Object.entries(metrics)) {
-      const value = text === undefined ? undefined : sumOfSeries(text, series);
-      if (value !== undefined) this.#scraped[name] = value;
-    }
-    return text !== undefined;
-  }
-
-  /** A machine without its program is dead, so the agent exits and the cluster replaces it. */
-  #fail(problem: string): void {
-    if (this.#end.signal.aborted) return;
-    this.#end.abort();
-    const lines = this.#program?.output().trimEnd().slice(-logEnd.characters).split('\n') ?? [];
-    const log = lines
-      .slice(-logEnd.lines)
-      .join('\n')
-      .replace(/[^\P{Cc}\n\t]/gu, '?');
-    const first = `The program of ${this.#context.config.slot} ${problem.slice(0, 400).replace(/\.$/, '')}.`;
-    const message =
-      `${first} ${log === '' ? 'It printed nothing.' : `Its log ends with:\n${log}`}`.toWellFormed();
-    this.#context.emit({ kind: 'program-failed', data: { message } });
-    this.#context.onFailed(first);
+  /** This runs beside the program, because the agent may not remove the files of an image's user. */
+  async #emptyDataFolder(): Promise<void> {
+    const directory = this.#dataFolder;
+    const args = [`${directory}/`, '-mindepth', '1', '-delete'];
+    const find = await this.#context.groupPrograms!.start({ command: 'find', args, directory });
+    if ((await find.exited).code !== 0) throw new Error(`Cannot empty ${directory}: ${find.output()}`);
   }
 }

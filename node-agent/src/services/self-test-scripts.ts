@@ -3,17 +3,18 @@ import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
 import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
 import { HostError } from '@skep/p2p-core/host';
 import type { Program } from '../programs/programs.ts';
-import { groupVariables } from './program.ts';
+import type { ProgramService } from './program.ts';
 import { MAX_DETAIL_LENGTH } from './self-test.ts';
 import type { Service, ServiceContext, ServiceReport } from './service.ts';
 import { tryWithin } from './trial.ts';
 
 export type ScriptCommand = Extract<Command, { kind: 'run-script' }>;
 
-export interface ScriptContext extends Pick<ServiceContext, 'host' | 'programs' | 'reportNow'> {
+export interface ScriptContext
+  extends Pick<ServiceContext, 'host' | 'programs' | 'groupPrograms' | 'reportNow'> {
   readonly config: Pick<
     AgentConfig,
-    'cluster' | 'slot' | 'role' | 'generation' | 'dataDirectory' | 'healthPort' | 'programGroup'
+    'cluster' | 'slot' | 'role' | 'generation' | 'dataDirectory' | 'healthPort'
   >;
 }
 
@@ -34,10 +35,12 @@ const interpreters: Record<ScriptLanguage, { command: string; flags: string[]; f
 
 export class ScriptService implements Service {
   readonly #context: ScriptContext;
+  readonly #program: ProgramService | undefined;
   readonly #runs = new Map<string, Run>();
 
-  constructor(context: ScriptContext) {
+  constructor(context: ScriptContext, program?: ProgramService) {
     this.#context = context;
+    this.#program = program;
   }
 
   /** Starts the scripts of new commands, and kills those whose command was withdrawn. */
@@ -91,10 +94,9 @@ export class ScriptService implements Service {
   }
 
   async #launch({ script, address }: ScriptCommand, directory: string): Promise<Program> {
-    const { host, config, programs } = this.#context;
+    const { host, config, programs, groupPrograms } = this.#context;
     if (programs === undefined) throw new Error('A simulated node cannot run scripts. Use another runner.');
-    const { command, flags, file } = interpreters[scriptLanguage(script.file)!];
-    await host.files.writeAtomic(`${directory}/${file}`, new TextEncoder().encode(script.source));
+    await host.files.makeDirectory(directory);
     // The marker is on disk because a restarted agent receives the same command again.
     await host.files.createExclusive(`${directory}.started`, new Uint8Array()).catch((error) => {
       if (!(error instanceof HostError) || error.code !== 'exists') throw error;
@@ -111,8 +113,15 @@ export class ScriptService implements Service {
       SKEP_ADDRESS: address.host,
       SKEP_PORT: String(address.port),
       SKEP_HEALTH_URL: `http://127.0.0.1:${config.healthPort}`,
-      ...(config.programGroup && groupVariables(config)),
+      ...this.#program?.variables(),
     };
+    if (script.file === undefined) {
+      const beside = this.#program?.specOf(script.source, env);
+      if (beside !== undefined) return groupPrograms!.start(beside);
+      return programs.start({ command: 'sh', args: ['-c', script.source], directory, env });
+    }
+    const { command, flags, file } = interpreters[scriptLanguage(script.file)!];
+    await host.files.writeAtomic(`${directory}/${file}`, new TextEncoder().encode(script.source));
     return programs.start({ command, args: [...flags, file], directory, env });
   }
 

@@ -26,8 +26,15 @@ export interface Service {
   close(options: { readonly graceful: boolean }): void | Promise<void>;
 }
 
-/** The parts of the agent that a service may use. */
-export interface ServiceContext {
+/** The parts of the agent that the services of a BitTorrent node may use. */
+export interface ServiceContext extends MachineContext {
+  readonly node: Node;
+  /** The policies that the peer's strategy replaces. */
+  readonly policies?: Partial<NodeOptions> | undefined;
+}
+
+/** The parts of the agent that every service may use. The agent of a program has only these. */
+export interface MachineContext {
   readonly config: AgentConfig;
   readonly host: Host;
   /** Applies network conditions and faults to `host`. */
@@ -35,13 +42,12 @@ export interface ServiceContext {
   /** Carries the calls to the control API. It is `shapedHost`, unless the kernel shapes the network. */
   readonly controlHost: ShapedHost;
   readonly kernel?: KernelTarget | undefined;
-  readonly node: Node;
-  /** The policies that the peer's strategy replaces. */
-  readonly policies?: Partial<NodeOptions> | undefined;
   /** Absent in the simulator, which cannot start programs. */
   readonly programs?: Programs | undefined;
   /** Starts the command of the peer's group: in the group's image if it has one, otherwise like `programs`. */
   readonly groupPrograms?: Programs | undefined;
+  /** Replaces Skep's lines in the machine's /etc/hosts. Absent if the machine has no file of its own. */
+  readonly setHosts?: ((lines: string) => void) | undefined;
   readonly log: Log;
   /** Loads the search code. Agents in clusters without index nodes start faster without it. */
   readonly loadSearch: () => Promise<typeof import('@skep/p2p-core/search')>;

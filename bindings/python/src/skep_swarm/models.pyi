@@ -22,6 +22,9 @@ Name of a cluster. Names can be reused, but uids cannot.
 """
 
 
+ClusterSpecGroupsAfterItem: TypeAlias = str
+
+
 class ClusterSpecGroupsReady(TypedDict):
     """
     When the program counts as ready. By default, when it has run for one second.
@@ -38,6 +41,10 @@ class ClusterSpecGroupsReady(TypedDict):
     log: NotRequired[str]
     """
     A text that the program must print.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    A command that must exit with 0. It runs where the program runs.
     """
     withinMs: int
     """
@@ -75,6 +82,10 @@ class ClusterSpecGroups(TypedDict):
     env: NotRequired[dict[str, str | float | bool]]
     """
     More environment variables for the command.
+    """
+    after: NotRequired[list[ClusterSpecGroupsAfterItem]]
+    """
+    Groups of programs. This group first starts when all their nodes are ready.
     """
     ready: NotRequired[ClusterSpecGroupsReady]
     """
@@ -119,6 +130,9 @@ class ClusterSpecGroups(TypedDict):
     """
 
 
+ClusterSpecInputGroupsAfterItem: TypeAlias = str
+
+
 class ClusterSpecInputGroupsReady(TypedDict):
     """
     When the program counts as ready. By default, when it has run for one second.
@@ -135,6 +149,10 @@ class ClusterSpecInputGroupsReady(TypedDict):
     log: NotRequired[str]
     """
     A text that the program must print.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    A command that must exit with 0. It runs where the program runs.
     """
     withinMs: NotRequired[int]
     """
@@ -172,6 +190,10 @@ class ClusterSpecInputGroups(TypedDict):
     env: NotRequired[dict[str, str | float | bool]]
     """
     More environment variables for the command.
+    """
+    after: NotRequired[list[ClusterSpecInputGroupsAfterItem]]
+    """
+    Groups of programs. This group first starts when all their nodes are ready.
     """
     ready: NotRequired[ClusterSpecInputGroupsReady]
     """
@@ -459,10 +481,27 @@ class Placement(TypedDict):
     """
 
 
+ProgramStatusAppliedFault: TypeAlias = str
+
+
 class ProgramStatus(TypedDict):
+    state: Literal[
+        'starting', 'ready', 'paused', 'restarting', 'stopped', 'exited', 'failed'
+    ]
+    """
+    `restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished with exit code 0.
+    """
+    starts: int
+    """
+    The number of the latest start, as in `SKEP_GENERATION`.
+    """
+    appliedFaults: list[ProgramStatusAppliedFault]
+    """
+    The latest faults that have reached the program.
+    """
     metrics: dict[str, float]
     """
-    The latest value of each metric of the program.
+    The last value of each metric since that start.
     """
 
 
@@ -636,7 +675,7 @@ class SearchResult(TypedDict):
 
 SlotName: TypeAlias = str
 """
-A place in the cluster: role and ordinal, for instance bootstrap-2.
+A place in the cluster: a role or the group of a program, and a number, such as bootstrap-2.
 """
 
 
@@ -745,7 +784,30 @@ class Download(TypedDict):
     """
 
 
-class FaultFault5(TypedDict):
+class FaultFault1(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['stop']
+    """
+    Sends SIGTERM to all processes of a program, and SIGKILL after 10 s.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    forMs: NotRequired[int]
+    """
+    Time until the program starts again. Without it, the program stays down.
+    """
+    disk: NotRequired[Literal['keep', 'lose']]
+    """
+    Whether the program comes back with its data. By default, it does.
+    """
+
+
+class FaultFault6(TypedDict):
     """
     A fault to inject into a running cluster. Times are in milliseconds.
     """
@@ -768,7 +830,7 @@ class FaultFault5(TypedDict):
     """
 
 
-class FaultFault6(TypedDict):
+class FaultFault7(TypedDict):
     """
     A fault to inject into a running cluster. Times are in milliseconds.
     """
@@ -1083,7 +1145,7 @@ class ClusterSpec(TypedDict):
     """
     bootstrap: int
     """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority.
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, a file without this field gets none.
     """
     index: int
     """
@@ -1108,6 +1170,10 @@ class ClusterSpec(TypedDict):
     seed: NotRequired[str]
     """
     The random seed for programs. By default, a random one.
+    """
+    restart: NotRequired[Literal['on-failure', 'never']]
+    """
+    Whether a program that fails starts again. By default, `on-failure`.
     """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
@@ -1188,7 +1254,7 @@ class ClusterSpecInput(TypedDict):
     """
     bootstrap: NotRequired[int]
     """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority.
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, a file without this field gets none.
     """
     index: NotRequired[int]
     """
@@ -1213,6 +1279,10 @@ class ClusterSpecInput(TypedDict):
     seed: NotRequired[str]
     """
     The random seed for programs. By default, a random one.
+    """
+    restart: NotRequired[Literal['on-failure', 'never']]
+    """
+    Whether a program that fails starts again. By default, `on-failure`.
     """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
@@ -1289,11 +1359,19 @@ class FaultFault(TypedDict):
 
     kind: Literal['crash']
     """
-    Kills the machine's process immediately.
+    Kills a machine, or all processes of a program, immediately.
     """
     nodes: list[FaultNode]
     """
     The affected nodes.
+    """
+    forMs: NotRequired[int]
+    """
+    Time until the program starts again. Without it, the program stays down.
+    """
+    disk: NotRequired[Literal['keep', 'lose']]
+    """
+    Whether the program comes back with its data. By default, it does.
     """
     power: NotRequired[bool]
     """
@@ -1301,14 +1379,14 @@ class FaultFault(TypedDict):
     """
 
 
-class FaultFault1(TypedDict):
+class FaultFault2(TypedDict):
     """
     A fault to inject into a running cluster. Times are in milliseconds.
     """
 
     kind: Literal['pause']
     """
-    Freezes the machine, then resumes it.
+    Freezes a machine, or all processes of a program, then resumes them.
     """
     nodes: list[FaultNode]
     """
@@ -1320,14 +1398,14 @@ class FaultFault1(TypedDict):
     """
 
 
-class FaultFault2(TypedDict):
+class FaultFault3(TypedDict):
     """
     A fault to inject into a running cluster. Times are in milliseconds.
     """
 
     kind: Literal['restart']
     """
-    Kills the machine and starts the slot's next generation, even if `heal` excludes its role.
+    Kills a program and starts it again, also one that is down. On other nodes, kills the machine and starts the slot's next generation, even if `heal` excludes its role.
     """
     nodes: list[FaultNode]
     """
@@ -1335,12 +1413,12 @@ class FaultFault2(TypedDict):
     """
     disk: Literal['keep', 'lose']
     """
-    Whether the new machine keeps or loses the data on the slot's disk.
+    Whether the node keeps or loses its data.
     """
 
 
-FaultFault3 = TypedDict(
-    'FaultFault3',
+FaultFault4 = TypedDict(
+    'FaultFault4',
     {
         'kind': Literal['partition'],
         'nodes': list[FaultNode],
@@ -1351,8 +1429,8 @@ FaultFault3 = TypedDict(
 )
 
 
-FaultFault4 = TypedDict(
-    'FaultFault4',
+FaultFault5 = TypedDict(
+    'FaultFault5',
     {
         'kind': Literal['degrade'],
         'nodes': list[FaultNode],
@@ -1377,6 +1455,7 @@ Fault: TypeAlias = (
     | FaultFault4
     | FaultFault5
     | FaultFault6
+    | FaultFault7
 )
 """
 A fault to inject into a running cluster. Times are in milliseconds.

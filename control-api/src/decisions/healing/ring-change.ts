@@ -64,6 +64,12 @@ export function decideAddNode(
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
   }
+  if (about.spec.bootstrap === 0 && node.role !== 'peer') {
+    return refuse(
+      'ring-size',
+      `${about.name} has no ring. To add such nodes, create a cluster with \`bootstrap\`.`,
+    );
+  }
   const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
   if (unknown !== undefined) {
     return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
@@ -75,7 +81,7 @@ export function decideAddNode(
   if (node.role !== 'bootstrap') {
     const { ordinal, next } = takeOrdinal(about, node.role);
     const slot: SlotRow = {
-      ...newSlot(node.role, ordinal, addresses),
+      ...newSlot(about.spec, node.role, ordinal, addresses),
       ...(node.bootstrap === undefined ? {} : { bootstrap: node.bootstrap }),
     };
     return {
@@ -93,7 +99,7 @@ export function decideAddNode(
     );
   }
   const { ordinal, next: numbered } = takeOrdinal(about, 'bootstrap');
-  const slot = newSlot('bootstrap', ordinal, addresses);
+  const slot = newSlot(about.spec, 'bootstrap', ordinal, addresses);
   const member: Member = {
     slot: slot.slot,
     generation: 1,

@@ -5,6 +5,7 @@
  * If confirmed deaths (exits that the launcher saw) leave no majority of voters, it acts as soon as the lease
  * expires or its holder is confirmed dead. Taking an unexpired lease is safe: even if the holder were alive,
  * its term would be outdated and its requests rejected.
+ * A cluster of programs may have no ring at all. The watchdog then replaces its dead and silent machines.
  *
  * Otherwise it waits for `watchdogMs` without a leader. Unlike a leader, it cannot ask other members to
  * confirm a silence. So it replaces silent bootstrap nodes in only two cases:
@@ -27,7 +28,7 @@ export interface WatchdogOrder {
 
 /**
  * Answers with the machines to replace, if any.
- * - `silent`: bootstrap slots that have been silent for longer than a tolerated pause.
+ * - `silent`: slots that have been silent for longer than a tolerated pause.
  * - `sinceMs`: when this control API became reachable or last saw a node lead, whichever is later.
  */
 export function decideWatchdog(
@@ -52,7 +53,10 @@ export function decideWatchdog(
     answer: { term, victims },
     changes: [taken],
     guards: ['about'],
-    events: renewing ? [] : [{ kind: 'lease-granted', data: { term, holder: 'watchdog' } }],
+    events:
+      renewing || about.spec.bootstrap === 0
+        ? []
+        : [{ kind: 'lease-granted', data: { term, holder: 'watchdog' } }],
   };
 }
 
@@ -62,19 +66,20 @@ function victimsOf(
   isElectionStuck: boolean,
 ): WatchdogOrder['victims'] {
   const lostMajority = !lostVoters(state, silent).canElect;
+  const hasRing = state.about.spec.bootstrap > 0;
   const why = lostMajority
     ? 'silent, with a majority of the ring dead or silent'
     : 'silent, and the ring has not elected a leader';
   return [...state.slots.values()]
     .filter(({ slot, role, held, leaving }) => {
       if (held || leaving || !state.about.spec.heal.includes(role)) return false;
-      const silenceCounts = role === 'bootstrap' && (lostMajority || isElectionStuck);
+      const silenceCounts = !hasRing || (role === 'bootstrap' && (lostMajority || isElectionStuck));
       return isDead(state, slot) || (silenceCounts && silent.has(slot));
     })
     .map((row) => ({
       slot: row.slot,
       generation: row.generation,
-      reason: currentMachine(state, row).reason ?? why,
+      reason: currentMachine(state, row).reason ?? (hasRing ? why : 'silent'),
     }));
 }
 

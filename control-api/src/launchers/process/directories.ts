@@ -32,6 +32,11 @@ export class ProcessDirectories {
     return join(this.slot(machine), 'data');
   }
 
+  /** A link to `data`. A program may put a Unix socket there, whose path can have only about 100 bytes. */
+  shortData({ clusterUid, slot }: Pick<MachineName, 'clusterUid' | 'slot'>): string {
+    return `/tmp/skep-${clusterUid.slice(0, 8)}-${slot}`;
+  }
+
   machine(machine: MachineName): string {
     return join(this.slot(machine), `${machine.generation}.${machine.attempt}`);
   }

@@ -8,9 +8,10 @@
  */
 
 import { spawn } from 'node:child_process';
-import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
+import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { type AgentConfig, type ClientSupport, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/p2p-core/host';
 import {
@@ -194,6 +195,8 @@ export class ProcessLauncher implements Launcher {
 
   async forget(clusterUid: string): Promise<void> {
     await this.#namespaces.forget(this.#directories.cluster(clusterUid));
+    for (const machine of this.#directories.machines(clusterUid))
+      await rm(this.#directories.shortData(machine), { force: true });
     await rm(this.#directories.cluster(clusterUid), { recursive: true, force: true });
   }
 
@@ -213,6 +216,11 @@ export class ProcessLauncher implements Launcher {
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
     const fullConfig = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
+    if (config.programGroup !== undefined) {
+      fullConfig.dataDirectory = this.#directories.shortData(machine);
+      if (!existsSync(fullConfig.dataDirectory)) await symlink(dataDirectory, fullConfig.dataDirectory);
+      if (config.shapesInKernel) fullConfig.hostsFile = join(this.#directories.machine(machine), 'hosts');
+    }
     // Write and rename, so that an agent that is already starting never reads a partial file.
     await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: OWNER_ONLY });
     await rename(`${path}.new`, path);
@@ -227,7 +235,9 @@ export class ProcessLauncher implements Launcher {
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn({ machine, config }: LaunchRequest): Promise<ProcessIdentity> {
     const cluster = this.#directories.cluster(machine.clusterUid);
-    const own = config.shapesInKernel && (await this.#namespaces.enter(cluster, config.listen.host!));
+    const hostName = config.programGroup && machine.slot;
+    const own =
+      config.shapesInKernel && (await this.#namespaces.enter(cluster, config.listen.host!, hostName));
     const [command, ...args] = [
       ...(own?.prefix ?? []),
       process.execPath,

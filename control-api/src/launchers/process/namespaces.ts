@@ -17,40 +17,15 @@ import {
   signalProcess,
 } from '@skep/p2p-core/process-identity';
 import { LaunchError } from '../../ports/launcher.ts';
-import { networkHelperCommand } from '../network-helper.ts';
 
+/** namespaces.sh has the same addresses. */
 export const NAMESPACE_NETWORK = '10.77';
 const ROUTER = `${NAMESPACE_NETWORK}.0.1`;
-/** The system's Python starts much faster than the shim of a version manager. */
 const TOOLS_PATH = 'PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH';
 const UNSHARE = 'unshare --user --map-root-user --net';
-
-const ROUTER_SCRIPT = `${TOOLS_PATH}
-exec ${UNSHARE} sh -ec '
-  ip link set lo up; ip address add ${ROUTER}/32 dev lo; echo 1 >/proc/sys/net/ipv4/ip_forward
-  echo ready; exec cat >/dev/null 2>&1'`;
-
-/**
- * Runs in the machine's new network namespace, and ends by becoming the agent.
- * - The link of the slot's previous machine can outlive it, while the kernel still closes its connections.
- * - Both ends of the link have the same hardware address, so they need no ARP.
- * - The helper is not the agent's child, so a pause does not stop it.
- * - The agent gets one more user namespace, in which it has the user's own ID and no rights over the network.
- */
-const MACHINE_SCRIPT = `
-router=$1 host=$2 link=to$(echo "$2" | cut -d. -f3,4) uid=$3 gid=$4 helper=$5; shift 5
-(
-  ${TOOLS_PATH}
-  hardware='address 02:00:00:00:00:01'
-  nsenter --target "$router" --net sh -ec "
-    ip link del $link 2>/dev/null || true
-    ip link add $link $hardware arp off up type veth peer name eth0 $hardware netns $$
-    ip route add $host dev $link"
-  printf '%s\\n' 'link set lo up' 'link set eth0 arp off up' "address add $host/32 dev eth0" \\
-    'route add default via ${ROUTER} dev eth0 onlink' | ip -batch -
-  env -i PATH="$PATH" ${networkHelperCommand.slice(0, -1).join(' ')} "$helper" &
-)
-exec unshare --map-user="$uid" --map-group="$gid" "$@" 3>&-`;
+/** The start of a command line that runs a function of namespaces.sh. */
+const script = ['sh', join(import.meta.dirname, 'namespaces.sh')];
+const userIds = () => [process.getuid?.(), process.getgid?.()].map(String);
 
 /** The conditions for kernel shaping. Each has a shell script that tests it, and a command that meets it on Debian. */
 export const namespaceNeeds = [
@@ -84,24 +59,13 @@ export function namespaceProblem(): string | undefined {
   return unmet && `This computer lacks ${unmet.name}. Run \`${unmet.fix}\`.`;
 }
 
-/** One machine that also answers at the addresses of all others. Like an agent, the program has no rights over it. */
-const PRIVATE_SCRIPT = `
-(
-  ${TOOLS_PATH}
-  printf '%s\\n' 'link set lo up' 'link add eth0 type veth peer name eth1' 'link set eth0 up' 'link set eth1 up' \\
-    'address add ${ROUTER}/16 dev eth0' 'route add local ${NAMESPACE_NETWORK}.1.0/24 dev eth0 src ${ROUTER}' | ip -batch -
-)
-uid=$1 gid=$2; shift 2
-exec unshare --map-user="$uid" --map-group="$gid" "$@"`;
-
 /**
  * Returns the start of a command line that runs a program in a new network without a way out. The machine's address is
  * `host`. The program can also listen on each address whose first three numbers are `others`. Returns undefined if this computer
  * cannot create such networks.
  */
 export function privateNetwork(): { prefix: string[]; host: string; others: string } | undefined {
-  const ids = [process.getuid?.(), process.getgid?.()].map(String);
-  const prefix = [...UNSHARE.split(' '), 'sh', '-ec', PRIVATE_SCRIPT, 'sh', ...ids];
+  const prefix = [...UNSHARE.split(' '), ...script, 'run_alone', ...userIds()];
   if (spawnSync(prefix[0]!, [...prefix.slice(1), 'true']).status !== 0) return undefined;
   return { prefix, host: ROUTER, others: `${NAMESPACE_NETWORK}.1` };
 }
@@ -116,15 +80,19 @@ export class Namespaces {
   /** By the cluster's directory. */
   readonly #routers = new Map<string, Promise<Router>>();
 
-  /** Returns the start of a command line that runs a program at `host`. It needs `lifeline` as descriptor 3. */
-  async enter(cluster: string, host: string): Promise<{ prefix: string[]; lifeline: number }> {
+  /**
+   * Returns the start of a command line that runs a program at `host`. It needs `lifeline` as descriptor 3. With a
+   * `hostName`, the program also gets the file `hosts` in its working directory as its /etc/hosts.
+   */
+  async enter(cluster: string, host: string, hostName = ''): Promise<{ prefix: string[]; lifeline: number }> {
     const opening = this.#routers.get(cluster) ?? openRouter(join(cluster, 'network'));
     this.#routers.set(cluster, opening);
     opening.catch(() => this.#routers.delete(cluster));
     const { process: router, lifeline } = await opening;
-    const enter = `nsenter --target ${router.pid} --user --preserve-credentials unshare --net sh -ec`;
-    const values = [router.pid, host, process.getuid!(), process.getgid!(), networkHelperCommand.at(-1)];
-    return { prefix: [...enter.split(' '), MACHINE_SCRIPT, 'sh', ...values.map(String)], lifeline };
+    const enter = `nsenter --target ${router.pid} --user --preserve-credentials unshare --net${hostName && ' --uts --mount'}`;
+    const helper = join(import.meta.dirname, 'skep-network-helper.py');
+    const values = [String(router.pid), host, helper, hostName, ...userIds()];
+    return { prefix: [...enter.split(' '), ...script, 'run_machine', ...values], lifeline };
   }
 
   async forget(cluster: string): Promise<void> {
@@ -155,7 +123,8 @@ async function openRouter(directory: string): Promise<Router> {
   const known = existsSync(record) && JSON.parse(readFileSync(record, 'utf8') || 'false');
   if (known && isAlive(known)) return { process: known, lifeline };
   const input = openSync(fifo, 'r');
-  const child = spawn('/bin/sh', ['-c', ROUTER_SCRIPT], { detached: true, stdio: [input, 'pipe', 'pipe'] });
+  const [command, ...args] = [...UNSHARE.split(' '), ...script, 'run_router'];
+  const child = spawn(command!, args, { detached: true, stdio: [input, 'pipe', 'pipe'] });
   closeSync(input);
   child.unref();
   let output = '';

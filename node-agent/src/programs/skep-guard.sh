@@ -1,0 +1,68 @@
+# shellcheck shell=sh
+# Usage: skep-guard.sh MARK
+# Sends signals to all processes of one program. The first line of stdin is the program's process group, or empty.
+# Each later line names a signal, and the answer is a line with the IDs of the processes. When stdin closes, the
+# guard kills them all. The kernel closes that pipe when the agent dies, so this works after SIGKILL too.
+#
+# A daemon leaves its parent and its process group, and may overwrite its environment, as Redis does. But it keeps
+# its resource limits. So the mark is a huge, random value of RLIMIT_RSS, which Linux does not enforce. Unlike a PID
+# namespace or a cgroup, this needs no rights, and so it also works in a restricted pod.
+
+mark=$(($1 * 1024))
+# Another mark protects this guard when the agent itself runs under a guard, as in `skep check`.
+# shellcheck disable=SC3045 # dash, bash and BusyBox all have these options.
+ulimit -S -m $(($1 + 1)) 2>/dev/null
+
+# Prints the living processes that are in the group or have the mark, and their descendants that have no mark.
+list_processes() {
+  [ -d /proc/self ] || { pgrep -g "$group" | tr '\n' ' '; return; }
+  { grep '^Max resident set  *[0-9]' /proc/[0-9]*/limits /dev/null; cat /proc/[0-9]*/stat; } 2>/dev/null |
+    awk -v mark="$mark" -v group="$group" '
+      /^\/proc/ { split($1, path, "/"); isOurs[path[3]] = ($4 "" == mark ""); next }
+      { pid = $1; sub(/.*\) /, "") }
+      $1 != "Z" { parent[pid] = $2; if ($3 "" == group "") isOurs[pid] = 1 }
+      END {
+        for (pid in parent) {
+          for (at = pid; (at in parent) && !(at in isOurs); ) at = parent[at]
+          if ((at in isOurs) && isOurs[at]) printf "%s ", pid
+        }
+      }'
+}
+
+# A search reads the files of all processes. The agent often asks whether a daemon still runs, so check it first.
+knows_living_process() {
+  for pid in $pids; do
+    read -r stat <"/proc/$pid/stat" && case ${stat##*) } in Z*) ;; *) return 0 ;; esac
+  done 2>/dev/null
+  return 1
+}
+
+send() {
+  pids=$(list_processes)
+  # shellcheck disable=SC2086 # Each ID is an argument.
+  for name in "$@"; do [ -z "$pids" ] || kill -s "$name" $pids 2>/dev/null; done
+}
+
+# The processes may be forking, so repeat the search until it finds the same ones.
+freeze() {
+  before=none
+  while send STOP; [ "$pids" != "$before" ]; do before=$pids; done
+}
+
+# The agent may die before it has read an answer.
+trap '' PIPE
+read -r group
+while read -r signal; do
+  case $signal in
+    0) knows_living_process || send ;;
+    STOP) freeze ;;
+    # A paused process handles SIGTERM only after it resumes.
+    TERM) send TERM CONT ;;
+    *) send "$signal" ;;
+  esac
+  echo "$pids"
+done
+
+# SIGSTOP comes first, so that no process can react to the death of another.
+tries=0
+while send STOP KILL; [ -n "$pids" ] && [ $((tries += 1)) -lt 200 ]; do :; done

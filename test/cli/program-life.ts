@@ -1,0 +1,143 @@
+/**
+ * The life of a program: one suite for all runners, and for commands and images. The program reports what happens to
+ * it, so the checks do not rely on Skep's own account.
+ */
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { RunEvent } from '@skep/contract';
+import { beforeAll, describe, expect, it } from 'vitest';
+
+export interface LifeRunner {
+  /** An image with a shell and Node. Without it, the groups run plain commands. */
+  readonly image?: () => string;
+  /** Runs `skep` with these arguments and the options of the runner. */
+  run(args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }>;
+}
+
+/** The hardest kind of program: it leaves its parent, its session and its environment, and the command exits. */
+const daemon = String.raw`
+say() { echo "{\"event\": \"$*\"}"; }
+trap 'sleep 0.5; echo >>"$data/saved"; say saved; exit' TERM
+echo >>"$data/starts"; touch "$data/saved"
+say "start $generation of $(uname -n): starts $(wc -l <"$data/starts"), saved $(wc -l <"$data/saved"), $version"
+echo '{"metrics": {"up": 1}}'
+last=$(date +%s)
+while :; do
+  now=$(date +%s); [ $((now - last)) -lt 3 ] || say woke; last=$now
+  echo "$generation" >>"$data/beats"; sleep 0.2
+done`;
+const detach =
+  'setsid env -i PATH="$PATH" data="$SKEP_DATA" generation=$SKEP_GENERATION version=$VERSION sh -c "$DAEMON" &';
+
+/** Listens at the ports that Skep's own nodes use, at one that needs root, and at a Unix socket. */
+const server = `
+const { SKEP_DATA, SKEP_PEERS_APP } = process.env;
+for (const at of [80, 6881, 6882, 6883, SKEP_DATA + '/a-socket-with-a-long-name.sock'])
+  require('http').createServer((_, out) => out.end(SKEP_PEERS_APP)).listen(at);`;
+const fetchWeb = `fetch('http://web-1/').then((answer) => answer.text()).then(console.log)`;
+
+/** Prints the generations that have beaten, in order and without repeats, and whether one still beats. */
+const listBeats = `cd "$SKEP_DATA"; before=$(wc -l <beats); sleep 1.5
+[ "$(wc -l <beats)" = "$before" ] && now=silent || now=beating
+echo $(uniq beats) $now`;
+
+function scenarioOf(image: string | undefined) {
+  const fault = (fields: object) => ({ at: '1s', fault: fields });
+  const env = { DAEMON: daemon, VERSION: 'old' };
+  return {
+    name: 'life',
+    cluster: {
+      reportInterval: '250ms',
+      shaping: 'kernel',
+      groups: {
+        app: { image, count: 6, command: detach, env, ready: { log: 'metrics' } },
+        web: {
+          image,
+          after: ['app'],
+          command: ['node', '-e', server],
+          ready: { command: 'test -S "$SKEP_DATA"/*.sock' },
+        },
+      },
+    },
+    timeline: [
+      fault({ kind: 'pause', nodes: 'app-1', for: '6s' }),
+      fault({ kind: 'crash', nodes: 'app-2', for: '2s' }),
+      fault({ kind: 'stop', nodes: 'app-3', for: '2s' }),
+      fault({ kind: 'crash', nodes: 'app-4', for: '2s', disk: 'lose' }),
+      fault({ kind: 'crash', nodes: 'app-5' }),
+      { at: '1s', upgrade: { nodes: ['app-6'], env: { VERSION: 'new' } } },
+      { at: '1s', script: { nodes: 'app-6', command: `node -e "${fetchWeb}"` } },
+      { at: '8s', when: { metric: 'app.up.sum', atLeast: 5 }, script: { nodes: 'app', command: listBeats } },
+    ],
+    limit: '2m',
+  };
+}
+
+export function describeProgramLife(title: string, runner: LifeRunner): void {
+  describe(`the life of a program: ${title}`, () => {
+    let events: RunEvent[];
+    const saidBy = (slot: string) =>
+      events.flatMap((each) =>
+        each.kind === 'program-event' && each.slot === slot ? each.data.message : [],
+      );
+    const outputsOf = (slot: string) =>
+      events.flatMap(({ kind, data }) =>
+        kind === 'script-result' && data.slot === slot ? data.output.trim() : [],
+      );
+    const first = (slot: string) => `start 1 of ${slot}: starts 1, saved 0, old`;
+
+    beforeAll(async () => {
+      const folder = mkdtempSync(join(tmpdir(), 'skep-life-'));
+      const [file, out] = [join(folder, 'life.yaml'), join(folder, 'out')];
+      writeFileSync(file, JSON.stringify(scenarioOf(runner.image?.())));
+      const { code, stdout, stderr } = await runner.run(['run', file, '--out', out]);
+      expect(code, stdout + stderr).toBe(0);
+      const lines = readFileSync(globSync(`${out}/**/events.ndjson`)[0]!, 'utf8')
+        .trim()
+        .split('\n');
+      events = lines.map((line) => JSON.parse(line));
+      return () => rmSync(folder, { recursive: true });
+    }, 900_000);
+
+    it('has no ring, and keeps the machine of each node', () => {
+      const launched = events.flatMap(({ kind, slot }) => (kind === 'node-joined' ? slot : []));
+      expect(launched.sort()).toEqual([1, 2, 3, 4, 5, 6].map((each) => `app-${each}`).concat('web-1'));
+    });
+
+    it('pauses a daemon, and resumes it', () => {
+      expect(saidBy('app-1')).toEqual([first('app-1'), 'woke']);
+      expect(outputsOf('app-1')).toEqual(['1 beating']);
+    });
+
+    it('kills a daemon without a warning, and starts it again with its data', () => {
+      expect(saidBy('app-2')).toEqual([first('app-2'), 'start 2 of app-2: starts 2, saved 0, old']);
+      expect(outputsOf('app-2')).toEqual(['1 2 beating']);
+    });
+
+    it('lets a stopped daemon save, and keeps what it prints meanwhile', () => {
+      expect(saidBy('app-3')).toEqual([first('app-3'), 'saved', 'start 2 of app-3: starts 2, saved 1, old']);
+    });
+
+    it('empties the disk on request', () => {
+      expect(saidBy('app-4')).toEqual([first('app-4'), 'start 2 of app-4: starts 1, saved 0, old']);
+    });
+
+    it('leaves a program down after a crash without a duration', () => {
+      expect(saidBy('app-5')).toEqual([first('app-5')]);
+      expect(outputsOf('app-5')).toEqual(['1 silent']);
+    });
+
+    it('upgrades a program', () => {
+      expect(saidBy('app-6')).toEqual([first('app-6'), 'saved', 'start 2 of app-6: starts 2, saved 1, new']);
+    });
+
+    it('starts a group after another, with its addresses, and resolves its name', () => {
+      const order = events.filter(
+        ({ kind, data }) => /^program-(ready|started)$/.test(kind) && 'start' in data && data.start === 1,
+      );
+      expect(order.slice(-2).map(({ slot }) => slot)).toEqual(['web-1', 'web-1']);
+      expect(new Set(outputsOf('app-6')[0]!.match(/\d+(\.\d+){3}/g)).size).toBe(6);
+    });
+  });
+}
