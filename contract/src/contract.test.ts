@@ -57,7 +57,7 @@ describe('names', () => {
     expect(RedeploymentId.safeParse(`${role}-12@3`).success).toBe(true);
   });
 
-  it.each(['queen-1', 'index', 'index-0', 'xindex-1', 'index-1x', 'index-1@1'])('rejects %s', (name) => {
+  it.each(['Queen-1', 'index', 'index-0', '../index-1', 'index-1x', 'index-1@1'])('rejects %s', (name) => {
     expect(SlotName.safeParse(name).success).toBe(false);
   });
 });
@@ -76,7 +76,7 @@ describe('a cluster spec', () => {
   it.each([
     { name: 'Bees' },
     { name: '../etc' },
-    { name: 'bees', bootstrap: 0 },
+    { name: 'bees', bootstrap: -1 },
     { name: 'bees', peers: -1 },
     { name: 'bees', index: 101 },
     { name: 'bees', typo: 1 },

@@ -24,7 +24,7 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
   '^p2p-core/src/host/(node|sqlite)/',
-  '^node-agent/src/(main|orphan|health-check|programs/node-programs|strategy/sandbox)\\.ts$',
+  '^node-agent/src/(main|orphan|health-check|programs/(node|image)-programs|strategy/sandbox)\\.ts$',
   '^node-agent/src/(kernel/connect|instance-counters)\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',

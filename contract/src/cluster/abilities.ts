@@ -2,7 +2,8 @@
 import type { Fault } from '../faults/fault.ts';
 import { manyAddresses } from './attackers.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { countAttackers, countTorrentPeers, hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
+import { countAttackers, countTorrentPeers, hasGroupWith, hasPrograms, isProgram, sizedGroups } from './groups.ts';
+import { prefixOf, runsProgram } from './slot-names.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -42,7 +43,7 @@ const MAX_ATTACKED_PEERS = 1_000;
 
 type Spec = Pick<
   ClusterSpec,
-  'bootstrap' | 'index' | 'peers' | 'groups' | 'sources' | 'reputation' | 'seedForMs'
+  'bootstrap' | 'index' | 'peers' | 'groups' | 'network' | 'sources' | 'reputation' | 'seedForMs'
 >;
 
 export interface Refusal {
@@ -64,7 +65,11 @@ export function groupRefusal(spec: Spec): Refusal | undefined {
   const [isMix, isAttacked] = [hasGroupWith(spec, 'client'), hasGroupWith(spec, 'attack')];
   const unread = groups.find(({ strategy }) => strategy && spec.sources?.[strategy] === undefined)?.strategy;
   const attack = attackWithAddresses(spec);
+  const stray = Object.keys(spec.network?.links?.bySlot ?? {}).find((slot) =>
+    runsProgram(slot) ? !isProgram(spec.groups?.[prefixOf(slot)] ?? {}) : spec.bootstrap === 0,
+  );
   return firstOf(
+    [stray, 'network', `There is no node ${stray}. Name a peer as in peer-1, and a program after its group.`],
     [
       grouped > spec.peers,
       'groups',

@@ -16,7 +16,7 @@ describe('a network spec', () => {
     { latencyMs: { regions: ['mars-north-1'] } },
     { lossRate: 1.1 },
     { links: { byRole: { king: {} } } },
-    { links: { bySlot: { 'king-1': {} } } },
+    { links: { bySlot: { king: {} } } },
     { links: { default: { upBytesPerSecond: 0 } } },
   ])('rejects %j', (spec) => {
     expect(NetworkSpec.safeParse(spec).success).toBe(false);

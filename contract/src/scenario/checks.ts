@@ -130,15 +130,16 @@ function expectationProblems({
 }
 
 function groupProblems(plan: ScenarioPlan): Contradiction[] {
-  const { cluster, sources, measure = [], expect, content, timeline } = plan;
-  const refusal = groupRefusal({ ...cluster, sources });
+  const { cluster, network, sources, measure = [], expect, content, timeline } = plan;
+  const refusal = groupRefusal({ ...cluster, network, sources });
+  const parent = refusal?.field === 'network' ? [] : ['cluster'];
   const unknownGroup = (path: Contradiction['path'], metric: string) => {
     const group = parseGroupMetric(metric)?.group;
     if (group === undefined || groupNames(cluster).includes(group)) return [];
     return { path, message: `there is no group ${group}: add it to cluster.groups, or use another metric` };
   };
   return [
-    ...(refusal ? [{ path: ['cluster', fileField(refusal.field).name], message: refusal.message }] : []),
+    ...(refusal ? [{ path: [...parent, fileField(refusal.field).name], message: refusal.message }] : []),
     ...broken([
       content.length > 0 && hasPrograms(cluster) && countTorrentPeers(cluster) === 0,
       'content',

@@ -102,18 +102,26 @@ describe('the address of a machine', () => {
 
   it('is awaited by the programs of other peers, and then follows replacements', () => {
     const cluster = create({ groups: { app: { count: 2, command: 'app' } } });
-    const listed = () => cluster.command('peer-1', 'run-program')?.nodes.map(({ address }) => address);
-    cluster.start('peer-1', '10.0.0.1');
-    cluster.exit('peer-2');
+    const listed = () => cluster.command('app-1', 'run-program')?.nodes.map(({ address }) => address);
+    cluster.start('app-1', '10.0.0.1');
+    cluster.exit('app-2');
     expect(listed()).toBeUndefined();
-    cluster.start('peer-2', '10.0.0.2');
+    cluster.start('app-2', '10.0.0.2');
     expect(listed()).toEqual(['10.0.0.1', '10.0.0.2']);
-    cluster.replace('peer-2');
+    cluster.replace('app-2');
     // A replacement that fails to launch holds up no other program.
-    cluster.exit('peer-2');
+    cluster.exit('app-2');
     expect(listed()).toEqual(['10.0.0.1']);
-    cluster.start('peer-2', '10.0.0.3');
+    cluster.start('app-2', '10.0.0.3');
     expect(listed()).toEqual(['10.0.0.1', '10.0.0.3']);
+  });
+
+  it('is not enough for a program that starts after another, which must be ready', () => {
+    const cluster = create({ groups: { db: { command: 'db' }, app: { command: 'app', after: ['db'] } } });
+    cluster.start('db-1', '10.0.0.1');
+    cluster.start('app-1', '10.0.0.2');
+    expect(cluster.commands('db-1').map(({ kind }) => kind)).toEqual(['run-program']);
+    expect(cluster.commands('app-1')).toEqual([]);
   });
 
   it('tells clients where the tracker has moved', () => {
