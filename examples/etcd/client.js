@@ -1,9 +1,5 @@
 // Writes to every etcd member ten times a second, and records the longest time without a successful write.
-import { readFileSync } from 'node:fs';
-
-const stores = JSON.parse(readFileSync(process.env.SKEP_NODES, 'utf8')).filter(
-  ({ group }) => group === 'store',
-);
+const stores = process.env.SKEP_PEERS_STORE.split(' ');
 const body = JSON.stringify({ key: btoa('key'), value: btoa('value') });
 let lastSuccessMs;
 let outageMs = 0;
@@ -22,7 +18,7 @@ async function write(address) {
 }
 
 setInterval(() => {
-  for (const { address } of stores) write(address).catch(() => {});
+  for (const address of stores) write(address).catch(() => {});
   if (writes === 0) return;
   // An outage that never ends must count too.
   outageMs = Math.max(outageMs, Math.round(performance.now() - lastSuccessMs));

@@ -4,7 +4,6 @@ runners: [process]
 measure: [client.outageMs]
 
 cluster:
-  bootstrap: 1
   reportInterval: 250ms
   groups:
     store:
@@ -20,6 +19,7 @@ cluster:
         isLeader: etcd_server_is_leader
         applied: etcd_server_proposals_applied_total
     client:
+      after: [store]
       command: [node, client.js]
       ready: { log: first write }
 

@@ -5,7 +5,6 @@ measure: [publisher.medianMs, publisher.p90Ms, publisher.reachedShare]
 repeats: 5
 
 cluster:
-  bootstrap: 1
   groups:
     publisher: { count: 1, command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }
     gossip: { count: 22, command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }

@@ -1,4 +1,4 @@
-/** The examples with programs that we did not write. They need etcd, and npm installs libp2p and WebTorrent. */
+/** The examples with programs that we did not write. They need etcd and Redis, and npm installs libp2p and WebTorrent. */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,6 +39,16 @@ it('cuts off the leader of etcd, which interrupts the writes', async () => {
   expect(faults).toMatchObject([{ kind: 'partition', nodes: [expect.any(String)] }]);
   expect(metrics['client.outageMs']).toBeGreaterThan(800);
 }, 120_000);
+
+it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', async () => {
+  const { scenario, runWith } = await copyExample('redis-sentinel');
+  const lostWith = async (MIN_REPLICAS: number) => {
+    scenario.cluster.groups.redis.env = { MIN_REPLICAS };
+    const { metrics } = await runWith({ for: '1s', expect: { metrics: scenario.expect.metrics } });
+    return metrics['client.lost'];
+  };
+  expect(await lostWith(1)).toBeLessThan((await lostWith(0)) / 2);
+}, 240_000);
 
 it('delays the messages of gossipsub', async () => {
   const { scenario, runWith } = await copyExample('gossipsub');

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { describeProgramLife } from './program-life.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
@@ -115,6 +115,64 @@ it('fails a run whose program crashes by itself', async () => {
   const { code, stdout } = await run('crashes', { command: 'sleep 10; echo panic; exit 2' }, { for: '45s' });
   expect(stdout).toMatch(/✗ programs .*exit code 2\. Its log ends with:\n.*panic/);
   expect(code).not.toBe(0);
+});
+
+it('takes the ready text from a JSON line, also if the program then exits', async () => {
+  const app = { count: 3, command: `echo '{"metrics": {"done": 1}}'`, ready: { log: 'done' } };
+  const { code, said } = await run('once', app, {
+    expect: { metrics: [{ metric: 'app.done.sum', atLeast: 3 }] },
+  });
+  expect(code, said).toBe(0);
+});
+
+it('fails a run whose program cannot start again after its last fault', async () => {
+  const app = {
+    command: '[ $SKEP_GENERATION = 1 ] || { sleep 2; exit 4; }; echo up; sleep 60',
+    ready: { log: 'up' },
+  };
+  const timeline = [{ at: '0s', fault: { kind: 'crash', nodes: 'app', for: '2s' } }];
+  expect((await run('corrupt', app, { timeline })).stdout).toMatch(/✗ programs .*exit code 4/);
+});
+
+it('ends a run as soon as a script fails on one node', async () => {
+  const timeline = [{ at: '0s', script: 'test $SKEP_SLOT = app-1 && sleep 25' }];
+  const { said, read } = await run('script', { count: 2, command: 'sleep 60' }, { timeline, for: '45s' });
+  expect(said).toMatch(/✗ script .*failed on 1 of 2 nodes\. app-2/);
+  expect(JSON.parse(read('run.json')).durationMs).toBeLessThan(25_000);
+});
+
+it('replaces a machine that dies, and calls the run inconclusive', async () => {
+  const command = '[ $SKEP_GENERATION != 1 ] || { sleep 2; kill -9 $PPID; }; sleep 60';
+  const { code, said, read } = await run('dies', { command }, { for: '6s' });
+  expect(said).toContain('The machine of app-1 died');
+  expect(code).toBe(9);
+  expect(read('events.ndjson')).toContain('redeployment-accepted');
+});
+
+it('mixes programs with BitTorrent peers, and pauses a program for longer than the grace period', async () => {
+  const cluster = { bootstrap: 1, peers: 3, grace: '2s', groups: { app: { command: 'sleep 60' } } };
+  const { code, said, read } = await run(
+    'mixed',
+    {},
+    {
+      cluster,
+      content: [{ name: 'file', bytes: '64 KiB' }],
+      timeline: [{ at: '0s', fault: { kind: 'pause', nodes: 'app', for: '10s' } }],
+      expect: { downloads: { within: '30s' } },
+    },
+  );
+  expect(code, said).toBe(0);
+  expect(JSON.parse(read('run.json'))).toMatchObject({ downloads: [{ leeches: 1 }], redeployments: [] });
+});
+
+it('starts a program that fails again, in a cluster from skep up', async () => {
+  const command = 'echo start $SKEP_GENERATION; sleep 2; exit 1';
+  writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
+  const skep = (...args: string[]) => runCli(args, at('live'));
+  onTestFinished(async () => void (await skep('down', 'live')));
+  expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
+  const log = async () => (await skep('logs', 'app-1')).stdout;
+  await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);
 });
 
 it('refuses programs in the simulator, and content that they would not download', async () => {

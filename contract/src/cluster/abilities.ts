@@ -2,7 +2,14 @@
 import type { Fault } from '../faults/fault.ts';
 import { manyAddresses } from './attackers.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { countAttackers, countTorrentPeers, hasGroupWith, hasPrograms, isProgram, sizedGroups } from './groups.ts';
+import {
+  countAttackers,
+  countTorrentPeers,
+  hasGroupWith,
+  hasPrograms,
+  isProgram,
+  sizedGroups,
+} from './groups.ts';
 import { prefixOf, runsProgram } from './slot-names.ts';
 
 export interface Abilities {

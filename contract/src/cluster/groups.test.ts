@@ -5,9 +5,11 @@ import {
   ClusterSpec,
   groupRefusal,
   memberOf,
+  peerNames,
   runnerAbilities,
   Scenario,
   scenarioIssues,
+  withProgramDefaults,
 } from '../index.ts';
 
 const specOf = (fields: object) => ClusterSpec.parse({ name: 'bees', peers: 10, ...fields });
@@ -18,6 +20,63 @@ it('lets the groups alternate in the last slots, and repeats the pattern without
   const spec = specOf({ peers: 6, groups: { a: { count: '50%' }, b: { attack: 'flood' }, c: {} } });
   expect(groupsOf(spec, 12)).toBe('others a b c a a others a c a a others');
   expect(memberOf(spec, 'index-2')).toBeUndefined();
+});
+
+it('names programs after their groups, also those that join later', () => {
+  const groups = { db: { count: 2, command: 'db' }, slow: { nat: 'symmetric' }, app: { command: 'app' } };
+  const spec = specOf({ peers: 5, groups });
+  const names = peerNames(spec, 11);
+  expect(names.join(' ')).toBe('peer-1 peer-2 db-1 app-1 db-2 peer-6 peer-7 db-3 app-2 db-4 peer-11');
+  expect(names.slice(0, 4).map((name) => memberOf(spec, name)?.group)).toEqual([
+    'others',
+    'slow',
+    'db',
+    'app',
+  ]);
+});
+
+it.each([
+  [{}, { peers: 1, bootstrap: 0 }],
+  [{ bootstrap: 3 }, { peers: 1, bootstrap: 3 }],
+  [{ peers: 2 }, { peers: 2, bootstrap: 3 }],
+  [
+    { peers: 4, groups: { app: { count: '100%', command: 'app' } } },
+    { peers: 4, bootstrap: 0 },
+  ],
+])('gives programs a ring only on request or beside other peers: %j', (fields, expected) => {
+  const cluster = withProgramDefaults({ name: 'bees', groups: { app: { command: 'app' } }, ...fields });
+  expect(ClusterSpec.parse(cluster)).toMatchObject(expected);
+});
+
+const program = { command: 'app' };
+const fault = (fields: object) => ({ timeline: [{ at: '1s', fault: fields }] });
+it.each([
+  [fault({ kind: 'crash', nodes: 'leader' }), 'highest'],
+  [
+    { ...fault({ kind: 'crash', nodes: 'app' }), expect: { healed: { within: '1m' } } },
+    'metric of the program',
+  ],
+  [fault({ kind: 'crash', nodes: 'peer-1' }), 'no peer-1'],
+  [fault({ kind: 'crash', nodes: 'app', disk: 'lose' }), 'add for'],
+  [fault({ kind: 'crash', nodes: 'app', power: true }), 'Remove `power`'],
+  [fault({ kind: 'clock', nodes: 'app-1', skew: '1s' }), 'would not reach a program'],
+  [
+    { ...fault({ kind: 'stop', nodes: 'peer' }), cluster: { peers: 2, groups: { app: program } } },
+    'Only programs',
+  ],
+  [{ timeline: [{ at: '1s', upgrade: { nodes: 'app' } }] }, 'set command or env'],
+  [{ timeline: [{ at: '1s', script: { nodes: 'app' } }] }, 'either file or command'],
+  [{ network: { links: { bySlot: { 'peer-1': { up: '1 Mbit/s' } } } } }, 'no node peer-1'],
+  [{ cluster: { groups: { myApp: program } } }, 'myapp'],
+  [
+    { cluster: { groups: { a: { ...program, after: ['b'] }, b: { ...program, after: ['a'] } } } },
+    'each other',
+  ],
+  [{ cluster: { bootstrap: 0, peers: 2, groups: { app: program } } }, 'Use at least 1'],
+])('explains a mistake in a scenario of programs: %j', (fields, advice) => {
+  const { cluster, ...rest } = { name: 'bees', for: '5s', cluster: { groups: { app: program } }, ...fields };
+  const { error } = Scenario.safeParse({ ...rest, cluster: withProgramDefaults(cluster) });
+  expect(scenarioIssues(error!)[0]!.message).toContain(advice);
 });
 
 it('rounds shares so that they fit into the cluster', () => {

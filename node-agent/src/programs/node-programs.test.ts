@@ -14,8 +14,10 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const patient = { timeout: 20_000 };
 const shell = (source: string) => ({ command: 'sh', args: ['-c', source], directory });
 const leaveGroup = process.platform === 'linux' ? 'setsid' : '';
-/** Prints its own pid, and those of a child without an environment and of a child in another group. */
-const tree = shell(`env -i sleep 99 & one=$!; ${leaveGroup} sleep 99 & echo $$ $one $!; wait`);
+/** Leaves its parent, its group and its environment, and prints its pid. */
+const daemon = `(env -i ${leaveGroup} sleep 99 >/dev/null & echo $!)`;
+/** Prints its own pid, and those of a child and of a daemon. */
+const tree = shell(`sleep 99 & echo $$ $! $( ${daemon} ); wait`);
 
 function livingProcesses(pids: string) {
   const processes = pids.split(' ').map((pid) => identifyProcess(Number(pid))!);
@@ -47,6 +49,32 @@ it('stops the whole process tree', async () => {
   const living = livingProcesses(await vi.waitUntil(program.output, patient));
   expect(await program.stop(20_000)).toEqual({ code: null, signal: 'SIGTERM' });
   await expect.poll(living, patient).toEqual([]);
+});
+
+it('gives the program behind a shell time to end after SIGTERM', async () => {
+  const saving = `trap "sleep 0.3; echo saved; exit" TERM; echo started; while :; do sleep 0.1; done`;
+  const program = await nodePrograms.start(shell(`cd . && sh -c '${saving}' 2>/dev/null; echo after`));
+  await vi.waitUntil(program.output, patient);
+  await program.stop(20_000);
+  expect(program.output()).toBe('started\nsaved\n');
+});
+
+it('kills a program that ignores SIGTERM', async () => {
+  const program = await nodePrograms.start(shell('trap "" TERM; echo started; sleep 99'));
+  await vi.waitUntil(program.output, patient);
+  expect(await program.stop(100)).toEqual({ code: null, signal: 'SIGKILL' });
+});
+
+it('lets a daemon live on only if its command exits with 0', async () => {
+  const start = (code: number) =>
+    nodePrograms.start({ ...shell(`${daemon}; exit ${code}`), mayDetach: true });
+  const [good, bad] = [await start(0), await start(1)];
+  expect(await bad.exited).toEqual({ code: 1, signal: null });
+  const runs = (pid: string) => [identifyProcess(Number(pid))].some((each) => each && isAlive(each));
+  const pid = await vi.waitUntil(good.output, patient);
+  expect([runs(pid), runs(bad.output())]).toEqual([true, false]);
+  process.kill(Number(pid));
+  expect(await good.exited).toEqual({ code: 0, signal: null });
 });
 
 it('kills the whole process tree when the agent gets SIGKILL', async () => {
