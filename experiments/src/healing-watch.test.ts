@@ -4,7 +4,11 @@ import { HealingWatch } from './healing-watch.ts';
 
 test('the rounded time of a sample and the exact time agree on a healing', () => {
   const { cluster } = Scenario.parse({ name: 'ab', cluster: { grace: '4s' }, expect: { invariants: true } });
-  const healthy = { nodes: [], lease: { held: true, holder: 'bootstrap-1@1' } } as unknown as ClusterView;
+  const healthy = {
+    nodes: [],
+    spec: cluster,
+    lease: { held: true, holder: 'bootstrap-1@1' },
+  } as unknown as ClusterView;
   const watch = new HealingWatch(cluster);
   watch.injected(Fault.parse({ kind: 'crash', nodes: ['peer-1'] }), [], 0);
   watch.observe(healthy, 1_000);
