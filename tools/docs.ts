@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type Abilities,
-  ClusterSpec,
+  ClusterFile,
   type Endpoint,
   type EndpointName,
   endpoints,
@@ -181,7 +181,7 @@ export async function renderReference(): Promise<Map<string, string>> {
     'run-metrics': metricList(runMetrics),
     runners: runnerTable(),
     faults: fieldList(Fault),
-    'cluster-spec': fieldList(ClusterSpec),
+    'cluster-spec': fieldList(ClusterFile),
     scenario: fieldList(Scenario),
     ...Object.fromEntries(Object.entries(eventTables).map(([name, table]) => [name, eventList(table)])),
   };

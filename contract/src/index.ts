@@ -48,6 +48,7 @@ export * from './faults/network.ts';
 export * from './faults/region-latencies.ts';
 export * from './scenario/answers.ts';
 export * from './scenario/checks.ts';
+export * from './scenario/cluster-file.ts';
 export * from './scenario/conditions.ts';
 export * from './scenario/file-form.ts';
 export * from './scenario/issues.ts';

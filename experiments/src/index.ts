@@ -35,7 +35,14 @@ export {
   type StudyResults,
 } from './study/results.ts';
 export { runnerLimits } from './study/runner-limits.ts';
-export { describeMistake, MAX_SCENARIO_BYTES, type Mistake, ScenarioError } from './study/scenario-source.ts';
+export {
+  describeMistake,
+  fieldName,
+  MAX_SCENARIO_BYTES,
+  type Mistake,
+  ScenarioError,
+  ScenarioSource,
+} from './study/scenario-source.ts';
 export { toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';
 export { type Workload, workloadOf } from './study/workload.ts';

@@ -3,19 +3,17 @@
 import {
   type ClusterView,
   CONTROL_API_NODE,
+  choiceRefusal,
   choicesOf,
   countOfShare,
   Fault,
   type FaultPlan,
-  groupNames,
   hasProcesses,
   isTorrentPeer,
   memberOf,
-  NODE_HINT,
   type NodeChoice,
   type NodeSelector,
   type NodeView,
-  nodeKinds,
   ownMetricsOf,
   parseMachineId,
   roleOf,
@@ -124,14 +122,15 @@ export function resolveNodes(selector: NodeSelector, swarm: Swarm, draw: Draw, l
 
 function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): string[] {
   const word = wordOf(choice);
+  const refusal = choiceRefusal(choice, swarm.spec);
+  if (refusal !== undefined) throw new SelectorError(`Invalid selector: ${refusal}.`);
   // The control API checks the name of a single node.
   if (word.includes('-')) return [word];
-  if (!['leader', ...nodeKinds, ...groupNames(swarm.spec)].includes(word))
-    throw new SelectorError(`The cluster has no group ${word}. ${NODE_HINT}`);
   const nodes = swarm.nodes.filter(({ slot, moving }) => moving !== 'leaving' && isNamed(word, slot, swarm));
   if (nodes.length === 0) throw new SelectorError(`The cluster has no ${word} at this time.`);
   if (typeof choice !== 'object') return nodes.map(({ slot }) => slot);
-  if ('highest' in choice) return [highestOf(nodes, choice.highest)];
+  if ('highest' in choice) return [extremeOf(nodes, choice.highest, -1)];
+  if ('lowest' in choice) return [extremeOf(nodes, choice.lowest, 1)];
   const count = countOfShare(choice.some, nodes.length);
   if (count > nodes.length) {
     throw new SelectorError(`Cannot choose ${count} of ${word}: the cluster has only ${nodes.length}.`);
@@ -144,12 +143,17 @@ function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): s
     .map(({ slot }) => slot);
 }
 
-/** A metric such as `isLeader` is 0 on all nodes during an election. Any choice would then be wrong. */
-function highestOf(nodes: readonly NodeView[], metric: string): string {
-  const valueOn = (node: NodeView) => ownMetricsOf(node)?.[metric.split('.')[1]!] ?? 0;
-  const [best] = nodes.filter(isRunning).sort((one, other) => valueOn(other) - valueOn(one));
-  if (best !== undefined && valueOn(best) > 0) return best.slot;
-  throw new SelectorError(`No node has a value above 0 for ${metric} at this time. Wait for one with when.`);
+/** The node with the lowest value, or with the highest if `sign` is -1. */
+function extremeOf(nodes: readonly NodeView[], metric: string, sign: 1 | -1): string {
+  const [best] = nodes
+    .filter(isRunning)
+    .map((node) => ({ slot: node.slot, value: ownMetricsOf(node)?.[metric.split('.')[1]!] }))
+    // A metric such as `isLeader` is 0 on all nodes during an election. Any highest node would then be wrong.
+    .filter(({ value }) => typeof value === 'number' && (sign === 1 || value > 0))
+    .sort((one, other) => sign * (one.value! - other.value!));
+  if (best !== undefined) return best.slot;
+  const wanted = sign === 1 ? 'a value' : 'a value above 0';
+  throw new SelectorError(`No node has ${wanted} for ${metric} at this time. Wait for one with when.`);
 }
 
 /** The peers that can seed and download, except those that are leaving. */

@@ -2,12 +2,13 @@
  * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
  * default it also starts a cluster on this infrastructure.
  */
+import * as contract from '@skep/contract';
 import { Aws, CfnOutput, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
-import { ClusterSpec, DeploymentName } from './cluster-spec.ts';
+import * as z from 'zod';
 import {
   type Architecture,
   checkInstanceType,
@@ -29,6 +30,9 @@ import { connectFunctions, invokePolicy } from './wiring.ts';
 
 /** How long nodes keep running without the control API. Long enough to replace its instance. */
 const ORPHAN_MS = 600_000;
+
+/** A cluster in the form of the REST API, such as `{ peers: 5, graceMs: 9000 }`. */
+export type ClusterSpec = Partial<z.input<typeof contract.ClusterSpec>>;
 
 export interface ClusterProps extends VolumeProps, AlertProps {
   /**
@@ -288,13 +292,21 @@ function repositoryOf(scope: Construct, image: string): ecr.IRepository | undefi
   return ecr.Repository.fromRepositoryAttributes(scope, 'Prebuilt', { repositoryArn, repositoryName });
 }
 
+/** In lower case, a deployment's name is also the default name of its cluster and part of a DNS name. */
+export const DeploymentName = z
+  .string()
+  .regex(
+    /^[a-z][a-z0-9-]{0,37}[a-z0-9]$/i,
+    'must be 2 to 39 letters, digits and dashes, start with a letter and not end with a dash',
+  );
+
 /** The control API would reject a bad name only when CloudFormation creates the last resource. */
 function checkNames(deployment: string, cluster: string | undefined): void {
   const [ofDeployment] = DeploymentName.safeParse(deployment).error?.issues ?? [];
   if (ofDeployment)
     throw new Error(`The name ${deployment} ${ofDeployment.message}. Set deploymentName to such a name.`);
-  const [ofCluster] = ClusterSpec.shape.name.safeParse(cluster).error?.issues ?? [];
-  if (ofCluster) throw new Error(`The cluster name ${cluster} ${ofCluster.message}. Choose another.`);
+  const [ofCluster] = contract.ClusterName.optional().safeParse(cluster).error?.issues ?? [];
+  if (ofCluster) throw new Error(`The cluster name ${cluster} is not valid: ${ofCluster.message}.`);
 }
 
 function checkExpiry(expiresAt: string): void {

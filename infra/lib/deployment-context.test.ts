@@ -76,7 +76,7 @@ describe('readDeployment', () => {
   });
 
   it('reads a spec file and lets context keys override it', () => {
-    const file = 'name: bees\npeers: 4\ngraceMs: 9000\nplacement: { instanceTypes: [c7g.large] }\n';
+    const file = 'name: bees\npeers: 4\ngrace: 9s\nplacement: { instanceTypes: [c7g.large] }\n';
     const context = { spec: 'bees.yaml', peers: '8', zones: 'eu-central-1a' };
     expect(readDeployment(context, files({ 'bees.yaml': file })).props.cluster).toEqual({
       name: 'bees',
@@ -113,11 +113,11 @@ describe('readDeployment', () => {
     [{ bootstrap: '0' }, 'bootstrap'],
     [{ stack: 'my stack' }, 'letters, digits and dashes'],
     [{ stack: 'Bees-' }, 'letters, digits and dashes'],
-    [{ expiresAt: 'tomorrow' }, 'must be a time such as 2027-01-31T18:00:00Z'],
+    [{ expiresAt: 'tomorrow' }, 'Must be a time such as 2027-01-31T18:00:00Z'],
     [{ spot: 'leech' }, 'spot'],
     [{ architecture: 'riscv' }, 'architecture'],
     [{ cidr: '10.90.0.0' }, 'cidr'],
-    [{ network: '{' }, 'network: is not valid JSON'],
+    [{ network: '{' }, 'network: Is not valid JSON'],
     [{ domain: { name: 'bees.example.org' } }, 'domain.certificateArn'],
   ])('rejects %j', (context, message) => {
     expect(() => readDeployment(context, noFile)).toThrow(message);
@@ -127,6 +127,8 @@ describe('readDeployment', () => {
     ['peers: [', 'bees.yaml is not valid YAML'],
     ['peers: many', 'bees.yaml is invalid: peers'],
     ['leeches: 3', 'leeches'],
+    ['graceMs: 9000', 'write grace, and add the unit'],
+    ['setup: make', 'runs no setup'],
     ['- 1', 'bees.yaml is invalid'],
   ])('rejects the spec %j', (text, message) => {
     expect(() => readDeployment({ spec: 'bees.yaml' }, files({ 'bees.yaml': text }))).toThrow(message);

@@ -3,16 +3,18 @@
  * The result does not depend on the clock or the AWS account.
  */
 import { dirname, resolve } from 'node:path';
+import { ClusterFile, fileField, scenarioIssues, withProgramDefaults } from '@skep/contract';
+import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
-import type { ClusterProps } from './cluster.ts';
-import { ClusterSpec, DeploymentName } from './cluster-spec.ts';
+import { type ClusterProps, type ClusterSpec, DeploymentName } from './cluster.ts';
 import type { NetworkAttributes } from './network.ts';
 import { nodeRoles } from './node-fleet.ts';
 
 /** These schemas also accept strings, because command-line values are strings. */
 const flag = z.stringbool().or(z.boolean());
+const count = (min: number, max: number) => z.coerce.number().int().min(min).max(max).optional();
 const list = <T extends z.ZodType>(item: T) =>
   z.preprocess(
     (value) => (typeof value === 'string' ? value.split(',').map((each) => each.trim()) : value),
@@ -38,9 +40,9 @@ export const DeploymentContext = z.strictObject({
   stack: DeploymentName.default('Skep'),
   /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
-  bootstrap: ClusterSpec.shape.bootstrap,
-  index: ClusterSpec.shape.index,
-  peers: ClusterSpec.shape.peers,
+  bootstrap: count(1, 100),
+  index: count(0, 100),
+  peers: count(0, 10_000),
   zones: list(z.string().min(1)).optional(),
   instanceTypes: list(z.string().min(1)).optional(),
   /** Roles that run on spot instances, or `true` for all roles. */
@@ -100,7 +102,7 @@ export function readDeployment(
   const { amiParameter, ...given } = checked(DeploymentContext, own, 'context');
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
-  const fromFile = spec === undefined ? {} : checked(ClusterSpec, parseSpec(spec, readFile(spec)), spec);
+  const fromFile = spec === undefined ? {} : readSpec(spec, readFile(spec));
   for (const { strategy } of Object.values(fromFile.groups ?? {})) {
     if (strategy === undefined) continue;
     fromFile.sources ??= {};
@@ -145,10 +147,18 @@ function isWithinEdits(a: string, b: string, edits: number): boolean {
   return rest(1, 0) || rest(0, 1) || rest(1, 1) || (a[0] === b[1] && a[1] === b[0] && rest(2, 2));
 }
 
-function parseSpec(path: string, text: string): unknown {
+/** Returns only the fields that the file sets, because the stack has its own defaults. */
+function readSpec(path: string, text: string): ClusterSpec {
+  const given = parseSpec(path, text);
+  const spec = checked(ClusterFile, withProgramDefaults(given), path);
+  if (spec.setup !== undefined)
+    throw new Error(`A deployment runs no setup. Run it yourself, and remove the field from ${path}.`);
+  return Object.fromEntries(Object.entries(spec).filter(([key]) => fileField(key).name in given));
+}
+
+function parseSpec(path: string, text: string): object {
   try {
-    // Limit aliases so that a small file cannot expand into a huge value.
-    return parse(text, { merge: true, maxAliasCount: 20_000 }) ?? {};
+    return parse(text, yamlOptions) ?? {};
   } catch (error) {
     throw new Error(
       `${path} is not valid YAML: ${String(error instanceof Error ? error.message : error).split('\n')[0]}`,
@@ -159,7 +169,7 @@ function parseSpec(path: string, text: string): unknown {
 function checked<T extends z.ZodType>(schema: T, value: unknown, where: string): z.output<T> {
   const read = schema.safeParse(value);
   if (read.success) return read.data;
-  const issues = read.error.issues.map(({ path, message }) =>
+  const issues = scenarioIssues(read.error).map(({ path, message }) =>
     `${path.join('.')}: ${message}`.replace(/^: /, ''),
   );
   throw new Error(`${where} is invalid: ${issues.join('; ')}`);

@@ -13,7 +13,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
   playground: ['contract', 'dashboard', 'sim'],
   lambdas: ['p2p-core', 'contract', 'control-api'],
-  infra: ['lambdas'],
+  infra: ['contract', 'lambdas'],
   check: ['p2p-core', 'contract', 'node-agent'],
   cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim', 'check'],
 };

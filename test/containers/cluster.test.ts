@@ -160,7 +160,7 @@ limit: 3m
     async () => {
       const run = (...args: string[]) => runCli(args, state);
       const spec = join(directory, 'spec.yaml');
-      writeFileSync(spec, 'name: lab\nbootstrap: 3\nindex: 1\npeers: 1\ngraceMs: 2000\n');
+      writeFileSync(spec, 'name: lab\nbootstrap: 3\nindex: 1\npeers: 1\ngrace: 2s\n');
       const up = await run('up', spec, '--runner', 'docker', '--image', image, '--json');
       expect({ code: up.code, stderr: up.stderr }).toMatchObject({ code: 0 });
       const owner = readFileSync(join(state, 'control-api', 'docker-owner'), 'utf8');

@@ -37,7 +37,7 @@ const nodes = async (): Promise<NodeView[]> => JSON.parse(await skep('nodes', '-
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'skep-dashboard-'));
   mkdirSync(join(directory, 'saved'));
-  const spec = { name: 'lab', index: 1, peers: 2, graceMs: 20_000, network: { latencyMs: 0 } };
+  const spec = { name: 'lab', index: 1, peers: 2, grace: '20s', network: { latency: '0ms' } };
   writeFileSync(join(directory, 'lab.json'), JSON.stringify(spec));
   const link = linkIn(await skep('up', join(directory, 'lab.json')));
   viewerLink = link.replace(/&code=\w+/, '');

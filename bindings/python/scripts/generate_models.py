@@ -15,13 +15,18 @@ TARGET = PROJECT / "src/skep_swarm/models.pyi"
 
 # The schemas that the bindings use. The rest of the document is mostly the protocol of the agents.
 ROOTS = """
-    Cluster ClusterEvent ClusterSpecInput Download FaultView Redeployment RunEvent RunRecord
+    Cluster ClusterEvent ClusterFile Download FaultView Redeployment RunEvent RunRecord
     RunSample SearchAnswer Torrent
 """.split()
 
 PRINT_DOCUMENT = """
     const { openApiDocument } = await import('./contract/src/openapi/document.ts');
-    console.log(JSON.stringify(openApiDocument('0')));
+    const { ClusterFile } = await import('./contract/src/scenario/cluster-file.ts');
+    const document = openApiDocument('0');
+    const file = JSON.stringify(ClusterFile.toJSONSchema({ io: 'input' }));
+    const { $schema, $defs, ...schema } = JSON.parse(file.replaceAll('#/$defs/', '#/components/schemas/'));
+    document.components.schemas = { ...$defs, ...document.components.schemas, ClusterFile: schema };
+    console.log(JSON.stringify(document));
 """
 
 OPTIONS = """
@@ -53,8 +58,6 @@ def used_schemas(schemas: dict[str, Any]) -> dict[str, Any]:
 def generate() -> str:
     document = json.loads(output_of(["node", "--input-type=module", "--eval", PRINT_DOCUMENT]))
     schemas = used_schemas(document["components"]["schemas"])
-    # `skep up` has a default for the name, although the API requires it.
-    schemas["ClusterSpecInput"]["required"].remove("name")
     document.update(paths={}, components={"schemas": schemas})
     generator = [sys.executable, "-m", "datamodel_code_generator", "--custom-file-header", HEADER]
     return output_of(generator + OPTIONS, json.dumps(document)).rstrip() + "\n"

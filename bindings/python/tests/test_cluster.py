@@ -92,7 +92,7 @@ def test_errors_have_codes(cluster: Cluster) -> None:
     with pytest.raises(SkepError, match="peer-9") as raised:
         cluster.kill("peer-9")
     assert raised.value.code == "node-not-found"
-    with pytest.raises(SkepError, match="Name a slot"):
+    with pytest.raises(SkepError, match="name a node such as peer-1"):
         cluster.kill("../x")
     with pytest.raises(SkepError, match="not the name of a slot"):
         cluster.remove_node("../x")

@@ -7,13 +7,13 @@ COMMAND = """echo '{"metrics":{"delayMs":1'$SKEP_INDEX'}}'; exec sleep 600"""
 
 
 def test_the_metrics_of_programs_select_a_node() -> None:
-    with Cluster.start(bootstrap=1, groups={"app": {"count": 2, "command": COMMAND}}) as cluster:
+    with Cluster.start(reportInterval="250ms", groups={"app": {"count": 2, "command": COMMAND}}) as cluster:
         end = time.monotonic() + 60
         while not all(cluster.metrics().values()) and time.monotonic() < end:
             time.sleep(0.2)
-        assert cluster.metrics("app") == {"peer-1": {"delayMs": 10}, "peer-2": {"delayMs": 11}}
+        assert cluster.metrics("app") == {"app-1": {"delayMs": 10}, "app-2": {"delayMs": 11}}
         assert cluster.metrics("others") == {}
-        assert [node["slot"] for node in cluster.kill({"highest": "app.delayMs"})] == ["peer-2"]
+        assert [node["slot"] for node in cluster.kill({"highest": "app.delayMs"})] == ["app-2"]
 
 
 def test_each_recorded_metric_is_a_column_of_the_samples(tmp_path: Path) -> None:

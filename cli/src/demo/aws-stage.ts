@@ -1,3 +1,4 @@
+import { ClusterSpec } from '@skep/contract';
 import { requireAccount } from '../aws/account-checks.ts';
 import { costSettings } from '../aws/app-context.ts';
 import { AwsSession, TEMPORARY_STACK_HOURS } from '../aws/aws-session.ts';
@@ -5,7 +6,6 @@ import { printCost } from '../aws/cost/cost-table.ts';
 import { deploymentSize } from '../aws/cost/deployment-size.ts';
 import { resolveDeployment } from '../aws/deployment.ts';
 import type { Context } from '../context.ts';
-import { readSpec } from '../spec-file.ts';
 import { confirm } from '../terminal/confirm.ts';
 import type { Staged, StageFlags, StageOptions } from './stages.ts';
 
@@ -40,7 +40,7 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
 
 async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const { bootstrap, index, peers } = flags;
-  const spec = await readSpec(context.host, undefined, { bootstrap, index, peers });
+  const spec = ClusterSpec.parse({ name: 'demo', bootstrap, index, peers });
   const deployment = await resolveDeployment(context, { ...flags, stack: '' });
   const { account, stack, region } = deployment;
   const { appContext = {} } = flags;

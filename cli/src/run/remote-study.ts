@@ -15,6 +15,7 @@ import { exitCodes } from '../exit-codes.ts';
 import { CliError, isTransient } from '../failure.ts';
 import { until } from '../timing.ts';
 import type { RunListener } from './run-options.ts';
+import { withoutSetup } from './setup.ts';
 
 export interface RemoteStudyComponents {
   /** Must keep working after the first Ctrl-C. */
@@ -57,7 +58,8 @@ export class RemoteStudy {
 
   async create(request: Omit<NewStudy, 'id'>): Promise<void> {
     this.#parts.interrupts.signal.throwIfAborted();
-    await this.#call((api) => api.createStudy({ body: { ...request, id: this.#id } }));
+    const body = { ...request, scenario: withoutSetup(request.scenario), id: this.#id };
+    await this.#call((api) => api.createStudy({ body }));
   }
 
   /** Resolves when all runs have ended. Ctrl-C cancels them, and then rejects with `Interrupted`. */

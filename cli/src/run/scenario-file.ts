@@ -55,23 +55,31 @@ export async function planFile(host: Host, path: string, options: FileOptions): 
 }
 
 /** Like `planFile`, but warns about scripts, prints each mistake and rejects with `CliError` (`bad-scenario`). */
-export async function loadStudy(
-  { host, output }: Context,
+export async function loadStudy(context: Context, path: string, options: FileOptions): Promise<StudyPlan> {
+  const study = await reportingMistakes(context, path, 'bad-scenario', () =>
+    planFile(context.host, path, options),
+  );
+  const warning = scriptWarning(study);
+  if (warning !== undefined) context.output.note(warning);
+  return study;
+}
+
+/** If `read` rejects with `ScenarioError`, prints each mistake and rejects with a `CliError` of this `code`. */
+export async function reportingMistakes<T>(
+  { output }: Context,
   path: string,
-  options: FileOptions,
-): Promise<StudyPlan> {
+  code: string,
+  read: () => Promise<T>,
+): Promise<T> {
   try {
-    const study = await planFile(host, path, options);
-    const warning = scriptWarning(study);
-    if (warning !== undefined) output.note(warning);
-    return study;
+    return await read();
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
     const { mistakes } = error;
     const lines = mistakes.map((mistake) => printable(describeMistake(path, mistake)));
     if (lines.length > 1) output.note(lines.join('\n'));
     const message = lines.length > 1 ? `${path} has ${countOf(lines.length, 'mistake')}.` : lines[0]!;
-    throw new CliError('bad-scenario', exitCodes.usage, message, { details: { mistakes } });
+    throw new CliError(code, exitCodes.usage, message, { details: { mistakes } });
   }
 }
 
@@ -94,8 +102,13 @@ function scriptWarning({ variants }: StudyPlan): string | undefined {
     else if (command !== undefined) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }
-  if (files.size === 0) return undefined;
-  return `This scenario runs code on every node: ${[...files].join(', ')}. Run it only if you trust it.`;
+  const { setup } = variants[0]!.plan;
+  const places = [
+    setup !== undefined && `on this computer: ${quoted(setup)}`,
+    files.size > 0 && `on every node: ${[...files].join(', ')}`,
+  ].filter(Boolean);
+  if (places.length === 0) return undefined;
+  return `This scenario runs code ${places.join(', and ')}. Run it only if you trust it.`;
 }
 
 const shortened = (command: string) =>
@@ -112,12 +125,13 @@ export function runnerIssues(
 ): readonly ScenarioIssue[] {
   const limits = runnerLimits(plan, runner.name);
   if (limits.length > 0) return limits;
-  const missing = imagesOf(plan.cluster).find((image) => runner.lacksImage?.(image));
+  // The setup may build or pull the image.
+  const missing = imagesOf(plan.cluster).find((image) => !plan.setup && runner.lacksImage?.(image));
   if (missing !== undefined) return [{ path: ['cluster', 'groups'], message: describeMissingImage(missing) }];
   return clientIssues(plan, runner.clientPlace?.(flags));
 }
 
-function decode(bytes: Uint8Array): string {
+export function decode(bytes: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {

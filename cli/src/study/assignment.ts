@@ -36,6 +36,8 @@ export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
 }
 
 export interface Assignment {
+  /** The path of the scenario. */
+  readonly file: string;
   readonly study: StudyPlan;
   /** The runs that --variant and --shard select. */
   readonly runs: readonly PlannedRun[];
@@ -77,7 +79,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
   }
   const name = isSingle ? bundleName({ scenario: study.name, seed, runner: runner.name }) : studyName(study);
   return {
-    ...{ study, isSingle, runner, estimates, flags },
+    ...{ file, study, isSingle, runner, estimates, flags },
     runs: shard === undefined ? picked : runsOfShard(picked, shard),
     path: isStudy && given.out === undefined ? source : join(out, name),
     jobs: flags.jobs ?? (runner.worker === undefined ? 1 : defaultJobs(context, [...estimates.values()])),

@@ -112,7 +112,7 @@ it.each([
   [{ a: { strategy: 'a.ts' } }, {}, 'text of a.ts is missing'],
   [{ leech: {} }, {}, 'another meaning'],
   [{ 'free-riders': {} }, {}, 'such as freeRiders'],
-  [{ a: {} }, crash('b'), 'Name a slot'],
+  [{ a: {} }, crash('b'), 'or use a, others'],
   [{ a: {} }, crash({ some: 2, of: 'a' }), 'only 1 a nodes'],
   [{ a: {} }, { measure: ['bDownload'] }, 'no group b'],
 ])('rejects the groups %j with %j', (groups, rest, message) => {

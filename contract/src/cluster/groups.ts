@@ -11,6 +11,7 @@ import { StrategyFile, StrategyParams } from './strategy.ts';
 const OTHERS = 'others';
 const MAX_GROUPS = 20;
 const MAX_IDENTITIES_PER_SUBNET = 250;
+const GROUPS_HINT = 'Give each group a name and fields, as in groups: { redis: { command: redis-server } }.';
 const COUNT_HINT = 'Write a number of peers, or a share such as 30%.';
 
 /** Selectors and metrics, such as `honestDownload`, already use these words. */
@@ -32,29 +33,32 @@ export const NatKind = z.enum(['full-cone', 'restricted', 'port-restricted', 'sy
 export type NatKind = z.infer<typeof NatKind>;
 
 const Group = z
-  .strictObject({
-    count: z
-      .union([z.int().min(0).max(10_000), z.string().regex(/^(100|\d{1,2}(\.\d{1,6})?) ?%$/, COUNT_HINT)], {
-        error: COUNT_HINT,
-      })
-      .default(1)
-      .describe('Number of peers, or their share of `peers`, such as `30%`.'),
-    strategy: StrategyFile.optional().describe(
-      'A TypeScript file that replaces decisions of the engine. The path is relative to this file.',
-    ),
-    params: StrategyParams.optional().describe('Parameters of the strategy: numbers, booleans or texts.'),
-    client: ClientName.optional().describe('The BitTorrent client that these peers run.'),
-    ...commandFields,
-    ...programFields,
-    nat: NatKind.optional().describe('Puts each of these peers behind its own NAT of this kind.'),
-    attack: Behaviour.optional().describe('The attack that these peers perform.'),
-    identities: Identities.optional().describe(
-      'Addresses of each attacker, for attacks with many identities. By default, 100.',
-    ),
-    subnets: Subnets.optional().describe(
-      '/24 networks that hold the identities of each attacker. By default, 10.',
-    ),
-  })
+  .strictObject(
+    {
+      count: z
+        .union([z.int().min(0).max(10_000), z.string().regex(/^(100|\d{1,2}(\.\d{1,6})?) ?%$/, COUNT_HINT)], {
+          error: COUNT_HINT,
+        })
+        .default(1)
+        .describe('Number of peers, or their share of `peers`, such as `30%`.'),
+      strategy: StrategyFile.optional().describe(
+        'A TypeScript file that replaces decisions of the engine. The path is relative to this file.',
+      ),
+      params: StrategyParams.optional().describe('Parameters of the strategy: numbers, booleans or texts.'),
+      client: ClientName.optional().describe('The BitTorrent client that these peers run.'),
+      ...commandFields,
+      ...programFields,
+      nat: NatKind.optional().describe('Puts each of these peers behind its own NAT of this kind.'),
+      attack: Behaviour.optional().describe('The attack that these peers perform.'),
+      identities: Identities.optional().describe(
+        'Addresses of each attacker, for attacks with many identities. By default, 100.',
+      ),
+      subnets: Subnets.optional().describe(
+        '/24 networks that hold the identities of each attacker. By default, 10.',
+      ),
+    },
+    { error: ({ code }) => (code === 'invalid_type' ? GROUPS_HINT : undefined) },
+  )
   .superRefine((group, context) => {
     const { strategy, params, client = 'skep', command, image, attack, scrape, metrics } = group;
     const { identities, subnets } = addressCounts(group);
@@ -94,7 +98,7 @@ const Group = z
   });
 type Group = z.infer<typeof Group>;
 
-export const Groups = z.record(z.string(), Group).superRefine((groups, context) => {
+export const Groups = z.record(z.string(), Group, GROUPS_HINT).superRefine((groups, context) => {
   const names = Object.keys(groups);
   const problem = (path: string[], message: string) => context.addIssue({ code: 'custom', path, message });
   if (names.length > MAX_GROUPS) problem([], `there are too many groups: use at most ${MAX_GROUPS}`);
@@ -111,7 +115,7 @@ export const Groups = z.record(z.string(), Group).superRefine((groups, context) 
     if (unknown !== undefined)
       problem(
         [name, 'after'],
-        `${unknown} is no other group of programs: use ${programs.join(', ') || 'none'}`,
+        `${unknown} is no other group of programs: ${programs.length > 0 ? `use ${programs.join(', ')}` : 'remove after'}`,
       );
     else if (awaited.has(name))
       problem(

@@ -19,18 +19,22 @@ const UserCommand = z.union([Text, z.array(Word).min(1).max(200)], {
   error: 'Write a shell command, or a list of a program and its arguments.',
 });
 
+const READY_HINT = 'Write a sign of readiness, such as { tcp: 6379 } or { log: listening }.';
 const Readiness = z
-  .strictObject({
-    tcp: Address.shape.port.optional().describe('A port that must accept connections.'),
-    http: HttpTarget.optional().describe(
-      "A port and a path that must answer with 2xx, such as ':80/health'.",
-    ),
-    log: Text.optional().describe('A text that the program must print.'),
-    command: UserCommand.optional().describe(
-      'A command that must exit with 0. It runs where the program runs.',
-    ),
-    withinMs: z.int().min(1_000).max(280_000).default(60_000).describe('Max time to become ready.'),
-  })
+  .strictObject(
+    {
+      tcp: Address.shape.port.optional().describe('A port that must accept connections.'),
+      http: HttpTarget.optional().describe(
+        "A port and a path that must answer with 2xx, such as ':80/health'.",
+      ),
+      log: Text.optional().describe('A text that the program must print.'),
+      command: UserCommand.optional().describe(
+        'A command that must exit with 0. It runs where the program runs.',
+      ),
+      withinMs: z.int().min(1_000).max(280_000).default(60_000).describe('Max time to become ready.'),
+    },
+    { error: ({ code }) => (code === 'invalid_type' ? READY_HINT : undefined) },
+  )
   .refine(({ withinMs: _, ...signs }) => Object.keys(signs).length > 0, 'set tcp, http, log or command');
 
 /** The fields of a group that start a command or an image. A `custom` client has them too. */

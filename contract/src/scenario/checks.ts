@@ -18,12 +18,14 @@ import { boundSchemas, type MetricExpectation, windowFields } from './conditions
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import { type ContentPlan, ScenarioForm, type ScenarioPlan } from './scenario.ts';
 import {
+  choiceRefusal,
   choicesOf,
   countOfShare,
   type FaultPlan,
-  NODE_HINT,
   type NodeChoice,
   type NodeSelector,
+  nodeHint,
+  proposedGroups,
   selectorFields,
   wordOf,
 } from './selectors.ts';
@@ -112,7 +114,8 @@ function expectationProblems({
     }
   }
   if (expect.healed !== undefined && cluster.bootstrap === 0) {
-    const advice = 'expect a metric of the program instead, such as { metric: app.isLeader.sum, atLeast: 1 }';
+    const advice =
+      'expect a metric of the program instead, such as { metric: GROUP.isLeader.sum, atLeast: 1 }';
     problem(
       ['expect', 'healed'],
       `this judges Skep’s own ring, which a cluster of programs lacks: ${advice}`,
@@ -133,10 +136,16 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
   const { cluster, network, sources, measure = [], expect, content, timeline } = plan;
   const refusal = groupRefusal({ ...cluster, network, sources });
   const parent = refusal?.field === 'network' ? [] : ['cluster'];
-  const unknownGroup = (path: Contradiction['path'], metric: string) => {
+  const metricProblem = (path: Contradiction['path'], metric: string) => {
     const group = parseGroupMetric(metric)?.group;
-    if (group === undefined || groupNames(cluster).includes(group)) return [];
-    return { path, message: `there is no group ${group}: add it to cluster.groups, or use another metric` };
+    const groups = proposedGroups(cluster);
+    if (group !== undefined && !groupNames(cluster).includes(group)) {
+      const advice = groups.length > 0 ? groups.join(', ') : 'another metric';
+      return { path, message: `there is no group ${group}: add it to cluster.groups, or use ${advice}` };
+    }
+    if (cluster.bootstrap > 0 || refusal || metric === 'serving' || isOwnMetric(metric)) return [];
+    const advice = `use a metric that your program records, as in ${groups[0]}.METRIC`;
+    return { path, message: `this measures Skep’s own nodes, which a cluster of programs lacks: ${advice}` };
   };
   return [
     ...(refusal ? [{ path: [...parent, fileField(refusal.field).name], message: refusal.message }] : []),
@@ -146,11 +155,13 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
       'a program downloads no content: remove this, or set client: custom if it is a BitTorrent client',
     ]),
     ...timeline.flatMap(({ when }, index) =>
-      when ? unknownGroup(['timeline', index, 'when', 'metric'], when.metric) : [],
+      when ? metricProblem(['timeline', index, 'when', 'metric'], when.metric) : [],
     ),
-    ...measure.flatMap((metric, index) => unknownGroup(['measure', index], metric)),
-    ...(expect.metrics ?? []).flatMap(({ metric }, index) =>
-      unknownGroup(['expect', 'metrics', index, 'metric'], metric),
+    ...measure.flatMap((metric, index) => metricProblem(['measure', index], metric)),
+    ...(['metrics', 'variants'] as const).flatMap((key) =>
+      (expect[key] ?? []).flatMap(({ metric }, index) =>
+        metricProblem(['expect', key, index, 'metric'], metric),
+      ),
     ),
   ];
 }
@@ -234,7 +245,7 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
 function leaveProblems(plan: ScenarioPlan, choice: NodeChoice): Contradiction[] {
   const message = /^(bootstrap|index|leader|control-api)\b/.test(wordOf(choice))
     ? 'only peers can leave: use a crash fault for other nodes'
-    : choiceProblem(choice, countNodes(plan));
+    : choiceProblem(choice, plan);
   return message === undefined ? [] : [{ path: ['leave'], message }];
 }
 
@@ -289,7 +300,7 @@ export function plannedFaultRefusal({ cluster }: ScenarioPlan, fault: FaultPlan,
 function selectorProblems(plan: ScenarioPlan, field: string, selector: NodeSelector): Contradiction[] {
   return choicesOf(selector).flatMap((choice) => {
     const isEmpty = typeof choice === 'object' && 'some' in choice && countOfShare(choice.some, 1) === 0;
-    const message = isEmpty ? 'select at least one node' : choiceProblem(choice, countNodes(plan));
+    const message = isEmpty ? 'select at least one node' : choiceProblem(choice, plan);
     return message === undefined ? [] : { path: [field], message };
   });
 }
@@ -306,7 +317,7 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
   for (const choice of choicesOf(condition.of ?? [])) {
     const isMeasurable = typeof choice === 'string' && choice !== CONTROL_API_NODE;
     const message = isMeasurable
-      ? choiceProblem(choice, countNodes(plan))
+      ? choiceProblem(choice, plan)
       : 'name a slot, a role, a group, seeder, leech or leader';
     if (message !== undefined) found.push({ path: ['of'], message });
   }
@@ -415,21 +426,17 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
   return found;
 }
 
-function choiceProblem(choice: NodeChoice, counts: Readonly<Record<string, number>>): string | undefined {
-  const word = wordOf(choice);
-  if (word === 'leader' && counts.bootstrap === 0)
-    return 'this means the leader of Skep’s own ring, which a cluster of programs lacks: select your program’s leader by a metric, as in { highest: app.isLeader }';
-  if (word !== 'leader' && !word.includes('-') && !Object.hasOwn(counts, word)) return NODE_HINT;
-  if (typeof choice === 'object') {
-    const count = counts[word]!;
-    const isTooMany = 'some' in choice && countOfShare(choice.some, count) > count;
-    return isTooMany ? `there are only ${count} ${word} nodes` : choiceProblem(word, counts);
-  }
-  const [prefix, ordinal] = choice.split('-');
-  if (counts[choice] === 0) return `there are no ${choice} nodes in this scenario`;
-  if (ordinal === undefined || choice === CONTROL_API_NODE) return undefined;
-  const exists = roleOf(choice) === 'peer' ? counts[choice] : Number(ordinal) <= counts[prefix!]!;
-  return exists ? undefined : `there is no ${choice} in this scenario`;
+function choiceProblem(choice: NodeChoice, plan: ScenarioPlan): string | undefined {
+  const [word, counts] = [wordOf(choice), countNodes(plan)];
+  const refusal = choiceRefusal(choice, plan.cluster);
+  if (refusal !== undefined || word === 'leader' || word === CONTROL_API_NODE) return refusal;
+  const count = counts[word];
+  if (count === 0) return `there are no ${word} nodes in this scenario: ${nodeHint(plan.cluster)}`;
+  if (typeof choice === 'object' && 'some' in choice && countOfShare(choice.some, count!) > count!)
+    return `there are only ${count} ${word} nodes: choose fewer`;
+  const [prefix, ordinal] = word.split('-');
+  const exists = count !== undefined || (roleOf(word) !== 'peer' && Number(ordinal) <= counts[prefix!]!);
+  return exists ? undefined : `there is no ${word} in this scenario: ${nodeHint(plan.cluster)}`;
 }
 
 /** The number of peers that the timeline has certainly added when it adds a file. */

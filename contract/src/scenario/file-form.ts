@@ -34,6 +34,8 @@ export function fileForm<S extends z.ZodType>(schema: S): z.ZodType<z.output<S>>
   return convert(schema, undefined) as z.ZodType<z.output<S>>;
 }
 
+const errorOf = ({ def }: z.ZodType) => ({ error: def.error as z.core.$ZodErrorMap | undefined });
+
 function convert(schema: z.ZodType, quantity: z.ZodType<number> | undefined): z.ZodType {
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) {
     return convert(schema.unwrap() as z.ZodType, quantity).optional();
@@ -46,10 +48,12 @@ function convert(schema: z.ZodType, quantity: z.ZodType<number> | undefined): z.
   if (schema instanceof z.ZodObject) return convertObject(schema).pipe(schema);
   if (schema instanceof z.ZodRecord) {
     const key = schema.keyType as z.ZodString;
-    return z.partialRecord(key, convert(schema.valueType as z.ZodType, quantity)).pipe(schema);
+    return z
+      .partialRecord(key, convert(schema.valueType as z.ZodType, quantity), errorOf(schema))
+      .pipe(schema);
   }
   if (schema instanceof z.ZodArray) {
-    return z.array(convert(schema.element as z.ZodType, quantity)).pipe(schema);
+    return z.array(convert(schema.element as z.ZodType, quantity), errorOf(schema)).pipe(schema);
   }
   if (schema instanceof z.ZodDiscriminatedUnion) {
     const options = schema.options.map((option) => convert(option as z.ZodType, undefined));
@@ -57,7 +61,7 @@ function convert(schema: z.ZodType, quantity: z.ZodType<number> | undefined): z.
   }
   if (schema instanceof z.ZodUnion) {
     const options = schema.options.map((option) => convert(option as z.ZodType, quantity));
-    return z.union(options, { error: schema.def.error as z.core.$ZodErrorMap | undefined });
+    return z.union(options, errorOf(schema));
   }
   return schema;
 }
@@ -73,7 +77,7 @@ function convertObject(object: z.ZodObject): z.ZodType {
     shape[name] = description === undefined ? converted : converted.describe(description);
     keys.set(name, key);
   }
-  return z.strictObject(shape).transform((given: Record<string, unknown>) => {
+  return z.strictObject(shape, errorOf(object)).transform((given: Record<string, unknown>) => {
     const entries = Object.entries(given).filter(([, value]) => value !== undefined);
     return Object.fromEntries(entries.map(([name, value]) => [keys.get(name)!, value]));
   });

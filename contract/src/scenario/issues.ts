@@ -40,7 +40,9 @@ function messageOf(found: Issue): string {
         ? 'This field is required.'
         : toSentence(found.message.replace(/^Invalid input: /, ''));
     case 'invalid_union':
-      return found.errors.flat().some(({ message }) => message.includes('received undefined'))
+      return found.errors
+        .flat()
+        .some(({ path, message }) => !path.length && message.includes('received undefined'))
         ? `This field is required. ${toSentence(found.message)}`
         : toSentence(found.message);
     case 'too_small':

@@ -231,7 +231,12 @@ describe('a scenario', () => {
     ['a timeline entry without an action', { timeline: [{ at: '1s' }] }, 'timeline[0]', /one action/],
     ['unknown content', { timeline: [{ at: '1s', addContent: 'b' }] }, 'timeline[0].addContent', /named b/],
     ['an unknown fault', fault({ kind: 'flood', nodes: 'peer' }), 'timeline[0].fault.kind', /crash/],
-    ['an unknown node', fault({ kind: 'crash', nodes: 'queen' }), 'timeline[0].fault.nodes', /name a slot/i],
+    [
+      'an unknown node',
+      fault({ kind: 'crash', nodes: 'queen' }),
+      'timeline[0].fault.nodes',
+      /name a node such as peer-1, or use bootstrap/,
+    ],
     [
       'a slot that does not exist',
       fault({ kind: 'crash', nodes: 'peer-6' }),

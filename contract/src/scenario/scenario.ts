@@ -119,6 +119,14 @@ export const ScenarioForm = z.strictObject({
     .optional()
     .describe('The question that the scenario answers. It is the title of the report.'),
   description: z.string().max(10_000).optional().describe('Free text that explains the scenario.'),
+  setup: z
+    .string({ error: 'Write one shell command, such as make.' })
+    .regex(/^[^\0]+$/, 'Write one shell command, such as make.')
+    .optional()
+    .describe(
+      'A shell command that runs once on your computer, in the folder of this file, before anything starts. The ' +
+        'control API does not accept it.',
+    ),
   measure: Measure,
   ...studyFields,
   runners: z

@@ -1,19 +1,17 @@
 /** Selectors name nodes in scenarios, on the command line and in Python. */
 import * as z from 'zod';
-import { Role, SLOT_PATTERN } from '../cluster/identity.ts';
-import { Fault } from '../faults/fault.ts';
+import { type Grouping, groupNames, slotName } from '../cluster/groups.ts';
+import { Role, SLOT_PATTERN, SlotName } from '../cluster/identity.ts';
+import { CONTROL_API_NODE, Fault } from '../faults/fault.ts';
 
-export const NODE_HINT =
-  'Name a slot such as peer-3, or use bootstrap, index, peer, seeder, leech, leader, control-api or a group.';
 const SOME_HINT = 'Write a number of nodes, or a share such as 30%.';
 
 /** Besides groups: a role, the peers that start with a file, or the peers that download one or have done so. */
-export const nodeKinds: readonly string[] = [...Role.options, 'seeder', 'leech'];
-/** Only the cluster knows its groups, so the schema accepts any word. */
-const KIND = '[a-z][a-zA-Z0-9]{0,29}';
-
-/** A slot, all nodes of a kind or a group, the current leader, or the control API. */
-const NodeWord = z.string().regex(new RegExp(`^(${SLOT_PATTERN}|${KIND}|control-api)$`), NODE_HINT);
+const nodeKinds: readonly string[] = [...Role.options, 'seeder', 'leech'];
+/** Only the cluster knows its groups and nodes, so the schema accepts any word. See `choiceRefusal`. */
+const Word = z.string().max(80);
+/** Only editors use the pattern. */
+const NodeWord = Word.meta({ pattern: `^(${SLOT_PATTERN}|[a-z][a-zA-Z0-9]*|control-api)$` });
 
 const SomeNodes = z.strictObject({
   some: z
@@ -21,24 +19,16 @@ const SomeNodes = z.strictObject({
       error: SOME_HINT,
     })
     .describe("Number or share of the nodes to choose at random. The run's seed determines the choice."),
-  of: z
-    .string()
-    .regex(new RegExp(`^(?!leader$)${KIND}$`), 'Use a role, seeder, leech or a group.')
-    .describe('The nodes to choose from: a role, `seeder`, `leech` or a group.'),
+  of: Word.describe('The nodes to choose from: a role, `seeder`, `leech` or a group.'),
 });
 
 const HighestNode = z.strictObject({
-  highest: z
-    .string()
-    .regex(
-      new RegExp(`^${KIND}\\.[a-z][a-zA-Z0-9]{0,39}$`),
-      'Name a group and its metric, such as store.isLeader.',
-    )
-    .describe(
-      "A metric of a group's program. Selects the node with the highest value, which must be above 0.",
-    ),
+  highest: Word.describe('`GROUP.METRIC`. Selects the node with the highest value, which must be above 0.'),
 });
-const NodeChoice = z.union([NodeWord, SomeNodes, HighestNode]);
+const LowestNode = z.strictObject({
+  lowest: Word.describe('`GROUP.METRIC`. Selects the node with the lowest value, among those that have one.'),
+});
+const NodeChoice = z.union([NodeWord, SomeNodes, HighestNode, LowestNode]);
 
 /** Converts a number or a share such as `30%` into a number of nodes. A share above 0 gives at least one. */
 export function countOfShare(amount: number | string, total: number): number {
@@ -50,10 +40,11 @@ export function countOfShare(amount: number | string, total: number): number {
 /** Selects nodes. It is resolved at the time of the action, because the leader can change. */
 export const NodeSelector = z
   .union([...NodeChoice.options, z.array(NodeChoice).min(1).max(1_000)], {
-    error: `${NODE_HINT} For random nodes, write {some: 3, of: peer} or {some: 30%, of: leech}.`,
+    error:
+      'Name a node or a group, or write { some: 3, of: GROUP }, { some: 30%, of: GROUP }, { highest: GROUP.METRIC }, { lowest: GROUP.METRIC } or a list of these.',
   })
   .describe(
-    'Use a slot, a role, a group, `seeder`, `leech`, `leader`, `control-api`, a random choice such as `{some: 30%, of: leech}`, `{highest: GROUP.METRIC}`, or a list of these.',
+    'Use a slot, a role, a group, `seeder`, `leech`, `leader`, `control-api`, a random choice such as `{some: 30%, of: leech}`, `{highest: GROUP.METRIC}`, `{lowest: GROUP.METRIC}`, or a list of these.',
   );
 export type NodeSelector = z.infer<typeof NodeSelector>;
 export type NodeChoice = z.infer<typeof NodeChoice>;
@@ -61,7 +52,42 @@ export type NodeChoice = z.infer<typeof NodeChoice>;
 /** The slot, kind or group from which a choice takes its nodes. */
 export function wordOf(choice: NodeChoice): string {
   if (typeof choice === 'string') return choice;
-  return 'highest' in choice ? choice.highest.split('.')[0]! : choice.of;
+  return 'of' in choice ? choice.of : Object.values(choice)[0]!.split('.')[0]!;
+}
+
+type Cluster = Grouping & { readonly bootstrap: number };
+
+/** The groups that errors propose. Without a ring, all nodes run programs, so `others` is empty. */
+export function proposedGroups(cluster: Cluster): string[] {
+  return cluster.bootstrap === 0 ? Object.keys(cluster.groups ?? {}) : groupNames(cluster);
+}
+
+/** Says which words select nodes in this cluster. */
+export function nodeHint(cluster: Cluster): string {
+  const words = [...proposedGroups(cluster), ...(cluster.bootstrap === 0 ? [] : [...nodeKinds, 'leader'])];
+  return `name a node such as ${slotName(cluster, 'peer', 1)}, or use ${words.join(', ')}`;
+}
+
+/** Explains why a choice never selects a node of this cluster. It does not check that a named node exists. */
+export function choiceRefusal(choice: NodeChoice, cluster: Cluster): string | undefined {
+  const word = wordOf(choice);
+  const isGroup = [...nodeKinds, ...groupNames(cluster)].includes(word);
+  const groups = proposedGroups(cluster);
+  const [example = 'GROUP'] = groups;
+  if (typeof choice === 'object' && 'of' in choice) {
+    const kinds = cluster.bootstrap === 0 ? groups : [...groups, ...nodeKinds];
+    return isGroup ? undefined : `there is no group ${word} to choose from: use ${kinds.join(', ')}`;
+  }
+  if (typeof choice === 'object') {
+    const [key, metric] = Object.entries(choice)[0]!;
+    if (isGroup && /^\w+\.[a-z][a-zA-Z0-9]{0,39}$/.test(metric)) return undefined;
+    return `${metric} is no metric of a group: write { ${key}: ${example}.METRIC } (groups: ${groups.join(', ') || 'none'})`;
+  }
+  if (word === 'leader' && cluster.bootstrap === 0)
+    return `leader means the leader of Skep’s own ring, which a cluster of programs lacks: select your program’s leader by a metric, as in { highest: ${example}.isLeader }`;
+  return isGroup || ['leader', CONTROL_API_NODE].includes(word) || SlotName.safeParse(word).success
+    ? undefined
+    : `there is no node or group ${word}: ${nodeHint(cluster)}`;
 }
 
 export const selectorFields = {

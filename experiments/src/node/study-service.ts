@@ -172,7 +172,9 @@ export class StudyService {
         `This control API ${missing}. Set \`runner\` to ${this.#runners.join(' or ')}.`,
       );
     }
-    const check = (plan: ScenarioPlan) => runnerLimits(plan, runner);
+    const message = 'The control API runs no setup. Remove this field, or start the study with `skep run`.';
+    const check = (plan: ScenarioPlan) =>
+      plan.setup === undefined ? runnerLimits(plan, runner) : [{ path: ['setup'], message }];
     const options = { seed, vary, repeats, runner, version: this.#options.version };
     try {
       if (only === undefined) return planStudy(scenario, { ...options, check });

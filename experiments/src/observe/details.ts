@@ -1,5 +1,11 @@
 /** Adds pieces and links to some of a run's samples, so that a replay can show them. */
-import { type Link, MAX_DETAILED_TORRENTS, type NodePieces, type RunSample } from '@skep/contract';
+import {
+  isTorrentPeer,
+  type Link,
+  MAX_DETAILED_TORRENTS,
+  type NodePieces,
+  type RunSample,
+} from '@skep/contract';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
 import { packDetail } from '@skep/contract/study/recorded-detail';
 
@@ -49,7 +55,7 @@ export class DetailRecorder {
 
   /** Adds the details that have arrived to the samples of one time. */
   addTo(samples: readonly RunSample[]): void {
-    const peers = samples.filter(({ slot }) => slot.startsWith('peer-'));
+    const peers = samples.filter(({ slot }) => isTorrentPeer(slot));
     this.#isTooLarge = peers.length > MAX_PICTURED_PEERS;
     const holdings = peers.flatMap(({ slot, state, torrents }) =>
       state === 'serving' ? torrents.map((torrent) => ({ slot, torrent })) : [],

@@ -56,7 +56,7 @@ export function measurementsOf(observer: Observer): Measurements {
     redeployments,
     left: observer.audit.departed.size === 0 ? undefined : [...observer.audit.departed],
     healing:
-      healing.lastEndMs === undefined
+      healing.lastEndMs === undefined || observer.view.spec.bootstrap === 0
         ? undefined
         : withoutUndefined({
             faults: faults.length,
@@ -70,6 +70,7 @@ export function measurementsOf(observer: Observer): Measurements {
 
 /** Computes the run metrics of the catalogue in contract/src/study/metrics.ts. Omits those without a value. */
 export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
+  if (observer.view.spec.bootstrap === 0) return withoutUndefined(observer.groups.metrics());
   const { downloads, traffic, population } = observer;
   const times = downloads.flatMap(({ leeches }) => leeches.map(({ finished }) => finished?.tookMs));
   const summaries = downloads.map((tracker) => tracker.summary());

@@ -22,7 +22,8 @@ export function describeChanges(runs: readonly RunRecord[]): string {
       return change === 'replaced' && runs.flatMap(changes.died!).length > 0 ? 'none was replaced' : [];
     const counts = slots.map(({ length }) => length);
     const roles = new Set(all.map(roleOf));
-    const noun = roles.size > 1 ? 'node' : roles.has('peer') ? 'peer' : `${[...roles][0]} node`;
+    const noun =
+      roles.size > 1 || all.some(runsProgram) ? 'node' : roles.has('peer') ? 'peer' : `${[...roles][0]} node`;
     const isOne = Math.max(...counts) === 1;
     const names = runs.length === 1 && all.length <= MAX_NAMED ? ` (${all.toSorted().join(', ')})` : '';
     const verb = change === 'replaced' ? `${isOne ? 'was' : 'were'} replaced` : change;

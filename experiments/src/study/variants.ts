@@ -6,7 +6,7 @@ const MAX_VARIANTS = 1_000;
 const MAX_NAME_LENGTH = 200;
 const MAX_VALUE_LENGTH = 40;
 /** Fields that describe the whole study. */
-const fixedFields = ['name', 'question', 'vary', 'repeats', 'byRunner'];
+const fixedFields = ['name', 'question', 'setup', 'vary', 'repeats', 'byRunner'];
 
 export interface Setting {
   readonly path: readonly string[];

@@ -18,7 +18,7 @@ export async function openLab(flags: readonly string[], nats = NatKind.options, 
   const state = join(directory, 'state');
   const skep = (...args: string[]) => startCli(args, state, {}, prefix).finished;
   const groups = Object.fromEntries(nats.map((nat, at) => [`home${at}`, { count: 1, nat }]));
-  const spec = { name: 'lab', bootstrap: 1, peers: 1 + nats.length, graceMs: 120_000, shaping: 'kernel' };
+  const spec = { name: 'lab', bootstrap: 1, peers: 1 + nats.length, grace: '2m', shaping: 'kernel' };
   writeFileSync(join(directory, 'lab.yaml'), JSON.stringify({ ...spec, ...(nats.length > 0 && { groups }) }));
   const close = async () => {
     await skep('down');

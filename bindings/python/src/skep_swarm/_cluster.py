@@ -32,11 +32,11 @@ class Cluster:
         self._returned: set[int] = set()
 
     @classmethod
-    def start(cls, *, timeout: int = 120, **spec: Unpack[models.ClusterSpecInput]) -> Cluster:
+    def start(cls, *, timeout: int = 120, **spec: Unpack[models.ClusterFile]) -> Cluster:
         """Starts a cluster of local processes, and waits until all nodes are serving.
 
-        The keywords are the fields of a cluster spec, such as `peers=3`. The cluster has its own control API,
-        so it does not affect the clusters of `skep up`.
+        The keywords are the fields of a cluster file, such as `peers=3` or `grace="9s"`. The cluster has its
+        own control API, so it does not affect the clusters of `skep up`.
         """
         daemon = Daemon(["up", *options(json=True, timeout=timeout)], ["down"], spec=spec)
         return cls(daemon.api, daemon.result["cluster"]["name"], daemon)
@@ -100,6 +100,8 @@ class Cluster:
         """Returns the ring's leader. Waits during an election."""
         for _ in poll(timeout, "a leader"):
             status = self.status()
+            if status["spec"]["bootstrap"] == 0:
+                raise SkepError(f"{self.name} has no ring. Find your program's leader with `metrics()`.", "usage")
             lease = status["lease"]
             for node in status["nodes"]:
                 machine = f"{node['slot']}@{node['generation']}"
@@ -144,6 +146,8 @@ class Cluster:
         """Returns each peer's verified part of a torrent, from 0 to 1, by slot."""
         progress = {}
         for node in self.nodes("peer"):
+            if not node["slot"].startswith("peer-"):  # Programs download nothing.
+                continue
             have = sum(
                 held["haveBytes"] for held in node["torrents"] if held["infoHash"] == torrent["infoHash"]
             )

@@ -16,6 +16,197 @@ class Address(TypedDict):
     port: int
 
 
+class ClusterFileGroupsReady(TypedDict):
+    """
+    When the program counts as ready. By default, when it has run for one second.
+    """
+
+    tcp: NotRequired[int]
+    """
+    A port that must accept connections.
+    """
+    http: NotRequired[str]
+    """
+    A port and a path that must answer with 2xx, such as ':80/health'.
+    """
+    log: NotRequired[str]
+    """
+    A text that the program must print.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    A command that must exit with 0. It runs where the program runs.
+    """
+    within: NotRequired[Literal[0] | str]
+    """
+    Max time to become ready. Default: 1m.
+    """
+
+
+class ClusterFileGroups(TypedDict):
+    count: NotRequired[int | str]
+    """
+    Number of peers, or their share of `peers`, such as `30%`. Default: 1.
+    """
+    strategy: NotRequired[str]
+    """
+    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
+    """
+    params: NotRequired[dict[str, float | bool | str]]
+    """
+    Parameters of the strategy: numbers, booleans or texts.
+    """
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
+    """
+    The BitTorrent client that these peers run.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
+    """
+    image: NotRequired[str]
+    """
+    The image that runs `command`, or else its own command. On Docker, pull or build it first.
+    """
+    env: NotRequired[dict[str, str | float | bool]]
+    """
+    More environment variables for the command.
+    """
+    after: NotRequired[list[str]]
+    """
+    Groups of programs. This group first starts when all their nodes are ready.
+    """
+    ready: NotRequired[ClusterFileGroupsReady]
+    """
+    When the program counts as ready. By default, when it has run for one second.
+    """
+    scrape: NotRequired[str]
+    """
+    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
+    """
+    metrics: NotRequired[dict[str, str]]
+    """
+    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
+    """
+    Puts each of these peers behind its own NAT of this kind.
+    """
+    attack: NotRequired[
+        Literal[
+            'free-ride',
+            'collude',
+            'slander',
+            'whitewash',
+            'sybil',
+            'following-sybil',
+            'hog',
+            'corrupt',
+            'flood',
+            'eclipse',
+        ]
+    ]
+    """
+    The attack that these peers perform.
+    """
+    identities: NotRequired[int]
+    """
+    Addresses of each attacker, for attacks with many identities. By default, 100.
+    """
+    subnets: NotRequired[int]
+    """
+    /24 networks that hold the identities of each attacker. By default, 10.
+    """
+
+
+class ClusterFileNetworkLatency(TypedDict):
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions. Default: 0s.
+    """
+
+    min: Literal[0] | str
+    """
+    Min one-way latency.
+    """
+    max: Literal[0] | str
+    """
+    Max one-way latency.
+    """
+
+
+class ClusterFileNetworkLinksDefault(TypedDict):
+    """
+    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    """
+
+    up: NotRequired[float | str]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    down: NotRequired[float | str]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class ClusterFileNetworkLinksByRole(TypedDict):
+    up: NotRequired[float | str]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    down: NotRequired[float | str]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class ClusterFileNetworkLinksBySlot(TypedDict):
+    up: NotRequired[float | str]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    down: NotRequired[float | str]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class ClusterFileNetworkLinks(TypedDict):
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+    default: NotRequired[ClusterFileNetworkLinksDefault]
+    """
+    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    """
+    byRole: NotRequired[dict[Role, ClusterFileNetworkLinksByRole]]
+    """
+    Link rates per role. An entry replaces `default`.
+    """
+    bySlot: NotRequired[dict[SlotName, ClusterFileNetworkLinksBySlot]]
+    """
+    Link rates per slot. An entry replaces `byRole` and `default`.
+    """
+
+
+class ClusterFilePlacement(TypedDict):
+    """
+    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    """
+
+    instanceTypes: NotRequired[list[str]]
+    """
+    Instance types, in order of preference.
+    """
+    zones: NotRequired[list[str]]
+    """
+    Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone later, because other nodes keep their addresses.
+    """
+
+
 ClusterName: TypeAlias = str
 """
 Name of a cluster. Names can be reused, but uids cannot.
@@ -88,114 +279,6 @@ class ClusterSpecGroups(TypedDict):
     Groups of programs. This group first starts when all their nodes are ready.
     """
     ready: NotRequired[ClusterSpecGroupsReady]
-    """
-    When the program counts as ready. By default, when it has run for one second.
-    """
-    scrape: NotRequired[str]
-    """
-    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
-    """
-    metrics: NotRequired[dict[str, str]]
-    """
-    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
-    """
-    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
-    """
-    Puts each of these peers behind its own NAT of this kind.
-    """
-    attack: NotRequired[
-        Literal[
-            'free-ride',
-            'collude',
-            'slander',
-            'whitewash',
-            'sybil',
-            'following-sybil',
-            'hog',
-            'corrupt',
-            'flood',
-            'eclipse',
-        ]
-    ]
-    """
-    The attack that these peers perform.
-    """
-    identities: NotRequired[int]
-    """
-    Addresses of each attacker, for attacks with many identities. By default, 100.
-    """
-    subnets: NotRequired[int]
-    """
-    /24 networks that hold the identities of each attacker. By default, 10.
-    """
-
-
-ClusterSpecInputGroupsAfterItem: TypeAlias = str
-
-
-class ClusterSpecInputGroupsReady(TypedDict):
-    """
-    When the program counts as ready. By default, when it has run for one second.
-    """
-
-    tcp: NotRequired[int]
-    """
-    A port that must accept connections.
-    """
-    http: NotRequired[str]
-    """
-    A port and a path that must answer with 2xx, such as ':80/health'.
-    """
-    log: NotRequired[str]
-    """
-    A text that the program must print.
-    """
-    command: NotRequired[str | list[str | float | bool]]
-    """
-    A command that must exit with 0. It runs where the program runs.
-    """
-    withinMs: NotRequired[int]
-    """
-    Max time to become ready.
-    """
-
-
-class ClusterSpecInputGroups(TypedDict):
-    count: NotRequired[int | str]
-    """
-    Number of peers, or their share of `peers`, such as `30%`.
-    """
-    strategy: NotRequired[str]
-    """
-    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
-    """
-    params: NotRequired[dict[str, float | bool | str]]
-    """
-    Parameters of the strategy: numbers, booleans or texts.
-    """
-    client: NotRequired[
-        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
-    ]
-    """
-    The BitTorrent client that these peers run.
-    """
-    command: NotRequired[str | list[str | float | bool]]
-    """
-    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
-    """
-    image: NotRequired[str]
-    """
-    The image that runs `command`, or else its own command. On Docker, pull or build it first.
-    """
-    env: NotRequired[dict[str, str | float | bool]]
-    """
-    More environment variables for the command.
-    """
-    after: NotRequired[list[ClusterSpecInputGroupsAfterItem]]
-    """
-    Groups of programs. This group first starts when all their nodes are ready.
-    """
-    ready: NotRequired[ClusterSpecInputGroupsReady]
     """
     When the program counts as ready. By default, when it has run for one second.
     """
@@ -366,77 +449,6 @@ class NetworkSpecLinks(TypedDict):
     Link rates per role. An entry replaces `default`.
     """
     bySlot: NotRequired[dict[SlotName, NetworkSpecLinksBySlot]]
-    """
-    Link rates per slot. An entry replaces `byRole` and `default`.
-    """
-
-
-class NetworkSpecInputLatencyMs(TypedDict):
-    """
-    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
-    """
-
-    minMs: float
-    """
-    Min one-way latency.
-    """
-    maxMs: float
-    """
-    Max one-way latency.
-    """
-
-
-class NetworkSpecInputLinksDefault(TypedDict):
-    """
-    Link rates for machines that have no entry in `bySlot` or `byRole`.
-    """
-
-    upBytesPerSecond: NotRequired[float]
-    """
-    Max upload rate of the machine's link, including IP headers.
-    """
-    downBytesPerSecond: NotRequired[float]
-    """
-    Max download rate of the machine's link, including IP headers.
-    """
-
-
-class NetworkSpecInputLinksByRole(TypedDict):
-    upBytesPerSecond: NotRequired[float]
-    """
-    Max upload rate of the machine's link, including IP headers.
-    """
-    downBytesPerSecond: NotRequired[float]
-    """
-    Max download rate of the machine's link, including IP headers.
-    """
-
-
-class NetworkSpecInputLinksBySlot(TypedDict):
-    upBytesPerSecond: NotRequired[float]
-    """
-    Max upload rate of the machine's link, including IP headers.
-    """
-    downBytesPerSecond: NotRequired[float]
-    """
-    Max download rate of the machine's link, including IP headers.
-    """
-
-
-class NetworkSpecInputLinks(TypedDict):
-    """
-    Rates of the machines' links. A machine without a matching entry has no limit.
-    """
-
-    default: NotRequired[NetworkSpecInputLinksDefault]
-    """
-    Link rates for machines that have no entry in `bySlot` or `byRole`.
-    """
-    byRole: NotRequired[dict[Role, NetworkSpecInputLinksByRole]]
-    """
-    Link rates per role. An entry replaces `default`.
-    """
-    bySlot: NotRequired[dict[SlotName, NetworkSpecInputLinksBySlot]]
     """
     Link rates per slot. An entry replaces `byRole` and `default`.
     """
@@ -742,6 +754,151 @@ class ClusterEvent(TypedDict):
     data: dict[str, str | float | bool]
 
 
+class ClusterFileNetworkLatency1(TypedDict):
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions. Default: 0s.
+    """
+
+    regions: list[RegionName]
+    """
+    AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
+    """
+
+
+class ClusterFileNetwork(TypedDict):
+    """
+    Permanent latency, loss and link rates. Faults work without this field.
+    """
+
+    latency: NotRequired[
+        Literal[0] | str | ClusterFileNetworkLatency | ClusterFileNetworkLatency1
+    ]
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions. Default: 0s.
+    """
+    jitter: NotRequired[Literal[0] | str]
+    """
+    Each message gets an extra random delay between 0 and this value.
+    """
+    lossRate: NotRequired[float | str]
+    """
+    Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
+    """
+    links: NotRequired[ClusterFileNetworkLinks]
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+
+class ClusterFile(TypedDict):
+    name: NotRequired[ClusterName]
+    """
+    Name of the cluster.
+    """
+    bootstrap: NotRequired[int]
+    """
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, a file without this field gets none. Default: 3.
+    """
+    index: NotRequired[int]
+    """
+    Number of index nodes. They answer searches. With two or more, search survives a failure. Default: 0.
+    """
+    peers: NotRequired[int]
+    """
+    Number of peers. They seed and download. With programs, the sum of the groups by default. Default: 5.
+    """
+    groups: NotRequired[dict[str, ClusterFileGroups]]
+    """
+    Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
+    """
+    sources: NotRequired[dict[str, str]]
+    """
+    The text of each strategy file, by its path. The `skep` command fills this in.
+    """
+    directory: NotRequired[str]
+    """
+    The folder in which the commands of groups start, on machines that have it. The `skep` command fills in the folder of this file.
+    """
+    seed: NotRequired[str]
+    """
+    The random seed for programs. By default, a random one.
+    """
+    restart: NotRequired[Literal['on-failure', 'never']]
+    """
+    Whether a program that fails starts again. By default, `on-failure`.
+    """
+    shaping: NotRequired[Literal['kernel', 'client']]
+    """
+    `kernel` applies the network and its faults to every program of a node. It is the default for programs, NAT and a mix of clients that needs it. `client` uses the clients' own rate limits instead.
+    """
+    reputation: NotRequired[
+        Literal['none', 'own', 'max-flow-2', 'eigentrust', 'shares']
+    ]
+    """
+    The policy that decides which peers get upload first. By default, `shares`. Only the simulator can run `eigentrust`.
+    """
+    seedFor: NotRequired[Literal[0] | str]
+    """
+    How long a leech seeds a finished download before it leaves the swarm. By default, it stays.
+    """
+    heal: NotRequired[list[Role]]
+    """
+    Roles whose dead machines are redeployed. By default, all roles.
+    """
+    grace: NotRequired[Literal[0] | str]
+    """
+    Grace period: how long a node may be silent before it is declared dead. Set it higher than any pause that nodes should survive. Default: 6s.
+    """
+    lease: NotRequired[Literal[0] | str]
+    """
+    How long the leader's lease lasts unless it is renewed. Default: 5s.
+    """
+    watchdog: NotRequired[Literal[0] | str]
+    """
+    If no node has held the lease for this long, the control API replaces dead machines itself. Default: 15s.
+    """
+    reportInterval: NotRequired[Literal[0] | str]
+    """
+    Interval between an agent's reports to the control API. Above 500 nodes, peers report less often. Default: 1s.
+    """
+    orphan: NotRequired[Literal[0] | str]
+    """
+    An agent exits if it cannot reach the control API for this long. Default: 1m.
+    """
+    redeploymentsPerSlot: NotRequired[int]
+    """
+    Max redeployments of one slot in any 60 seconds. Default: 4.
+    """
+    redeploymentsPerCluster: NotRequired[int]
+    """
+    Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once. Default: 20.
+    """
+    upload: NotRequired[float | str]
+    """
+    Max payload upload rate of each node. 0 means unlimited. Default: 0 B/s.
+    """
+    download: NotRequired[float | str]
+    """
+    Max payload download rate of each node. 0 means unlimited. Default: 0 B/s.
+    """
+    network: NotRequired[ClusterFileNetwork]
+    """
+    Permanent latency, loss and link rates. Faults work without this field.
+    """
+    placement: NotRequired[ClusterFilePlacement]
+    """
+    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    """
+    ephemeral: NotRequired[bool]
+    """
+    If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS). Default: false.
+    """
+    setup: NotRequired[str]
+    """
+    A shell command that runs once on your computer, in the folder of this file, before anything starts. The control API does not accept it.
+    """
+
+
 class Download(TypedDict):
     """
     A torrent of the seedbox.
@@ -917,42 +1074,6 @@ class NetworkSpec(TypedDict):
     Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
     """
     links: NotRequired[NetworkSpecLinks]
-    """
-    Rates of the machines' links. A machine without a matching entry has no limit.
-    """
-
-
-class NetworkSpecInputLatencyMs1(TypedDict):
-    """
-    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
-    """
-
-    regions: list[RegionName]
-    """
-    AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
-    """
-
-
-class NetworkSpecInput(TypedDict):
-    """
-    Permanent latency, loss and link rates.
-    """
-
-    latencyMs: NotRequired[
-        float | NetworkSpecInputLatencyMs | NetworkSpecInputLatencyMs1
-    ]
-    """
-    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
-    """
-    jitterMs: NotRequired[float]
-    """
-    Each message gets an extra random delay between 0 and this value.
-    """
-    lossRate: NotRequired[float]
-    """
-    Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
-    """
-    links: NotRequired[NetworkSpecInputLinks]
     """
     Rates of the machines' links. A machine without a matching entry has no limit.
     """
@@ -1238,115 +1359,6 @@ class ClusterSpec(TypedDict):
     Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
     """
     ephemeral: bool
-    """
-    If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS).
-    """
-
-
-class ClusterSpecInput(TypedDict):
-    """
-    The desired state of a cluster.
-    """
-
-    name: NotRequired[ClusterName]
-    """
-    Name of the cluster.
-    """
-    bootstrap: NotRequired[int]
-    """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, a file without this field gets none.
-    """
-    index: NotRequired[int]
-    """
-    Number of index nodes. They answer searches. With two or more, search survives a failure.
-    """
-    peers: NotRequired[int]
-    """
-    Number of peers. They seed and download. With programs, the sum of the groups by default.
-    """
-    groups: NotRequired[dict[str, ClusterSpecInputGroups]]
-    """
-    Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
-    """
-    sources: NotRequired[dict[str, str]]
-    """
-    The text of each strategy file, by its path. The `skep` command fills this in.
-    """
-    directory: NotRequired[str]
-    """
-    The folder in which the commands of groups start, on machines that have it. The `skep` command fills in the folder of this file.
-    """
-    seed: NotRequired[str]
-    """
-    The random seed for programs. By default, a random one.
-    """
-    restart: NotRequired[Literal['on-failure', 'never']]
-    """
-    Whether a program that fails starts again. By default, `on-failure`.
-    """
-    shaping: NotRequired[Literal['kernel', 'client']]
-    """
-    `kernel` applies the network and its faults to every program of a node. It is the default for programs, NAT and a mix of clients that needs it. `client` uses the clients' own rate limits instead.
-    """
-    reputation: NotRequired[
-        Literal['none', 'own', 'max-flow-2', 'eigentrust', 'shares']
-    ]
-    """
-    The policy that decides which peers get upload first. By default, `shares`. Only the simulator can run `eigentrust`.
-    """
-    seedForMs: NotRequired[int]
-    """
-    How long a leech seeds a finished download before it leaves the swarm. By default, it stays.
-    """
-    heal: NotRequired[list[Role]]
-    """
-    Roles whose dead machines are redeployed. By default, all roles.
-    """
-    graceMs: NotRequired[int]
-    """
-    Grace period: how long a node may be silent before it is declared dead. Set it higher than any pause that nodes should survive.
-    """
-    leaseMs: NotRequired[int]
-    """
-    How long the leader's lease lasts unless it is renewed.
-    """
-    watchdogMs: NotRequired[int]
-    """
-    If no node has held the lease for this long, the control API replaces dead machines itself.
-    """
-    reportIntervalMs: NotRequired[int]
-    """
-    Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.
-    """
-    orphanMs: NotRequired[int]
-    """
-    An agent exits if it cannot reach the control API for this long.
-    """
-    redeploymentsPerSlot: NotRequired[int]
-    """
-    Max redeployments of one slot in any 60 seconds.
-    """
-    redeploymentsPerCluster: NotRequired[int]
-    """
-    Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.
-    """
-    uploadBytesPerSecond: NotRequired[int]
-    """
-    Max payload upload rate of each node. 0 means unlimited.
-    """
-    downloadBytesPerSecond: NotRequired[int]
-    """
-    Max payload download rate of each node. 0 means unlimited.
-    """
-    network: NotRequired[NetworkSpecInput]
-    """
-    Permanent latency, loss and link rates. Faults work without this field.
-    """
-    placement: NotRequired[Placement]
-    """
-    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
-    """
-    ephemeral: NotRequired[bool]
     """
     If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS).
     """

@@ -8,7 +8,7 @@ import { priceTable } from '../../aws/cost/price-table.ts';
 import { priceRegion, type RegionFlags, withRegionOption } from '../../aws/flags.ts';
 import type { Perform } from '../../context.ts';
 import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { readSpec } from '../../spec-file.ts';
+import { readSpec } from '../../run/spec-file.ts';
 
 interface CostFlags extends RegionFlags {
   readonly ttl?: number;
@@ -37,7 +37,7 @@ export function costCommand(perform: Perform): Command {
     )
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {
-        const spec = await readSpec(context.host, specPath, {});
+        const { spec } = await readSpec(context, specPath);
         const { hasCluster, ...settings } = costSettings(flags.context ?? {});
         const size = deploymentSize(spec, {
           ...settings,

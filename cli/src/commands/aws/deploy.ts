@@ -15,7 +15,7 @@ import type { StackOutputs } from '../../aws/stack-outputs.ts';
 import type { Context, Perform } from '../../context.ts';
 import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { usageError } from '../../failure.ts';
-import { readSpec } from '../../spec-file.ts';
+import { readSpec } from '../../run/spec-file.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration } from '../../terminal/format.ts';
 
@@ -50,7 +50,9 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const { host, output } = context;
   // Report a missing CDK before asking for credentials or confirmation.
   findCdk();
-  const spec = await readSpec(host, specPath, {});
+  const { spec, setup } = await readSpec(context, specPath);
+  if (setup !== undefined)
+    throw usageError('A deployment runs no setup. Run it yourself, and remove the field.');
   const refusal = groupRefusal(spec) ?? abilityRefusal(spec, runnerAbilities.aws);
   if (refusal !== undefined) throw usageError(refusal.message);
   const deployment = await resolveDeployment(context, flags);

@@ -1,5 +1,5 @@
 /** `skep fault` injects a fault. Its subcommands list and cancel faults. */
-import { type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
+import { CONTROL_API_NODE, type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
 import { needsLeader, resolveFault } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
 import { parseInteger } from '../../arguments.ts';
@@ -7,7 +7,7 @@ import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { readInputFile } from '../../input-file.ts';
 import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
-import { parseInFileForm, readSwarm } from './selection.ts';
+import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;
 const MAX_SHOWN_NODES = 4;
@@ -15,14 +15,18 @@ const MAX_SHOWN_NODES = 4;
 const FAULT_HELP = `
 <fault> is inline YAML or JSON in braces, or a file name. Write it as in a scenario. Examples:
   {kind: crash, nodes: {some: 30%, of: leech}}        \`power: true\` cuts the power, if the runner supports it
+  {kind: crash, nodes: redis-1, for: 5s}              kills a program, which comes back; also: \`disk: lose\`
+  {kind: stop, nodes: {lowest: redis.offset}}         sends SIGTERM to a program; without \`for\`, it stays down
   {kind: pause, nodes: bootstrap-2, for: 5s}          freezes the node
   {kind: restart, nodes: peer-1, disk: lose}          \`disk\` is lose or keep
   {kind: partition, nodes: leader, for: 3s}           also: \`way: in\`, \`way: out\`, and \`from\` for the other side
   {kind: degrade, nodes: seeder, for: 20s, delay: 100ms, lossRate: 5%, up: 1 Mbit/s}
   {kind: clock, nodes: [peer-1, peer-2], skew: -1m, for: 20s}
   {kind: disk, nodes: peer-1, full: true, for: 20s}   also: delay, readErrorRate, corruptReadRate, ...
-\`nodes\` takes a slot, bootstrap, index, peer, seeder, leech, leader, control-api, a random choice, or a list.
+\`nodes\` takes a slot, a group, bootstrap, index, peer, seeder, leech, leader, control-api, a random choice,
+{highest: GROUP.METRIC}, {lowest: GROUP.METRIC}, or a list.
 The cluster replaces a node that is paused or cut off for longer than its grace period (6 s by default).
+It does not replace a program after a fault.
 `;
 
 export function faultCommand(perform: Perform): Command {
@@ -38,6 +42,7 @@ export function faultCommand(perform: Perform): Command {
         const { api, cluster } = await connectToCluster(context, flags);
         const { swarm, draw } = await readSwarm(context, { api, cluster }, needsLeader(plan));
         const body = resolveFault(plan, swarm, draw, 'fault');
+        for (const slot of body.nodes) if (slot !== CONTROL_API_NODE) nodeNamed(swarm, slot);
         const view = await api.injectFault({ params: { cluster }, body });
         context.output.result(view);
         const end =

@@ -5,7 +5,7 @@ import type { Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { exitCodes } from '../../exit-codes.ts';
 import { CliError, usageError } from '../../failure.ts';
-import { parseInFileForm, readSwarm } from './selection.ts';
+import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 
 const KILL_HELP = `
 <nodes> is a selector, as in a scenario. Examples:
@@ -17,7 +17,7 @@ const KILL_HELP = `
 export function killCommand(perform: Perform): Command {
   return clusterCommand('kill', KILL_HELP)
     .description('Kill nodes without warning, so that the cluster must detect the failure')
-    .argument('<nodes>', 'a slot such as bootstrap-2, a role, leader, seeder or leech')
+    .argument('<nodes>', 'a slot such as bootstrap-2, a role, a group, leader, seeder or leech')
     .action((text: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
         const selector = parseInFileForm(NodeSelector, text, 'selector');
@@ -28,15 +28,7 @@ export function killCommand(perform: Perform): Command {
           );
         const { api, cluster } = await connectToCluster(context, flags);
         const { swarm, draw } = await readSwarm(context, { api, cluster }, choices.includes('leader'));
-        const named = resolveNodes(selector, swarm, draw, 'kill').map((slot) => {
-          const node = swarm.nodes.find((each) => each.slot === slot);
-          if (node !== undefined) return node;
-          throw new CliError(
-            'node-not-found',
-            exitCodes.notFound,
-            `${cluster} has no slot ${slot}. See \`skep nodes\`.`,
-          );
-        });
+        const named = resolveNodes(selector, swarm, draw, 'kill').map((slot) => nodeNamed(swarm, slot));
         const victims = named.filter((node) => isRunning(node) || node.state === 'launching');
         if (victims.length === 0)
           throw new CliError(

@@ -26,7 +26,8 @@ export function nodesCommand(perform: Perform): Command {
           const cluster = await chooseCluster(await connect(context, flags), flags.cluster);
           context.output.result(cluster.nodes);
           const rows = cluster.nodes.map(rowOf);
-          const optional = ['GROUP', 'METRICS', ...(hasPrograms(cluster.spec) ? ['TORRENTS'] : [])];
+          const optional = ['GROUP', 'PROGRAM', 'STARTS', 'METRICS'];
+          if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           const isShown = (_: string, column: number) =>
             !optional.includes(header[column]!) || rows.some((row) => row[column] !== '-');
           const table = formatTable(
@@ -50,6 +51,8 @@ const header = [
   'DHT',
   'TORRENTS',
   'GROUP',
+  'PROGRAM',
+  'STARTS',
   'METRICS',
 ];
 
@@ -74,6 +77,8 @@ function rowOf(node: NodeView): string[] {
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
     torrents.join('; ') || '-',
     node.group ?? '-',
+    node.program?.state ?? '-',
+    String(node.program?.starts ?? '-'),
     metrics.join(', ') || '-',
   ];
 }

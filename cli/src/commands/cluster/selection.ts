@@ -1,12 +1,13 @@
 /** Reads faults and selectors as scenarios write them, and resolves them against a running cluster. */
-import { type ApiClient, fileForm, scenarioIssues } from '@skep/contract';
+import { type ApiClient, fileForm, nodeHint, scenarioIssues } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
-import { drawBySeed, leaderSlot, type Swarm } from '@skep/experiments/selectors';
+import { drawBySeed, lacksLeader, type Swarm } from '@skep/experiments/selectors';
 import { sleep } from '@skep/p2p-core/timing';
 import * as yaml from 'yaml';
 import type * as z from 'zod';
 import type { Context } from '../../context.ts';
-import { usageError } from '../../failure.ts';
+import { exitCodes } from '../../exit-codes.ts';
+import { CliError, usageError } from '../../failure.ts';
 
 /** Max time that a selector with `leader` waits for an election. */
 const LEADER_TIMEOUT_MS = 30_000;
@@ -37,7 +38,7 @@ export async function readSwarm(
   const params = { cluster };
   const giveUpAtMs = host.clock.now() + LEADER_TIMEOUT_MS;
   let view = await api.getCluster({ params });
-  while (needsLeader && leaderSlot(view) === undefined && host.clock.now() < giveUpAtMs) {
+  while (needsLeader && lacksLeader(view) && host.clock.now() < giveUpAtMs) {
     await sleep(host.clock, LEADER_POLL_MS, interrupts.signal);
     view = await api.getCluster({ params });
   }
@@ -47,4 +48,12 @@ export async function readSwarm(
   }));
   const swarm: Swarm = { ...view, files };
   return { swarm, draw: drawBySeed(host.compute, String(host.random.float())) };
+}
+
+/** Throws `CliError` if the cluster has no such node. */
+export function nodeNamed({ nodes, spec }: Swarm, slot: string) {
+  const node = nodes.find((each) => each.slot === slot);
+  if (node !== undefined) return node;
+  const message = `${spec.name} has no slot ${slot}: ${nodeHint(spec)}. See \`skep nodes\`.`;
+  throw new CliError('node-not-found', exitCodes.notFound, message);
 }

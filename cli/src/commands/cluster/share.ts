@@ -1,6 +1,13 @@
 /** `skep share`: imports content into a cluster, and waits until every peer has a verified copy. */
 import { existsSync, statSync } from 'node:fs';
-import type { ApiClient, NodeView, TorrentHolding, TorrentSource, TorrentView } from '@skep/contract';
+import {
+  type ApiClient,
+  isTorrentPeer,
+  type NodeView,
+  type TorrentHolding,
+  type TorrentSource,
+  type TorrentView,
+} from '@skep/contract';
 import { toBase64 } from '@skep/p2p-core/bytes';
 import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
@@ -121,7 +128,9 @@ async function sourceOf(
 /** Lists the peers that will get a copy. Rejects with `CliError` if there are none. */
 async function peersOf({ api, cluster }: Sharing): Promise<NodeView[]> {
   const nodes = await api.listNodes({ params: { cluster } });
-  const peers = nodes.filter(({ role, held, moving }) => role === 'peer' && !held && moving !== 'leaving');
+  const peers = nodes.filter(
+    ({ slot, held, moving }) => isTorrentPeer(slot) && !held && moving !== 'leaving',
+  );
   if (peers.length === 0) throw notFoundError(`${cluster} has no peers. Add one with \`skep nodes add\`.`);
   return peers;
 }

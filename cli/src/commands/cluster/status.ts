@@ -57,18 +57,21 @@ function warnIfDiskIsFull({ env, output }: Context): void {
 }
 
 function describeCluster(
-  { name, state, lease, nodes }: ClusterView,
+  { name, state, lease, nodes, spec }: ClusterView,
   redeployments: readonly RedeploymentView[],
 ): string[] {
   const leader = lease.held && lease.holder !== undefined ? lease.holder : 'none';
   return [
     `${name}  ${state}`,
     `  nodes   ${byState(nodes)}`,
-    `  leader  ${leader}, term ${lease.term}`,
+    ...(spec.bootstrap === 0 ? [] : [`  leader  ${leader}, term ${lease.term}`]),
     ...describeIndex(nodes),
     ...redeployments
       .filter((each) => each.state !== 'complete' && each.state !== 'cancelled')
-      .map((each) => `  healing ${each.id}: ${each.state}, attempt ${each.attempts}`),
+      .map(
+        (each) =>
+          `  ${spec.bootstrap === 0 ? 'new    ' : 'healing'} ${each.id}: ${each.state}, attempt ${each.attempts}`,
+      ),
     ...nodes
       .filter((node) => node.held)
       .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
@@ -89,7 +92,7 @@ function describeIndex(nodes: readonly NodeView[]): string[] {
 function byState(nodes: readonly NodeView[]): string {
   const counts = new Map<string, number>();
   for (const node of nodes) {
-    const state = node.silent ? 'silent' : node.state;
+    const state = node.silent ? 'silent' : (node.state === 'serving' && node.program?.state) || node.state;
     counts.set(state, (counts.get(state) ?? 0) + 1);
   }
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(', ');

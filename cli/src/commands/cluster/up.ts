@@ -4,9 +4,10 @@ import {
   ApiError,
   type ClusterSpec,
   type ClusterView,
+  fileField,
   hasPrograms,
   type NodeView,
-  Role,
+  prefixOf,
 } from '@skep/contract';
 import { Command } from 'commander';
 import { absolutePath, collected, parseInteger, parseRate } from '../../arguments.ts';
@@ -25,9 +26,10 @@ import { deleteCluster, hasRemoteStudies } from '../../daemon/delete-cluster.ts'
 import { refusalCheck } from '../../daemon/refusals.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError, usageError } from '../../failure.ts';
+import { runSetup } from '../../run/setup.ts';
+import { DEFAULT_CLUSTER_NAME, readSpec } from '../../run/spec-file.ts';
 import type { RunnerFlags } from '../../runners/choice.ts';
 import { chosenRunner, hasKubernetesFlags, withRunnerOptions } from '../../runners/registry.ts';
-import { DEFAULT_CLUSTER_NAME, readSpec } from '../../spec-file.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';
 import { countOf, printable } from '../../terminal/format.ts';
@@ -50,7 +52,11 @@ interface UpFlags extends ApiFlags, RunnerFlags {
 export function upCommand(perform: Perform): Command {
   return withRunnerOptions(withApiOptions(new Command('up')), 'up')
     .description('Create a cluster or start an existing one, with a local control API if needed')
-    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
+    .argument(
+      '[spec]',
+      'cluster spec, or a scenario whose cluster and network to use (YAML file)',
+      absolutePath,
+    )
     .option('--name <name>', `name of the cluster (default: "${DEFAULT_CLUSTER_NAME}")`)
     .option('--bootstrap <n>', 'number of bootstrap nodes (default: 3)', parseInteger(1, 100))
     .option('--index <n>', 'number of index nodes (default: 0)', parseInteger(0, 100))
@@ -71,7 +77,9 @@ export function upCommand(perform: Perform): Command {
     .addHelpText('after', `\nOptions override the values in the spec file.\n${EXIT_CODE_HELP}`)
     .action((specPath: string | undefined, flags: UpFlags) =>
       perform(flags, async (context) => {
-        const spec = await readSpec(context.host, specPath, overridesOf(flags));
+        const { runner = 'process' } = flags;
+        const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
+        if (specPath !== undefined) await runSetup(context, specPath, setup);
         const target = await connectOrStart(context, flags);
         const { connection } = target;
         const wanted = specPath === undefined ? overridesOf(flags) : spec;
@@ -150,7 +158,7 @@ function requireSameSpec({ name, spec }: ClusterView, fields: readonly [string, 
   throw new CliError(
     'cluster-exists',
     exitCodes.refused,
-    `Cluster ${name} already exists with another value of ${other.map(([key]) => key).join(', ')}. ` +
+    `Cluster ${name} already exists with another value of ${other.map(([key]) => fileField(key).name).join(', ')}. ` +
       `Start it as it is with \`skep up --name ${name}\`, or choose another --name for a new cluster.`,
   );
 }
@@ -267,13 +275,10 @@ async function awaitServing(
 const isServing = ({ state, silent, heardAgoMs }: NodeView): boolean =>
   state === 'serving' && silent !== true && heardAgoMs !== undefined;
 
-/** Returns one progress row per role. */
+/** Returns one progress row for each role and each group of programs. */
 function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {
-  return Role.options.flatMap((role) => {
-    const members = nodes.filter((node) => node.role === role);
-    if (members.length === 0) return [];
+  return [...Map.groupBy(nodes, ({ slot }) => prefixOf(slot))].map(([label, members]) => {
     const serving = members.filter(isServing).length;
-    const fraction = serving / members.length;
-    return [{ label: role, fraction, detail: `${serving} of ${members.length} serving` }];
+    return { label, fraction: serving / members.length, detail: `${serving} of ${members.length} serving` };
   });
 }

@@ -15,6 +15,7 @@ import type { Context, Perform } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
 import { usageError } from '../../failure.ts';
 import { loadStudy } from '../../run/scenario-file.ts';
+import { runSetup } from '../../run/setup.ts';
 import { studySummaryLines } from '../../run/study-summary.ts';
 import type { RunnerFlags } from '../../runners/choice.ts';
 import {
@@ -65,6 +66,7 @@ export function fidelityCommand(perform: Perform): Command {
 async function fidelity(context: Context, path: string, flags: FidelityFlags): Promise<number> {
   const { output } = context;
   const assignments = await assignAll(context, path, flags);
+  await runSetup(context, path, assignments[0]!.study.variants[0]!.plan.setup);
   const folders: StudyFolder[] = [];
   for (const assignment of assignments) folders.push(await performStudy(context, assignment));
   const results = sideBySide(folders, assignments[0]!.runs[0]!.variant.name, flags);

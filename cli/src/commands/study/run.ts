@@ -4,6 +4,7 @@ import { absolutePath, collected, parseInteger } from '../../arguments.ts';
 import { withOptionalStack } from '../../aws/flags.ts';
 import type { Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
+import { runSetup } from '../../run/setup.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 import { assign, type RunFlags } from '../../study/assignment.ts';
 import { printOutlook, printPlan } from '../../study/dry-run.ts';
@@ -63,6 +64,7 @@ export function runCommand(perform: Perform): Command {
           await printPlan(context, assignment);
           return exitCodes.ok;
         }
+        await runSetup(context, assignment.file, assignment.study.variants[0]!.plan.setup);
         await printOutlook(context, assignment);
         return (assignment.isSingle ? runSingle : runStudy)(context, assignment);
       }),

@@ -30,6 +30,8 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
   );
   if (examples.every(({ faults }) => faults.length === 0)) return [];
   const scale = scaleOf([0, ...examples.map(({ run }) => run.durationMs ?? 0)], 'ms');
+  const hasRing = variants.some(({ plan }) => plan.cluster.bootstrap > 0);
+  const withRing = <T>(item: T) => (hasRing ? [item] : []);
   const rows = examples.map(({ name, run, faults }) => ({
     name,
     cells: [
@@ -38,7 +40,7 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
         detail: [...new Set(run.faults.map(({ kind }) => kind))].join(', '),
       },
       valueCell(run.faults[0]?.atMs, 'ms'),
-      valueCell(run.redeployments.length, 'count'),
+      ...withRing(valueCell(run.redeployments.length, 'count')),
     ],
     strip: [h(StepBar, { scale, steps: backdrop(run) }), h(FaultMarks, { scale, faults })],
   }));
@@ -52,9 +54,9 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
         (isCut ? ` Only the first ${MAX_FAULTS} faults are shown.` : ''),
       legend: [
         { name: 'fault', colour: FAULT_COLOUR },
-        { name: 'waiting for a replacement', colour: REPAIR_COLOUR },
+        ...withRing({ name: 'waiting for a replacement', colour: REPAIR_COLOUR }),
       ],
-      table: { headings: ['Variant', 'Faults', 'First at', 'Replacements'], rows, scale },
+      table: { headings: ['Variant', 'Faults', 'First at', ...withRing('Replacements')], rows, scale },
       numbers: {
         headings: ['Variant', 'Fault', 'At', 'For'],
         rows: examples.flatMap(({ name, faults }) =>

@@ -1,0 +1,9 @@
+/** Cluster files, which use the field names and units of scenarios. */
+import { ClusterSpec } from '../cluster/cluster.ts';
+import { fileForm } from './file-form.ts';
+import { ScenarioForm } from './scenario.ts';
+
+/** Parses the content of a cluster file into a cluster spec and its `setup`. */
+export const ClusterFile = fileForm(
+  ClusterSpec.partial({ name: true }).extend({ setup: ScenarioForm.shape.setup }),
+);
