@@ -7,13 +7,14 @@ import { runCli } from 'skep/testing';
 import { afterAll, expect, it } from 'vitest';
 import { linkIn, startBrowser, Tab } from './browser.ts';
 
-const DOWNLOAD_WORDS = /download|leech|seeder|torrent|copies|files|the data/i;
+const RING_WORDS =
+  /download|leech|seeder|torrent|copies|files|the data|elect|lease|heal|redeploy|DHT|\bring|\blead/i;
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 const skep = async (...args: string[]) => (await runCli(args, join(directory, 'state'))).stdout;
 let browser: Browser | undefined;
 
 const command = `echo '{"event":"hello"}'; echo '{"metrics":{"delayMs":1'$SKEP_INDEX',"open":7}}'; exec sleep 600`;
-const cluster = { bootstrap: 1, graceMs: 20_000, groups: { app: { count: 2, command } } };
+const cluster = { groups: { app: { count: 2, command } } };
 
 afterAll(async () => {
   await browser?.close();
@@ -28,20 +29,27 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   const tab = await Tab.open(browser, link);
   async function seesPrograms() {
     await tab.sees('.figure', '10 ms to 11 ms on 2 nodes');
-    await tab.sees('.feed li', 'peer-2 reports: hello');
-    await tab.click('peer-2');
+    await tab.sees('.feed li', 'app-2 reports: hello');
+    await tab.click('app-2');
     await tab.sees('.facts', 'Group app delayMs 11 ms open 7');
     expect(await tab.page.$$('.reading')).toHaveLength(2);
-    expect((await tab.texts('body'))[0]).not.toMatch(DOWNLOAD_WORDS);
+    expect((await tab.texts('body'))[0]).not.toMatch(RING_WORDS);
     expect([...(await tab.flaws()), ...tab.problems]).toEqual([]);
   }
   await seesPrograms();
   const table = await skep('nodes');
-  expect(table).toMatch(/^peer-2 .* app +delayMs 11 ms, open 7$/m);
-  expect(table).not.toMatch(DOWNLOAD_WORDS);
+  expect(table).toMatch(/^app-2 .* app +ready +1 +delayMs 11 ms, open 7$/m);
+  expect(table + (await skep('status')).replace(/^dashboard.*/m, '')).not.toMatch(RING_WORDS);
+  expect(await skep('events')).not.toMatch(RING_WORDS);
+  await tab.click('Kill');
+  await tab.sees('dialog', 'It stays down until you restart it.');
+  await tab.click('Kill it');
+  await tab.sees('h1', 'app-2 is stopped.');
+  await skep('fault', '{kind: restart, nodes: app-2, disk: keep}');
+  await tab.sees('h1', 'All 2 nodes are well.');
 
   const scenario = {
-    ...{ name: 'apps', cluster: { bootstrap: 1, groups: cluster.groups }, for: '2s' },
+    ...{ name: 'apps', cluster, for: '2s' },
     expect: { metrics: [{ metric: 'app.open', atLeast: 7 }] },
   };
   await fetch(new URL('/v1/studies', link), {

@@ -108,15 +108,15 @@ function killLeader(player: Player): void {
 const cutOff = (player: Player) => askFault(player, 'partition', targets(player));
 
 function Toolbar({ player }: { player: Player }) {
-  const cluster = player.recording.name;
+  const { name: cluster, hasRing } = player.recording;
   if (!player.allowsActions) return <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>;
   const more = (
     <Dialog title={`Cluster ${cluster}`}>
       <p>Select a node to see the actions for that node.</p>
       <div class="menu">
         <Action onClick={() => addNode(player, 'peer')}>Add a peer</Action>
-        <Action onClick={() => addNode(player, 'bootstrap')}>Add a bootstrap node</Action>
-        <Action onClick={() => addNode(player, 'index')}>Add an index node</Action>
+        {hasRing && <Action onClick={() => addNode(player, 'bootstrap')}>Add a bootstrap node</Action>}
+        {hasRing && <Action onClick={() => addNode(player, 'index')}>Add an index node</Action>}
         <Action onClick={() => askTests(cluster)}>Test the nodes</Action>
         <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
         {!player.isSimulated && (
@@ -129,9 +129,11 @@ function Toolbar({ player }: { player: Player }) {
   );
   return (
     <>
-      <Action kind="harm" shortcut="K" onClick={() => killLeader(player)}>
-        Kill the leader
-      </Action>
+      {hasRing && (
+        <Action kind="harm" shortcut="K" onClick={() => killLeader(player)}>
+          Kill the leader
+        </Action>
+      )}
       <Action kind="harm" onClick={() => askFault(player, 'crash', targets(player, 'peer'))}>
         Kill a peer
       </Action>

@@ -1,10 +1,11 @@
 /** The dialogs that inject faults. Each names the node and the consequences before anything happens. */
+
 import type { Fault } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
+import { roleOf, runsProgram } from '@skep/contract/cluster/slot-names';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatDuration } from '../model/format.ts';
-import { roleOf } from '../model/recording.ts';
 import { attempt, Choice, Dialog, Field, show, tell, type Values } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
@@ -87,6 +88,14 @@ const forms: Readonly<Record<Kind, Form>> = {
   },
 };
 
+/** A fault acts on the processes of a program, and its machine stays. */
+const programEffects: Partial<Record<Kind, string>> = {
+  crash: 'All processes of its program are killed. It stays down until you restart it.',
+  restart: 'All processes of its program are killed, and it starts again at once.',
+  pause: 'All processes of its program freeze, and then continue.',
+  partition: 'Its program runs on, but cannot reach any other node.',
+};
+
 export const faultActions = Object.entries(forms).map(
   ([kind, { action }]) => [kind as Kind, action] as const,
 );
@@ -148,7 +157,11 @@ function FaultDialog({
       onConfirm={confirm}
       isHarmful
     >
-      <p>{form.effect ?? consequences(player, kind, slot, isLeader)}</p>
+      <p>
+        {(runsProgram(slot) && programEffects[kind]) ||
+          form.effect ||
+          consequences(player, kind, slot, isLeader)}
+      </p>
       {candidates.length > 1 && (
         <label class="field">
           Node

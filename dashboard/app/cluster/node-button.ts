@@ -1,5 +1,7 @@
 /** What the picture and the list have in common for a node. */
+
 import { computed } from '@preact/signals';
+import { isTorrentPeer } from '@skep/contract/cluster/slot-names';
 import { formatShare } from '../model/format.ts';
 import type { SignName } from '../model/lines.ts';
 import { type NodeMoment, states } from '../model/moment.ts';
@@ -16,11 +18,11 @@ export function wordOf({ state, leads, share, isSeed, reading }: NodeMoment): st
   return share === undefined ? '' : share < 1 ? formatShare(share) : isSeed ? 'seed' : 'done';
 }
 
-export function signOf({ state, leads, role, share, reading }: NodeMoment): SignName {
+export function signOf({ state, leads, slot, share, reading }: NodeMoment): SignName {
   if (state !== 'serving') return states[state].sign;
   return leads
     ? 'lead'
-    : role !== 'peer' || (reading && share === undefined)
+    : !isTorrentPeer(slot) || (reading && share === undefined)
       ? 'ok'
       : share === 1
         ? 'done'

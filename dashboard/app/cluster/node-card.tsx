@@ -1,5 +1,6 @@
 /** The card of the selected node: its pieces, rates, transfers and actions. */
 
+import { isTorrentPeer, runsProgram } from '@skep/contract/cluster/slot-names';
 import { PieceBar } from '../files/piece-bar.tsx';
 import { formatRate, formatReading, formatShare } from '../model/format.ts';
 import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
@@ -12,7 +13,7 @@ import type { Player } from './player.ts';
 
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
-  const { slot, role, state, generation, share } = node;
+  const { slot, state, generation, share } = node;
   const { torrent, timeMs, rateMs, term } = player.moment.value;
   const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
   const rateOf = (name: 'downloadedBytes' | 'uploadedBytes') =>
@@ -81,20 +82,24 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
       {live && (
         <div class="row">
           {player.allowsActions &&
-            faultActions.map(([kind, label]) => (
-              <Action
-                key={kind}
-                kind={kind === 'crash' ? 'harm' : undefined}
-                refusal={refusalOf(player, kind)}
-                onClick={() => askFault(player, kind, [slot])}
-              >
-                {label}
-              </Action>
-            ))}
-          {player.allowsActions && <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>}
+            faultActions
+              .filter(([kind]) => !runsProgram(slot) || (kind !== 'clock' && kind !== 'disk'))
+              .map(([kind, label]) => (
+                <Action
+                  key={kind}
+                  kind={kind === 'crash' ? 'harm' : undefined}
+                  refusal={refusalOf(player, kind)}
+                  onClick={() => askFault(player, kind, [slot])}
+                >
+                  {label}
+                </Action>
+              ))}
+          {player.allowsActions && (recording.hasRing || current?.state !== 'serving') && (
+            <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>
+          )}
           {player.allowsActions && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
           <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
-          {role === 'peer' && !recording.nodes.get(slot)?.program && (
+          {isTorrentPeer(slot) && (
             <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>
           )}
         </div>

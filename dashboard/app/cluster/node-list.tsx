@@ -13,9 +13,9 @@ const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
 
 type Heading = { readonly title: string; readonly summary: string };
 
-function rowsOf({ nodes, spread }: Moment): (NodeMoment | Heading)[] {
+function rowsOf({ nodes, spread, hasRing }: Moment): (NodeMoment | Heading)[] {
   let rows: (NodeMoment | Heading)[] = [];
-  for (const [wanted, title] of Object.entries(titles)) {
+  for (const [wanted, title] of Object.entries(hasRing ? titles : { peer: 'Programs' })) {
     const group = nodes.filter(({ role }) => role === wanted);
     const summary =
       wanted === 'peer' && spread.leeches > 0

@@ -21,8 +21,10 @@ export const ringView: View = {
   Picture,
   headlineOf: (player) => headlineOf(player.moment.value),
   Card: ({ player }) =>
+    !player.moment.value.hasRing ||
     player.moment.value.nodes.some(({ slot }) => slot === selected.value) ? null : (
       <HealingCard {...{ player }} />
     ),
-  legendOf: (player) => (player.moment.value.torrent ? [...legend, ...dataLegend] : legend),
+  legendOf: ({ moment: { value } }) =>
+    value.torrent ? [...legend, ...dataLegend] : legend.slice(value.hasRing ? 0 : 2),
 };

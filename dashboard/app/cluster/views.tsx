@@ -80,6 +80,7 @@ export function Tabs({ player }: { player: Player }) {
     <nav class="tabs" aria-label="Pictures">
       {Object.entries(tabs).map(
         ([name, [label, isOffered]]) =>
+          player.recording.hasRing &&
           (name === pictureName.value || isOffered(player)) && (
             <button
               type="button"

@@ -1,5 +1,6 @@
 /** The sentence that says what matters now, and a second one with the background. */
 
+import { runsProgram } from '@skep/contract/cluster/slot-names';
 import type { Healing } from '@skep/contract/events/story';
 import { countOf, formatDuration, formatShare } from './format.ts';
 import { faultWords } from './lines.ts';
@@ -19,8 +20,8 @@ export function fateOf({ cause, steps }: Healing): string {
   return steps.suspected === undefined ? 'died' : 'fell silent';
 }
 
-const leaderWords = ({ leader }: Moment) =>
-  leader === undefined ? 'Nobody leads.' : `${leader === 'watchdog' ? 'The control API' : leader} leads.`;
+const leaderWords = ({ leader, hasRing }: Moment) =>
+  !hasRing ? '' : `${leader === 'watchdog' ? 'The control API' : (leader ?? 'Nobody')} leads.`;
 
 function mainWords(moment: Moment): Words {
   const { nodes, healings, timeMs } = moment;
@@ -39,15 +40,13 @@ function mainWords(moment: Moment): Words {
   if (troubled.length > 1 && troubled.every(({ state }) => state === 'cut'))
     return [`${troubled.length} nodes are cut off.`, leaderWords(moment)];
   if (odd) return troubleWords(odd, troubled.length);
-  if (moment.term === 0 || troubled.length > 1) {
+  const isNew = moment.hasRing && moment.term === 0;
+  if (isNew || troubled.length > 1) {
     const serving = `${nodes.length - troubled.length} of ${countOf(nodes.length, 'node')} serve.`;
-    return [
-      moment.term === 0 ? 'The cluster is starting.' : `${troubled.length} nodes are starting.`,
-      serving,
-    ];
+    return [isNew ? 'The cluster is starting.' : `${troubled.length} nodes are starting.`, serving];
   }
   if (troubled[0]) return [`${troubled[0].slot} is starting.`, leaderWords(moment)];
-  if (moment.leader === undefined) return ['Nobody leads. The ring must elect a leader.'];
+  if (moment.hasRing && moment.leader === undefined) return ['Nobody leads. The ring must elect a leader.'];
   const [fault] = moment.faults;
   if (fault) {
     const subject = fault.slots.length > 1 ? `${fault.slots.length} nodes were` : `${fault.slots[0]} was`;
@@ -90,6 +89,8 @@ function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words 
   const name = leads ? `${slot}, the leader,` : slot;
   const others =
     count > 1 ? ` ${countOf(count - 1, 'other node does', 'other nodes do')} not serve either.` : '';
+  if (runsProgram(slot))
+    return [`${name} ${state === 'failed' ? 'has' : 'is'} ${states[state].word}.`, others];
   if (state === 'suspected' || state === 'silent')
     return [
       `${name} is silent. The others wait.`,

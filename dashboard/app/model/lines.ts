@@ -28,6 +28,7 @@ export interface Line {
 /** Completes "peer-1 was …" for each kind of fault. */
 export const faultWords: Readonly<Record<string, string>> = {
   crash: 'killed',
+  stop: 'stopped',
   restart: 'restarted',
   pause: 'paused',
   partition: 'cut off',
@@ -156,6 +157,8 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return ['cut', `${slot} banned a peer. ${data.reason}`];
     case 'program-event':
       return ['ok', `${slot} reports: ${data.message}`];
+    case 'program-ready':
+      return data.start > 1 ? ['ok', `The program of ${slot} is ready again.`] : undefined;
     case 'program-exited':
       return ['gone', `The program of ${slot} has finished.`];
     case 'program-failed':

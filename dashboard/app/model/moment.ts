@@ -1,9 +1,10 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
 import type { NodeView } from '@skep/contract';
+import { roleOf } from '@skep/contract/cluster/slot-names';
 import type { Change, FaultSpan, Healing, Life } from '@skep/contract/events/story';
 import { formatReading } from './format.ts';
 import type { SignName } from './lines.ts';
-import { type RecordedTorrent, type Recording, roleOf } from './recording.ts';
+import type { RecordedTorrent, Recording } from './recording.ts';
 import type { Series } from './series.ts';
 
 /** `paused` and `cut` come from faults. A `silent` node's reports are overdue. */
@@ -45,6 +46,7 @@ export interface Moment {
   readonly nodes: readonly NodeMoment[];
   readonly leader: string | undefined;
   readonly term: number;
+  readonly hasRing: boolean;
   readonly isDeleting: boolean;
   readonly faults: readonly FaultSpan[];
   /** The healings that have begun, oldest first. */
@@ -111,8 +113,10 @@ export function momentOf(
   for (const slot of recording.slots) {
     const change = changeAt(recording, slot, timeMs);
     if (change === undefined || change.life === 'removed') continue;
-    let state: State = change.life;
-    let sinceMs = change.atMs;
+    const program = recording.programs.get(slot)?.findLast(({ atMs }) => atMs <= timeMs);
+    const shown = change.life === 'serving' && program?.generation === change.generation ? program : change;
+    let state = shown.life as State;
+    let sinceMs = shown.atMs;
     const live = isPresent ? recording.nodes.get(slot) : undefined;
     if (state === 'serving' && (live || faults.length > 0)) {
       // A pause affects only the machine of its time. A cut also affects a replacement.
@@ -157,6 +161,7 @@ export function momentOf(
     nodes,
     leader,
     term,
+    hasRing: recording.hasRing,
     faults,
     healings,
     torrents,

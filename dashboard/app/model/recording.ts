@@ -1,16 +1,8 @@
 /** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
-import type {
-  ClusterSpec,
-  Link,
-  NodePieces,
-  NodeView,
-  Role,
-  RunSample,
-  Sample,
-  TorrentView,
-} from '@skep/contract';
+import type { ClusterSpec, Link, NodePieces, NodeView, RunSample, Sample, TorrentView } from '@skep/contract';
 import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
-import { type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
+import { prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
+import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { type Line, linesOf } from './lines.ts';
 import { Readings } from './readings.ts';
 import { countWhile, Series } from './series.ts';
@@ -32,8 +24,11 @@ const MAX_DETAIL_ENTRIES = 100_000;
 const DETAIL_LIFE_MS = 6_000;
 const roleOrder = ['bootstrap', 'index', 'peer'];
 
-export const roleOf = (slot: string): Role =>
-  slot[0] === 'p' ? 'peer' : slot[0] === 'b' ? 'bootstrap' : 'index';
+const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
+  ...{ 'program-started': 'starting', 'program-ready': 'serving' },
+  ...{ 'program-stopped': 'stopped', 'program-exited': 'stopped', 'program-failed': 'failed' },
+} as const;
+
 export const numberOf = (slot: string) => Number(slot.slice(slot.indexOf('-') + 1));
 
 export class Recording {
@@ -51,6 +46,8 @@ export class Recording {
   readonly readings = new Readings();
   /** The group of each peer, if the cluster has groups. */
   readonly groups = new Map<string, string>();
+  /** The changes of each node's program, oldest first. Its machine outlives them. */
+  readonly programs = new Map<string, Change[]>();
   /** The lease's expiry times, as they were seen. */
   readonly leases: { readonly atMs: number; readonly untilMs: number }[] = [];
   /** Events are missing before these times. */
@@ -76,6 +73,11 @@ export class Recording {
     return (
       this.torrents.size > 0 || (this.isLive && ![...this.nodes.values()].some(({ program }) => program))
     );
+  }
+
+  /** False for a cluster of programs, which has no leader and does not heal. */
+  get hasRing(): boolean {
+    return this.slots.length === 0 || roleOf(this.slots[0]!) === 'bootstrap';
   }
 
   /** The newest reports are still on their way, so rates are known only up to this long before the present. */
@@ -104,6 +106,10 @@ export class Recording {
       0,
       event,
     );
+    const { slot = '', generation = 0, atMs, kind } = event;
+    const life = programLives[kind];
+    if (life)
+      this.programs.set(slot, [...(this.programs.get(slot) ?? []).slice(-999), { atMs, life, generation }]);
     if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
     if (event.kind === 'torrent-added' && !this.torrents.has(event.data.infoHash))
       this.setTorrent({ ...event.data, lengthBytes: 0 });
@@ -185,7 +191,10 @@ export class Recording {
     const story = storyOf(this.#events);
     const nameOf = (infoHash: string) => this.torrents.get(infoHash)?.name ?? 'a torrent';
     const slots = [...new Set([...story.lives.keys(), ...this.nodes.keys()])].sort(
-      (a, b) => roleOrder.indexOf(roleOf(a)) - roleOrder.indexOf(roleOf(b)) || numberOf(a) - numberOf(b),
+      (a, b) =>
+        roleOrder.indexOf(roleOf(a)) - roleOrder.indexOf(roleOf(b)) ||
+        prefixOf(a).localeCompare(prefixOf(b)) ||
+        numberOf(a) - numberOf(b),
     );
     this.#derived = { story, slots, lines: linesOf(this.#events, story, nameOf) };
     return this.#derived;

@@ -1,7 +1,9 @@
 /** Works out which peer has which piece at a moment, and how many copies each piece has. */
+
 import { decodePieceMap, MAX_PIECE_BITS } from '@skep/contract/cluster/piece-map';
+import { isTorrentPeer } from '@skep/contract/cluster/slot-names';
 import { isRunning, type Moment } from '../../model/moment.ts';
-import { type Recording, roleOf } from '../../model/recording.ts';
+import type { Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';
 
 export interface Row {
@@ -53,7 +55,7 @@ export function boardOf({ torrent, timeMs, nodes }: Moment, recording: Recording
 
   const rows: Row[] = [];
   let unknown = 0;
-  for (const slot of recording.slots.filter((each) => roleOf(each) === 'peer')) {
+  for (const slot of recording.slots.filter(isTorrentPeer)) {
     const node = present.get(slot);
     const kind = !node || !isRunning(node) ? 'gone' : node.isSeed ? 'seed' : 'downloader';
     const map = kind === 'gone' ? lastPiecesOf(slot) : maps.get(slot);

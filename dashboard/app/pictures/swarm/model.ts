@@ -1,5 +1,7 @@
 /** The swarm at one moment: its groups of peers, and the uploads between them. */
+
 import type { ChokeReason, ClusterSpec } from '@skep/contract';
+import { isTorrentPeer } from '@skep/contract/cluster/slot-names';
 import { type Moment, RATE_WINDOW_MS, type State } from '../../model/moment.ts';
 import type { Detail, Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';
@@ -91,8 +93,8 @@ export function swarmOf({ nodes, torrent, timeMs, rateMs }: Moment, recording: R
   );
   const seeds = band('seeds', 'seeds');
   const others = band('others', names.length > 0 ? 'others' : 'downloaders');
-  for (const { slot, role, state, share, isSeed } of nodes) {
-    if (role !== 'peer') continue;
+  for (const { slot, state, share, isSeed } of nodes) {
+    if (!isTorrentPeer(slot)) continue;
     const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
     // A peer that has finished and left must still count, or its group would seem to fall back.
     const hasLeft = series !== undefined && !series.isHeldAt(timeMs);
