@@ -15,10 +15,8 @@ export async function runSetup({ env, output, interrupts }: Context, file: strin
   interrupts.signal.throwIfAborted();
   output.note(`Running setup: ${command.trim().split('\n').map(printable).join('\n')}`);
   // Its output goes to standard error, which keeps --json intact. Its own process group lets us end its children.
-  const child = spawn('/bin/sh', ['-ec', command], {
-    ...{ cwd: dirname(file), env, detached: true },
-    stdio: ['ignore', 2, 2],
-  });
+  const cwd = dirname(file);
+  const child = spawn('/bin/sh', ['-ec', command], { cwd, env, detached: true, stdio: ['ignore', 2, 2] });
   const kill = () => process.kill(-child.pid!, 'SIGKILL');
   interrupts.signal.addEventListener('abort', kill);
   const [code, signal] = await once(child, 'exit').finally(() =>

@@ -31,15 +31,13 @@ export function readSpec(
   const { host, output } = context;
   const given = Object.fromEntries(Object.entries(overrides).filter(([, value]) => value !== undefined));
   return reportingMistakes(context, path ?? 'Invalid option', 'bad-spec', async () => {
-    const source = new ScenarioSource(
-      path ? decode(await readInputFile(host, path, MAX_SCENARIO_BYTES)) : '',
-    );
+    const text = path ? decode(await readInputFile(host, path, MAX_SCENARIO_BYTES)) : '';
+    const source = new ScenarioSource(text);
     const checked = <T>({ data, error }: ZodSafeParseResult<T>): T => {
       if (error === undefined) return data;
-      const mistakes = scenarioIssues(error).map(({ path, message }) => ({
-        ...{ line: path[0]! in given ? undefined : source.lineOf(path), message },
-        field: fieldName(path),
-      }));
+      const mistakes = scenarioIssues(error).map(({ path, message }) => {
+        return { line: path[0]! in given ? undefined : source.lineOf(path), field: fieldName(path), message };
+      });
       throw new ScenarioError(mistakes);
     };
     const { value } = source;

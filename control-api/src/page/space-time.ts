@@ -154,14 +154,7 @@ function laneOf(event: ClusterEvent): string {
 
 /** Draws two rows at the top that explain the dot colours and the line styles. */
 function legend(hasRing: boolean): string[] {
-  const dots: readonly (readonly [Subject, string])[] = [
-    ['membership', 'membership'],
-    ['death', 'death'],
-    ...(hasRing
-      ? (['leadership', 'redeployment'] as const).map((subject) => [subject, subject] as const)
-      : []),
-    ['other', 'other'],
-  ];
+  const ofRing: Subject[] = hasRing ? ['leadership', 'redeployment'] : [];
   const lines: readonly (readonly [string, string])[] = [
     ['alive', 'alive'],
     ['starting', 'starting'],
@@ -173,10 +166,10 @@ function legend(hasRing: boolean): string[] {
     parts.push(`<text x="${x}" y="${y}">${text}</text>`);
     x += 24 + text.length * 6.5;
   };
-  for (const [subject, text] of dots) {
+  for (const subject of ['membership', 'death', ...ofRing, 'other']) {
     parts.push(`<g class="${subject}"><circle class="dot" cx="${x}" cy="24" r="5"/></g>`);
     x += 10;
-    label(text, 28);
+    label(subject, 28);
   }
   x = TIME_X + 330;
   for (const [phase, text] of lines) {

@@ -49,7 +49,7 @@ export function Picture({ player }: { player: Player }) {
         <svg
           {...{ width, height }}
           role="group"
-          aria-label={moment.hasRing ? 'Bootstrap nodes in a ring, around a honeycomb of peers' : 'The nodes'}
+          aria-label={`${moment.hasRing ? 'Bootstrap nodes in a ring, around a' : 'A'} honeycomb of peers`}
         >
           <Rope {...{ members, layout, moment }} />
           {isDetailed && <Cells {...{ peers, layout }} />}

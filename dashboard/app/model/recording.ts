@@ -25,8 +25,8 @@ const DETAIL_LIFE_MS = 6_000;
 const roleOrder = ['bootstrap', 'index', 'peer'];
 
 const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
-  ...{ 'program-started': 'starting', 'program-ready': 'serving' },
-  ...{ 'program-stopped': 'stopped', 'program-exited': 'stopped', 'program-failed': 'failed' },
+  ...{ 'program-started': 'starting', 'program-ready': 'serving', 'program-failed': 'failed' },
+  ...{ 'program-stopped': 'stopped', 'program-exited': 'stopped' },
 } as const;
 
 export const numberOf = (slot: string) => Number(slot.slice(slot.indexOf('-') + 1));
@@ -70,9 +70,7 @@ export class Recording {
 
   /** False for a run without content, and for a cluster of programs that has no files. */
   get hasFiles(): boolean {
-    return (
-      this.torrents.size > 0 || (this.isLive && ![...this.nodes.values()].some(({ program }) => program))
-    );
+    return this.torrents.size > 0 || (this.isLive && this.hasRing);
   }
 
   /** False for a cluster of programs, which has no leader and does not heal. */
