@@ -117,6 +117,7 @@ test('a queue that never empties does not keep the messages that it has written'
     return sent.filter((message) => message.deref() !== undefined).length;
   };
   // One collection is not always enough: V8 may hold a closure while it optimises it on another thread.
-  await expect.poll(kept).toBe(0);
+  // The first one frees nothing, because a new WeakRef holds its target until the current task ends.
+  await expect.poll(kept, { timeout: 30_000 }).toBe(0);
   expect(outbox.queuedBytes).toBeGreaterThan(0);
 });
