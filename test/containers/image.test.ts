@@ -40,8 +40,10 @@ describe('the image (needs a Docker engine)', () => {
 
   it('contains the runtime packages but no tests or development tools', () => {
     expect(shell('ls /skep | grep -v [.]mjs$').split(/\s+/)).toEqual([
-      ...['agent.cjs', 'compiled', 'dashboard.html', 'docs.html', 'licenses.txt', 'node_modules'],
-      ...['pictures.json', 'swagger-ui-bundle.js', 'swagger-ui.css'],
+      ...['agent.cjs', 'companion.sh', 'compiled', 'dashboard.html', 'docs.html', 'licenses.txt'],
+      ...['namespaces.sh', 'node_modules'],
+      ...['pictures.json', 'proxy.sh', 'skep-guard.sh', 'skep-network-helper.py', 'start.sh'],
+      ...['swagger-ui-bundle.js', 'swagger-ui.css'],
     ]);
     const packages = shell('ls /skep/node_modules').split(/\s+/);
     expect(packages).toEqual(expect.arrayContaining(['@aws-sdk', 'dockerode']));

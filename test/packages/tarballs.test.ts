@@ -194,6 +194,13 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(JSON.parse(await skep('run', 'study.yaml', '--json'))).toMatchObject({ verdict: 'passed' });
   });
 
+  it('find the scripts that start a program and shape its network', async () => {
+    const cluster = { shaping: 'kernel', groups: { app: { command: 'echo up', ready: { log: 'up' } } } };
+    writeFileSync(join(project, 'program.yaml'), JSON.stringify({ name: 'ab', cluster, for: '100ms' }));
+    const output = await skep('run', 'program.yaml', '--runner', 'process', '--json');
+    expect(JSON.parse(output)).toMatchObject({ verdict: 'passed' });
+  });
+
   it('write the playground', async () => {
     await skep('playground', '--build', 'site');
     expect(read(project, 'site/index.html')).toContain('How a leader is elected');

@@ -5,12 +5,13 @@
 job=/.skep/job-$$
 mkdir "$job" && cd "$job" && mkfifo in out err code && printf %s "$SCRIPT" >script || exit
 echo "$job" >/.skep/jobs
-# These copies outlive this script while a daemon of the job still prints.
 exec 3<&0
-cat <&3 >in 2>/dev/null &
+# BusyBox's cat uses sendfile, which would lock the pipe against its reader while it waits for more input.
+tee <&3 >in 2>/dev/null &
+# These copies outlive this script while a daemon of the job still prints.
 cat out &
 cat err >&2 &
-read -r code <code
+read -r status <code
 rm -r "$job"
 # Without an exit code, the image's container was killed.
-exit "${code:-137}"
+exit "${status:-137}"

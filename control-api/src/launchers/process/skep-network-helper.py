@@ -6,7 +6,7 @@ because Node has no netlink sockets.
 It accepts one connection, which the agent makes before it starts any program, and exits when that closes.
 Each request is a line of JSON. The answer is a line with the error message, which is empty on success.
 """
-import heapq, json, os, random, select, socket, struct, subprocess, threading, time
+import heapq, json, os, random, select, socket, struct, subprocess, threading, time  # noqa: I001
 
 TOOLS = {'ip': ['-batch', '-'], 'tc': ['-batch', '-'], 'nft': ['-f', '-'], 'iptables-restore': ['--noflush']}
 NETFILTER, SO_RCVBUFFORCE, SOL_NETLINK, NO_ENOBUFS = 12, 33, 270, 5
@@ -70,7 +70,7 @@ def handle(request):
         lanes.update((word(at + 1), lane) for at, lane in enumerate(request['lanes']))
         return ''
     tool = request['tool']
-    done = subprocess.run([tool, *TOOLS[tool]], input=request['input'], text=True, capture_output=True)
+    done = subprocess.run([tool, *TOOLS[tool]], input=request['input'], text=True, capture_output=True, check=False)
     return f'{tool}: {done.stderr}' if done.returncode else ''
 
 # Without the delay thread, the kernel would drop packets unnoticed.
