@@ -114,6 +114,8 @@ export function readDeployment(
     ...defined({ bootstrap, index, peers }),
     ...(Object.keys(placement).length === 0 ? {} : { placement }),
   };
+  if (overridden.bootstrap === 0 && overridden.groups === undefined)
+    throw new Error('Only a cluster of programs can do without bootstrap nodes. Use at least 1.');
   return {
     stackName: stack,
     ...(network === undefined ? {} : { networkAttributes: network }),

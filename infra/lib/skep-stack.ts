@@ -25,7 +25,7 @@ export class SkepStack extends Stack {
         : { network: Network.fromAttributes(this, 'Network', networkAttributes) }),
     });
     const bootstrap = props.cluster === false ? undefined : props.cluster?.bootstrap;
-    if (bootstrap !== undefined && bootstrap % 2 === 0) {
+    if (bootstrap && bootstrap % 2 === 0) {
       Annotations.of(this).addWarningV2(
         'skep:evenBootstrap',
         `${bootstrap} bootstrap nodes tolerate no more failures than ${bootstrap - 1}. Use an odd number.`,

@@ -7,7 +7,8 @@ import { isControlApiUp } from './watchdog.ts';
 
 /** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
 const Name = z.object({ uid: z.string() });
-const About = z.object({ state: z.string(), spec: z.object({ ephemeral: z.boolean().optional() }) });
+const Spec = z.object({ bootstrap: z.number(), ephemeral: z.boolean().optional() });
+const About = z.object({ state: z.string(), spec: Spec });
 const Lease = z.object({ untilMs: z.number() });
 
 /**
@@ -23,7 +24,7 @@ export async function metricsLine(clock: Clock, store: Store, deployment: string
     if (about?.state !== 'active') continue;
     const lease = Lease.safeParse((await store.get(`cluster/${uid}/lease/one`))?.value).data;
     // Runs kill leaders on purpose, and no leader can renew its lease while the control API is down.
-    const needsLeader = isUp && !about.spec.ephemeral;
+    const needsLeader = isUp && !about.spec.ephemeral && about.spec.bootstrap > 0;
     if (needsLeader && (lease?.untilMs ?? 0) <= clock.wallTime()) values.ClustersWithoutLeader += 1;
     const slots = await slotStatuses(store, uid);
     values.Nodes += slots.length;

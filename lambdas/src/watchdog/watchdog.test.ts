@@ -1,4 +1,4 @@
-import { tableKeys } from '@skep/contract';
+import { runnerAbilities, tableKeys } from '@skep/contract';
 import { ADMIN_TOKEN, createWorld, type World } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
 import { metricsLine } from './metrics.ts';
@@ -6,11 +6,16 @@ import { runWatchdog, type WatchdogOptions } from './watchdog.ts';
 
 const DAY = 86_400_000;
 
-/** A serving cluster of three bootstrap nodes and a peer. Its control API has been down for `silentMs`. */
-async function clusterWithoutControlApi(silentMs: number): Promise<World> {
+const withRing = { bootstrap: 3, peers: 1 };
+const programs = { bootstrap: 0, peers: 2, groups: { redis: { count: 2, command: 'redis-server' } } };
+
+/** A serving cluster whose control API has been down for `silentMs`. */
+async function clusterWithoutControlApi(silentMs: number, spec: object = withRing): Promise<World> {
   const world = await createWorld(1, { joinTimeoutMs: DAY });
-  await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
-  for (const slot of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1'])
+  Object.assign(world.launcher, { abilities: runnerAbilities.aws });
+  const client = world.client(ADMIN_TOKEN);
+  await client.createCluster({ body: { name: 'bees', ...spec } });
+  for (const { slot } of await client.listNodes({ params: { cluster: 'bees' } }))
     await (await world.agent(slot)).serve();
   const put = { atMs: world.host.clock.wallTime(), version: '1' };
   await world.store.commit([{ key: tableKeys.heartbeat, expectedVersion: 0, put }]);
@@ -68,6 +73,14 @@ describe('the watchdog Lambda', () => {
     expect(world.launcher.maxAlive).toBe(1);
   });
 
+  it('replaces only the dead machine in a cluster without a ring', async () => {
+    const world = await clusterWithoutControlApi(90_000, programs);
+    world.launcher.crash(world.launcher.living('redis-2')!.machine, 'its instance i-2 is terminated');
+    await watch(world);
+    const generations = ['redis-1', 'redis-2'].map((slot) => world.launcher.living(slot)?.config.generation);
+    expect(generations).toEqual([1, 2]);
+  });
+
   it('replaces nothing in a healthy cluster over several runs', async () => {
     const world = await clusterWithoutControlApi(90_000);
     for (let minute = 1; minute <= 3; minute++) {
@@ -101,6 +114,11 @@ describe('the watchdog Lambda', () => {
 describe('the metrics for CloudWatch', () => {
   const metricsOf = async ({ host, store }: World) =>
     JSON.parse(await metricsLine(host.clock, store, 'Bees'));
+
+  it('expect no leader in a cluster without a ring', async () => {
+    const metrics = await metricsOf(await clusterWithoutControlApi(1_000, programs));
+    expect(metrics).toMatchObject({ ClustersWithoutLeader: 0, ServingNodes: 2 });
+  });
 
   it('count nodes, and clusters whose lease has expired', async () => {
     const world = await clusterWithoutControlApi(1_000);
