@@ -10,7 +10,9 @@ import * as boot from './instance-boot.ts';
 
 type Config = MachineOrder['config'];
 
-export const FREEZER_UNIT = 'skep-freezer.socket';
+const FREEZER_UNIT = 'skep-freezer.socket';
+/** The /etc/hosts of a program's containers. The agent adds the names of the nodes to it. */
+const HOSTS_FILE = '/var/lib/skep/hosts';
 const MOUNT_TOOLS = '--mount type=volume,source=skep-tools,target=/.skep';
 
 /** Like `boot.file`, but takes less of the 16 KiB that EC2 allows. */
@@ -18,7 +20,11 @@ export function packedFile(path: string, permissions: string, content: string) {
   return { ...boot.file(path, permissions, gzipSync(content).toString('base64')), encoding: 'gz+b64' };
 }
 
+/** The agent of a program pauses the program itself, so its instance has no freezer. */
+export const companionUnits = (config: Config) => (config.programGroup ? [] : [FREEZER_UNIT]);
+
 export function companionFiles(config: Config) {
+  if (config.programGroup) return [];
   return [
     boot.file(`${boot.PROGRAMS}/freezer`, '0700', freezerScript(config)),
     boot.file(
@@ -49,20 +55,29 @@ export function startCompanions(image: string, config: Config): string {
   const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
 mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
 ${run('program')} --user ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} \\
-  --cap-drop ALL --security-opt no-new-privileges ${MOUNT_TOOLS} ${boot.MOUNT_DATA_DIRECTORY} \\
+  --cap-drop ALL --security-opt no-new-privileges ${MOUNT_TOOLS} ${boot.MOUNT_DATA_DIRECTORY}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;
   // As in a container with its own network, a program may listen at any port.
-  const lowPorts = 'echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start\n';
+  const forProgram = `echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
+install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
+`;
   // The helper comes last, because it waits only a minute for the agent.
-  return [config.programGroup && lowPorts, config.image && program, config.shapesInKernel && helper]
+  return [config.programGroup && forProgram, config.image && program, config.shapesInKernel && helper]
     .filter(Boolean)
     .join('');
 }
 
 /** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
 export function companionOptions(config: Config): string {
-  return config.image ? ` ${MOUNT_TOOLS} --tmpfs /data/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m` : '';
+  const forImage = ` ${MOUNT_TOOLS} --tmpfs /data/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
+  return nameOptions(config) + (config.image ? forImage : '');
+}
+
+/** Options that give a program the name of its node, and the names of the others. */
+function nameOptions({ programGroup, slot }: Config, mode = ''): string {
+  const mount = `--mount type=bind,source=${HOSTS_FILE},target=/etc/hosts${mode}`;
+  return programGroup ? ` --hostname ${slot} ${mount}` : '';
 }
 
 /** Handles one connection from `askFreezer` of the launcher. The agent must never run while its program is paused. */

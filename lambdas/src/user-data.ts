@@ -15,7 +15,7 @@ import { machineLogStream } from './machine-log.ts';
 import {
   companionFiles,
   companionOptions,
-  FREEZER_UNIT,
+  companionUnits,
   packedFile,
   startCompanions,
 } from './node-containers.ts';
@@ -58,7 +58,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
-        `${JSON.stringify({ ...config, dataDirectory: '/data' })}\n`,
+        `${JSON.stringify({ ...config, dataDirectory: '/data', hostsFile: config.programGroup && '/etc/hosts' })}\n`,
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
@@ -129,5 +129,5 @@ if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --
   echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}
 fi
 
-${boot.startUnits(`${FREEZER_UNIT} skep-agent.service`, `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
+${boot.startUnits([...companionUnits(config), 'skep-agent.service'].join(' '), `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
 }

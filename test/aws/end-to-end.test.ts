@@ -194,6 +194,27 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
   );
 
   it(
+    'crashes a program in a cluster without a ring, and starts it again on its instance with its data',
+    async () => {
+      const { api } = cluster;
+      const params = { cluster: 'programs' };
+      const command = `getent hosts app-1 && echo >>"$SKEP_DATA/starts" &&
+        echo '{"metrics": {"starts":' $(wc -l <"$SKEP_DATA/starts") '}}' && sleep 600`;
+      const groups = { app: { command, ready: { log: 'metrics' } } };
+      await api.createCluster({ body: { name: params.cluster, bootstrap: 0, peers: 1, groups } });
+      const started = (times: number) =>
+        cluster.until(`start ${times} of the program`, async () => {
+          const [node] = await api.listNodes({ params });
+          return node?.program?.metrics.starts === times && node;
+        });
+      const { address } = await started(1);
+      await api.injectFault({ params, body: { kind: 'crash', nodes: ['app-1'], forMs: 1_000 } });
+      expect(await started(2)).toMatchObject({ slot: 'app-1', generation: 1, address });
+    },
+    STEP_MS,
+  );
+
+  it(
     'leaves nothing when it is destroyed',
     async () => {
       const { instances } = deployment.account.front;

@@ -62,7 +62,7 @@ describe.each([
         shapesInKernel: true,
       },
     }),
-    3,
+    2,
   ],
   [
     'the control API',

@@ -112,7 +112,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     peer = machine(
       'peer',
       address(12),
-      renderNodeUserData({ image, config: withSlotHost(launcher.launched('peer-1')!.config) }),
+      renderNodeUserData({ image, config: withSlotHost(launcher.launched('web-1')!.config) }),
     );
     const missing = image.replace(/[0-9a-f]{64}$/, '0'.repeat(64));
     withoutImage = machine('hopeless', address(11), renderNodeUserData({ image: missing, config }));
@@ -206,20 +206,30 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     expect((await peerView()).instance?.cpuMs).toBeGreaterThan(0);
   });
 
-  it('applies a partition in the kernel, and pauses the node meanwhile', async () => {
-    const inject = (kind: 'partition' | 'pause') =>
-      client.injectFault({ params, body: { kind, nodes: ['peer-1'], forMs: TIMEOUT_MS } });
+  it('gives the program its host name, the names of the nodes and the port of the freezer', () => {
+    const script = 'uname -n; getent hosts web-1; test -w /etc/hosts || echo read-only';
+    const seen = peer.run('docker', 'exec', 'skep-program', 'sh', '-c', script);
+    expect(seen.trim().split(/\s+/)).toEqual(['web-1', address(12), 'web-1', 'read-only']);
+    const listens = (at: Machine) => /:0018 0+:0000 0A/.test(at.run('cat', '/proc/net/tcp'));
+    expect([node, peer].map(listens)).toEqual([true, false]);
+  });
+
+  it('applies a partition in the kernel, and pauses a node and a program meanwhile', async () => {
+    const inject = (kind: 'partition' | 'pause', slot = 'web-1') =>
+      client.injectFault({ params, body: { kind, nodes: [slot], forMs: TIMEOUT_MS } });
     const arePaused = (wanted: boolean) => () =>
-      ['agent', 'program'].every((name) => inspect(name).State.Paused === wanted);
+      node.run('docker', 'inspect', '--format', '{{.State.Paused}}', 'skep-agent') === `${wanted}\n` &&
+      peer.run('sh', '-c', 'cat /proc/[0-9]*/stat 2>&-; true').includes('(python3) T') === wanted;
     expect(isReachable()).toBe(true);
     const partition = await inject('partition');
     await until(
       () => !isReachable(),
       () => peer.console(),
     );
-    const pause = await inject('pause');
+    const pauses = [await inject('pause'), await inject('pause', 'bootstrap-1')];
     await until(arePaused(true), () => peer.run('journalctl', '--no-pager', '--lines', '30'));
-    for (const { id } of [pause, partition]) await client.cancelFault({ params: { ...params, fault: id } });
+    for (const { id } of [...pauses, partition])
+      await client.cancelFault({ params: { ...params, fault: id } });
     await until(arePaused(false), () => 'the node is still paused');
     await until(isReachable, () => peer.console());
   });

@@ -55,7 +55,8 @@ export class DockerGuests implements Guests {
       Tty: true,
       Env: Object.entries(environment).map(([key, value]) => `${key}=${value}`),
       Labels: { [label]: name },
-      HostConfig: { NetworkMode: network, Dns: [RESOLVER_ADDRESS] },
+      // The user data of a program sets firewall rules and a value in /proc/sys/net.
+      HostConfig: { NetworkMode: network, Dns: [RESOLVER_ADDRESS], CapAdd: ['NET_ADMIN'], ReadonlyPaths: [] },
       NetworkingConfig: {
         EndpointsConfig: {
           [network]: {

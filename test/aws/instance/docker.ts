@@ -3,14 +3,14 @@
  * Fake Docker CLI for emulated instances, which have no Docker engine.
  * - `login` saves the password, which `pull` needs.
  * - `pull` checks that the digest refers to the image that this instance was built from.
- * - `run` starts the image's program directly, with its user and environment and without capabilities. Mounts
- *   become symbolic links.
+ * - `run` starts the image's program directly, with its user and environment and only the added
+ *   capabilities. Mounts become symbolic links.
  * - `rm --force` kills the program.
  *
- * Files, memory and processes are not isolated. The image's own tests cover that with a real engine.
+ * Files, memory, processes and the host name are not isolated. Tests with a real engine cover that.
  */
 import { spawn } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
@@ -63,15 +63,16 @@ async function run(args: string[]): Promise<void> {
   const one = { type: 'string' } as const;
   const many = { type: 'string', multiple: true } as const;
   const unconfined = { pull: one, network: one, tmpfs: many, ulimit: many, memory: one, 'pids-limit': one };
+  const ignored = { hostname: one, 'no-healthcheck': flag };
   const logging = { 'log-driver': one, 'log-opt': many };
-  const confinement = { 'read-only': flag, 'cap-drop': many, 'security-opt': many };
+  const confinement = { 'read-only': flag, 'cap-drop': many, 'cap-add': many, 'security-opt': many };
   const at = args.findIndex((arg) => arg.includes('@sha256:'));
   const reference = args[at]!;
   const { values } = parseArgs({
     args: args.slice(0, at),
     options: {
-      ...{ ...unconfined, ...logging, ...confinement },
-      ...{ name: one, env: many, 'env-file': one, mount: many, user: one },
+      ...{ ...unconfined, ...ignored, ...logging, ...confinement },
+      ...{ name: one, env: many, 'env-file': one, mount: many, user: one, workdir: one, detach: flag },
     },
   });
   const image = JSON.parse(readFileSync(imageFile(reference), 'utf8')) as ImageConfig;
@@ -79,16 +80,23 @@ async function run(args: string[]): Promise<void> {
   const command = args.slice(at + 1);
   const given = values['env-file'] === undefined ? [] : readFileSync(values['env-file'], 'utf8').split('\n');
   const environment = [...image.Env, ...given.filter(Boolean), ...(values.env ?? []), ...emulated()];
-  const [uid, gid] = (values.user ?? image.User).split(':');
+  const [uid, gid = '0'] = (values.user ?? image.User).split(':');
+  const capabilities = ['-all', ...(values['cap-add'] ?? []).map((name) => `+${name.toLowerCase()}`)];
   const child = spawn(
     'setpriv',
     [
       ...['--reuid', uid!, '--regid', gid!, '--clear-groups', '--no-new-privs'],
-      ...['--inh-caps=-all', '--bounding-set=-all', '--pdeathsig', 'KILL', '--'],
+      ...[
+        '--inh-caps=-all',
+        `--bounding-set=${capabilities}`,
+        '--pdeathsig',
+        values.detach ? 'clear' : 'KILL',
+        '--',
+      ],
       ...[...image.Entrypoint, ...(command.length > 0 ? command : image.Cmd)],
     ],
     {
-      cwd: image.WorkingDir,
+      cwd: values.workdir ?? image.WorkingDir,
       env: Object.fromEntries(environment.map(variable)),
       // Start a new process group, so that `rm` can kill all of it.
       detached: true,
@@ -96,6 +104,7 @@ async function run(args: string[]): Promise<void> {
     },
   );
   writeFileSync(pidFile(values.name!), String(child.pid));
+  if (values.detach) return child.unref();
   process.on('SIGTERM', () => child.kill('SIGTERM'));
   child.on('exit', (status, signal) => {
     rmSync(pidFile(values.name!), { force: true });
@@ -119,8 +128,12 @@ function variable(text: string): [string, string] {
 
 function link(mount: string): void {
   const { source, target } = Object.fromEntries(mount.split(',').map(variable)) as Record<string, string>;
-  rmSync(target!, { recursive: true, force: true });
-  symlinkSync(source!, target!);
+  // The guest's own /etc/hosts is a mount point, which no link can replace.
+  if (target === '/etc/hosts') chownSync(target, statSync(source!).uid, 0);
+  else {
+    rmSync(target!, { recursive: true, force: true });
+    symlinkSync(source!, target!);
+  }
 }
 
 function remove(name: string): void {
