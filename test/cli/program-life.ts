@@ -10,7 +10,9 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 export interface LifeRunner {
   /** An image with a shell and Node. Without it, the groups run plain commands. */
-  readonly image?: () => string;
+  readonly image?: () => string | Promise<string>;
+  /** Set if the runner has no right to shape the network. The run then has neither a NAT nor a partition. */
+  readonly isRestricted?: boolean;
   /** Runs `skep` with these arguments and the options of the runner. */
   run(args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }>;
 }
@@ -37,21 +39,26 @@ for (const at of [80, 6881, 6882, 6883, SKEP_DATA + '/a-socket-with-a-long-name.
   require('http').createServer((_, out) => out.end(SKEP_PEERS_APP)).listen(at);`;
 const fetchWeb = `fetch('http://web-1/').then((answer) => answer.text()).then(console.log)`;
 
-/** Prints the generations that have beaten, in order and without repeats, and whether one still beats. */
-const listBeats = `cd "$SKEP_DATA"; before=$(wc -l <beats); sleep 1.5
+/**
+ * Prints the generations that have beaten, in order and without repeats, and whether one still beats. It fails
+ * the run if a name does not resolve, also on the node that is cut off. app-7 joins later than the others.
+ */
+const listBeats = `getent hosts app-2 app-7 web-1 >/dev/null || exit
+cd "$SKEP_DATA"; before=$(wc -l <beats); sleep 1.5
 [ "$(wc -l <beats)" = "$before" ] && now=silent || now=beating
 echo $(uniq beats) $now`;
 
-function scenarioOf(image: string | undefined) {
+function scenarioOf(image: string | undefined, isRestricted = false) {
   const fault = (fields: object) => ({ at: '1s', fault: fields });
+  const nat = !isRestricted && { nat: 'symmetric' };
+  const whenBack = { at: '8s', when: { metric: 'app.up.sum', atLeast: 6 } };
   const env = { DAEMON: daemon, VERSION: 'old' };
   return {
     name: 'life',
     cluster: {
       reportInterval: '250ms',
-      shaping: 'kernel',
       groups: {
-        app: { image, count: 6, command: detach, env, ready: { log: 'metrics' } },
+        app: { image, count: 6, command: detach, env, ready: { log: 'metrics' }, ...nat },
         web: {
           image,
           after: ['app'],
@@ -66,9 +73,11 @@ function scenarioOf(image: string | undefined) {
       fault({ kind: 'stop', nodes: 'app-3', for: '2s' }),
       fault({ kind: 'crash', nodes: 'app-4', for: '2s', disk: 'lose' }),
       fault({ kind: 'crash', nodes: 'app-5' }),
+      { at: '1s', addPeers: 1 },
       { at: '1s', upgrade: { nodes: ['app-6'], env: { VERSION: 'new' } } },
       { at: '1s', script: { nodes: 'app-6', command: `node -e "${fetchWeb}"` } },
-      { at: '8s', when: { metric: 'app.up.sum', atLeast: 5 }, script: { nodes: 'app', command: listBeats } },
+      ...(isRestricted ? [] : [{ ...whenBack, fault: { kind: 'partition', nodes: 'app-5', for: '3s' } }]),
+      { ...whenBack, after: '1s', script: { nodes: 'app', command: listBeats } },
     ],
     limit: '2m',
   };
@@ -90,7 +99,7 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
     beforeAll(async () => {
       const folder = mkdtempSync(join(tmpdir(), 'skep-life-'));
       const [file, out] = [join(folder, 'life.yaml'), join(folder, 'out')];
-      writeFileSync(file, JSON.stringify(scenarioOf(runner.image?.())));
+      writeFileSync(file, JSON.stringify(scenarioOf(await runner.image?.(), runner.isRestricted)));
       const { code, stdout, stderr } = await runner.run(['run', file, '--out', out]);
       expect(code, stdout + stderr).toBe(0);
       const lines = readFileSync(globSync(`${out}/**/events.ndjson`)[0]!, 'utf8')
@@ -102,7 +111,7 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
 
     it('has no ring, and keeps the machine of each node', () => {
       const launched = events.flatMap(({ kind, slot }) => (kind === 'node-joined' ? slot : []));
-      expect(launched.sort()).toEqual([1, 2, 3, 4, 5, 6].map((each) => `app-${each}`).concat('web-1'));
+      expect(launched.sort()).toEqual([1, 2, 3, 4, 5, 6, 7].map((each) => `app-${each}`).concat('web-1'));
     });
 
     it('pauses a daemon, and resumes it', () => {
@@ -136,7 +145,7 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
       const order = events.filter(
         ({ kind, data }) => /^program-(ready|started)$/.test(kind) && 'start' in data && data.start === 1,
       );
-      expect(order.slice(-2).map(({ slot }) => slot)).toEqual(['web-1', 'web-1']);
+      expect(order.slice(-4).map(({ slot }) => slot)).toEqual(['web-1', 'web-1', 'app-7', 'app-7']);
       expect(new Set(outputsOf('app-6')[0]!.match(/\d+(\.\d+){3}/g)).size).toBe(6);
     });
   });

@@ -14,7 +14,12 @@ export const patiently = { timeout: 120_000, interval: 500 };
 let loading: Promise<string> | undefined;
 
 /** Skep's image, with the `skep` command and the etcd example. All tests share it, because an import is slow. */
-async function labImage(): Promise<string> {
+export function labImage(): Promise<string> {
+  loading ??= buildLabImage();
+  return loading;
+}
+
+async function buildLabImage(): Promise<string> {
   const context = mkdtempSync(join(tmpdir(), 'skep-lab-image-'));
   try {
     const build = await currentBuild();
@@ -37,8 +42,7 @@ async function labImage(): Promise<string> {
 
 /** `more` is added to the scenario of `studyBench`. */
 export async function openLab(more = '', standard?: 'privileged') {
-  loading ??= labImage();
-  const [image, namespace] = await Promise.all([loading, createNamespace(standard)]);
+  const [image, namespace] = await Promise.all([labImage(), createNamespace(standard)]);
   const bench = studyBench(more);
   onTestFinished(namespace.remove);
   return {

@@ -7,7 +7,7 @@ import { networkHelperCommand } from '../network-helper.ts';
 import type { ArchiveEntry } from './archive.ts';
 import type { Companion } from './companions.ts';
 import type { DockerEngine } from './engine.ts';
-import { containerName, labels, machineLabels, networkName } from './naming.ts';
+import { containerName, hostName, labels, machineLabels, networkName } from './naming.ts';
 
 export interface ContainerLimits {
   /** The node gets the same number as its memory budget. @default 512 MiB */
@@ -51,7 +51,7 @@ export function containerOf(
   return {
     Image: image,
     Cmd: ['agent'],
-    Hostname: `${machine.slot}-${machine.generation}`,
+    Hostname: hostName(machine),
     Labels: {
       ...machineLabels(owner, machine),
       [labels.clusterName]: config.cluster,
@@ -59,7 +59,10 @@ export function containerOf(
     },
     Env: [`SKEP_CONFIG=${DISK_DIRECTORY}/${folderOf(machine)}/agent.json`, ...environment],
     NetworkingConfig: {
-      EndpointsConfig: { [network]: { IPAMConfig: { IPv4Address: config.listen.host } } },
+      // Docker answers for an alias on the container's loopback device, which no network fault reaches.
+      EndpointsConfig: {
+        [network]: { IPAMConfig: { IPv4Address: config.listen.host }, Aliases: [machine.slot] },
+      },
     },
     HostConfig: {
       NetworkMode: network,

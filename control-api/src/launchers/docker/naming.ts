@@ -2,6 +2,7 @@
  * Names and labels of a cluster's Docker objects. A container's name depends only on its machine. Docker
  * rejects duplicate names, which guarantees at most one container per token.
  */
+import { runsProgram } from '@skep/contract';
 import type { Compute } from '@skep/p2p-core/host';
 import { type MachineRef, machineRef } from '../../ports/launcher.ts';
 
@@ -34,6 +35,11 @@ export function networkName(clusterUid: string): string {
 /** `skep-0123456789ab-peer-1-2.1`: cluster, slot, generation, attempt. */
 export function containerName({ clusterUid, slot, generation, attempt }: Omit<MachineRef, 'token'>): string {
   return `${networkName(clusterUid)}-${slot}-${generation}.${attempt}`;
+}
+
+/** A program sees the name of its node. */
+export function hostName({ slot, generation }: MachineRef): string {
+  return runsProgram(slot) ? slot : `${slot}-${generation}`;
 }
 
 export function machineLabels(owner: string, machine: MachineRef): Labels {

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../docker/containers.ts';
-import { containerName, labels, machineLabels } from '../docker/naming.ts';
+import { containerName, hostName, labels, machineLabels } from '../docker/naming.ts';
 import { networkHelperCommand } from '../network-helper.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
@@ -31,6 +31,8 @@ export interface PodParts {
 
 export const BUSYBOX = `${TOOLS_DIRECTORY}/busybox`;
 const CONFIG = `${DISK_DIRECTORY}/agent.json`;
+/** Kubernetes' own /etc/hosts belongs to root. The pod of a program has a copy, to which the agent adds names. */
+const hostsMount = { name: 'hosts', mountPath: '/etc/hosts', subPath: 'hosts' };
 const confined = {
   allowPrivilegeEscalation: false,
   readOnlyRootFilesystem: true,
@@ -63,9 +65,8 @@ export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid:
 
 /** The configuration's key is the UID of its pod, so a second pod of the same name could not start. */
 export function secretDataOf(parts: PodParts, { config }: LaunchRequest, podUid: string) {
-  return {
-    [podUid]: JSON.stringify({ ...config, dataDirectory: DATA_DIRECTORY, memoryBytes: memoryBytesOf(parts) }),
-  };
+  const paths = { dataDirectory: DATA_DIRECTORY, hostsFile: config.programGroup && hostsMount.mountPath };
+  return { [podUid]: JSON.stringify({ ...config, ...paths, memoryBytes: memoryBytesOf(parts) }) };
 }
 
 export function podOf(
@@ -81,6 +82,7 @@ export function podOf(
   const mount = (name: string, mountPath: string) => ({ name, mountPath });
   const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
   const shared = config.image ? [mount('slot', DATA_DIRECTORY), mount('tools', TOOLS_DIRECTORY)] : [];
+  const hosts = config.programGroup ? [hostsMount] : [];
   const agent = {
     ...common,
     name: 'agent',
@@ -99,6 +101,7 @@ export function podOf(
       mount('disk', DISK_DIRECTORY),
       mount('tmp', '/tmp'),
       ...shared,
+      ...hosts,
       // The agent's token stays out of the volume that the user's image sees.
       ...(config.image ? [mount('token', `${DATA_DIRECTORY}/agent`)] : []),
     ],
@@ -116,11 +119,15 @@ export function podOf(
       capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] },
     },
   };
-  const tools = {
+  const copies = Object.entries({
+    ...(config.image && { tools: `${TOOLS_DIRECTORY}/.` }),
+    ...(config.programGroup && { hosts: hostsMount.mountPath }),
+  });
+  const setup = {
     ...common,
-    name: 'tools',
-    command: ['cp', '-R', `${TOOLS_DIRECTORY}/.`, '/tools'],
-    volumeMounts: [mount('tools', '/tools')],
+    name: 'setup',
+    command: ['sh', '-c', copies.map(([volume, source]) => `cp -R ${source} /${volume}`).join(' && ')],
+    volumeMounts: copies.map(([volume]) => mount(volume, `/${volume}`)),
   };
   // As a sidecar, this container ends when the agent does.
   const program = {
@@ -130,7 +137,8 @@ export function podOf(
     restartPolicy: 'Always',
     command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
     securityContext: { ...confined, readOnlyRootFilesystem: false },
-    volumeMounts: shared,
+    // The image could otherwise send the agent, with its token, to a false control API.
+    volumeMounts: [...shared, ...hosts.map((each) => ({ ...each, readOnly: true }))],
   };
   const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };
   return {
@@ -139,7 +147,7 @@ export function podOf(
       ...placement,
       ...(silentNodes.length > 0 ? avoiding(silentNodes) : spreading(role)),
       tolerations: [...tolerations, ...earlyEviction],
-      hostname: `${machine.slot}-${machine.generation}`,
+      hostname: hostName(machine),
       restartPolicy: 'Never',
       terminationGracePeriodSeconds: 5,
       automountServiceAccountToken: false,
@@ -149,8 +157,9 @@ export function podOf(
         runAsUser: USER_ID,
         runAsGroup: USER_ID,
         seccompProfile: { type: 'RuntimeDefault' },
+        sysctls: config.programGroup && [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }],
       },
-      initContainers: config.image ? [tools, program] : [],
+      initContainers: [...(copies.length > 0 ? [setup] : []), ...(config.image ? [program] : [])],
       containers: config.shapesInKernel ? [agent, network] : [agent],
       volumes: agent.volumeMounts.map(({ name }) =>
         name === 'secret' ? { name, secret: { secretName: metadata.name } } : { name, emptyDir: {} },

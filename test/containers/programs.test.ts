@@ -1,10 +1,11 @@
-/** A group's own image runs beside the agent, and shares its faults. */
+/** Programs on Docker: commands in Skep's image, and a group's own image beside the agent. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { describeProgramLife } from '../cli/program-life.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 const OWN_IMAGE = 'skep-test-own-image:1';
@@ -12,18 +13,14 @@ const directory = mkdtempSync(join(tmpdir(), 'skep-own-image-'));
 const at = (name: string) => join(directory, name);
 const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8', stdio: 'pipe' });
 
-/** Exits if its surroundings are wrong. It counts its starts on the slot's disk, and measures its longest pause. */
+/** Exits if its surroundings are wrong. It counts its starts on the slot's disk. */
 const program = `set -e
 [ "$(id -u) $PWD $GREETING $1" = '1234 /srv hello two words' ]
 grep -q 'CapEff:.0*$' /proc/self/status
 [ -z "$(find /data -name agent.json -o -path '*/agent/*')" ]
 echo >>"$SKEP_DATA/starts"
-pause=0
-while before=$(date +%s) && sleep 0.2; do
-  gap=$(($(date +%s) - before))
-  [ $gap -le $pause ] || pause=$gap
-  echo "{\\"metrics\\":{\\"starts\\":$(wc -l <"$SKEP_DATA/starts"),\\"pause\\":$pause}}"
-done`;
+echo "{\\"metrics\\":{\\"starts\\":$(wc -l <"$SKEP_DATA/starts")}}"
+sleep 600`;
 
 beforeAll(() => {
   productImage();
@@ -35,16 +32,21 @@ beforeAll(() => {
 }, 900_000);
 afterAll(() => rmSync(directory, { recursive: true }));
 
+const onDocker = (args: string[]) => [...args, '--runner', 'docker', '--image', productImage()];
+const run = (args: string[]) => runCli(onDocker(args), at('state'));
+
+describeProgramLife('commands on Docker', { run });
+describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
+
 function runArguments(image: string, fields: object = { for: '1s' }): string[] {
-  const cluster = { bootstrap: 1, grace: '1m', reportInterval: '200ms', groups: { app: { image } } };
+  const cluster = { reportInterval: '200ms', groups: { app: { image } } };
   writeFileSync(at('own.yaml'), JSON.stringify({ name: 'own', cluster, limit: '2m', ...fields }));
-  return ['run', at('own.yaml'), '--runner', 'docker', '--image', productImage(), '--out', at('out')];
+  return onDocker(['run', at('own.yaml'), '--out', at('out')]);
 }
 
-it('runs an image unchanged, pauses and replaces it with its machine, and removes it', async () => {
+it('runs an image unchanged, also after a crash, and removes it', async () => {
   const timeline = [
-    { when: { metric: 'app.starts.max', atLeast: 1 }, fault: { kind: 'pause', nodes: 'app', for: '4s' } },
-    { when: { metric: 'app.pause.max', atLeast: 3 }, fault: { kind: 'crash', nodes: 'app' } },
+    { when: { metric: 'app.starts.max', atLeast: 1 }, fault: { kind: 'crash', nodes: 'app', for: '1s' } },
   ];
   const metrics = [{ metric: 'app.starts.max', atLeast: 2, within: '90s' }];
   const { child, finished } = startCli(
