@@ -40,7 +40,7 @@ export const DeploymentContext = z.strictObject({
   stack: DeploymentName.default('Skep'),
   /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
-  bootstrap: count(1, 100),
+  bootstrap: count(0, 100),
   index: count(0, 100),
   peers: count(0, 10_000),
   zones: list(z.string().min(1)).optional(),

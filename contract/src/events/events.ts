@@ -200,7 +200,10 @@ const runEvents = {
   'peers-added': event('The run added peers.', { count: number }),
   'peer-arrived': event('Churn added a peer.', { slot: text }),
   'peer-left': event('A peer left, because of `leave` or `churn`.', { slot: text, finished: z.boolean() }),
-  'node-upgraded': event('The program of a node is ready again after `upgrade`.', { slot: text }),
+  'node-upgraded': event('The program of a node is ready again after `upgrade`.', {
+    slot: text,
+    tookMs: number,
+  }),
   'condition-met': event('The condition of a timeline entry became true.', { condition: text }),
   'script-result': event('A script ended on one node.', {
     script: text,

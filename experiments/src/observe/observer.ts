@@ -214,8 +214,8 @@ export class Observer {
       tracker.remove(slot, generation);
   }
 
-  /** Call this just before the injection. */
-  trackFault(fault: Fault): void {
+  /** Call this just before the injection. Returns the fault's entry in `faults`. */
+  trackFault(fault: Fault): FaultRecord {
     const atMs = this.now();
     this.audit.expectFault(fault, this.#view.nodes, atMs);
     this.healing.injected(fault, this.#view.nodes, atMs);
@@ -232,6 +232,7 @@ export class Observer {
       forMs,
       ...(madeWith && { madeWith }),
     });
+    return this.faults.at(-1)!;
   }
 
   measure(condition: Condition): number | undefined {

@@ -122,22 +122,29 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
       await subject.changeProgram(slot, change);
       await observer.poll();
       const startsBefore = programOf(slot)?.starts ?? 0;
-      await inject({ kind: 'stop', nodes: [slot], forMs: 1 }, run);
+      const fault: Fault = { kind: 'stop', nodes: [slot], forMs: 1 };
+      const record = Object.assign(observer.trackFault(fault), { kind: 'upgrade' });
+      await send(fault, run);
       for (let isReady = false; !isReady && !observer.audit.departed.has(slot); ) {
         await run.sleep(UPGRADE_POLL_MS);
         await observer.poll();
         const { starts = 0, state } = programOf(slot) ?? {};
         isReady = starts > startsBefore && (state === 'ready' || state === 'exited');
       }
-      observer.emit({ kind: 'node-upgraded', data: { slot } });
+      record.forMs = Math.round(observer.now() - record.atMs);
+      observer.emit({ kind: 'node-upgraded', data: { slot, tookMs: record.forMs } });
     }
   });
 }
 
-async function inject(fault: Fault, { observer, subject, onFault }: ActionContext): Promise<void> {
-  observer.trackFault(fault);
-  observer.emit({ kind: 'fault', data: eventDataOf(fault) });
-  onFault?.(fault);
+function inject(fault: Fault, run: ActionContext): Promise<void> {
+  run.observer.trackFault(fault);
+  run.observer.emit({ kind: 'fault', data: eventDataOf(fault) });
+  run.onFault?.(fault);
+  return send(fault, run);
+}
+
+async function send(fault: Fault, { observer, subject }: ActionContext): Promise<void> {
   const id = await subject.inject(fault);
   observer.audit.expectConfirmation(fault, id, observer.view.nodes, observer.now());
 }

@@ -12,6 +12,7 @@ const KILL_HELP = `
   skep kill leader
   skep kill '[peer-1, index]'
   skep kill '{some: 30%, of: leech}'
+It kills a program's whole machine, which the cluster replaces. To kill only the program, use \`skep fault\`.
 `;
 
 export function killCommand(perform: Perform): Command {

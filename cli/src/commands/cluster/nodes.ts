@@ -1,4 +1,11 @@
-import { formatMetric, groupFigure, hasPrograms, type NodeView, ownMetricsOf } from '@skep/contract';
+import {
+  formatMetric,
+  groupFigure,
+  hasPrograms,
+  type NodeView,
+  ownMetricsOf,
+  runsProgram,
+} from '@skep/contract';
 import { formatAddress } from '@skep/p2p-core/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
@@ -71,7 +78,7 @@ function rowOf(node: NodeView): string[] {
     String(node.generation),
     stateOf(node),
     node.moving === undefined ? ring : `${ring} (${node.moving})`,
-    node.address ? formatAddress(node.address) : '-',
+    node.address ? (runsProgram(node.slot) ? node.address.host : formatAddress(node.address)) : '-',
     node.machine ?? '-',
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
