@@ -286,6 +286,7 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     ...(spec.reputation && { reputation: spec.reputation }),
     ...(attack && { attack }),
     ...(nat && { nat }),
+    ...(spec.watches && { watches: spec.watches.filter(({ group }) => group === member?.group) }),
     ...(image && { image }),
     ...(file && { strategy: { file, source: spec.sources![file]!, params } }),
     ...(spec.seedForMs !== undefined &&

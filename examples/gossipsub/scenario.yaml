@@ -1,12 +1,12 @@
 name: gossipsub
-question: How do loss and churn change the time for a message to reach 20 nodes?
+question: How do loss and churn change the delay of a message among 23 nodes?
 runners: [process]
-measure: [publisher.medianMs, publisher.p90Ms, publisher.reachedShare]
+measure: [gossip.delayMs.p50, gossip.delayMs.p90, gossip.delayMs.p99]
 repeats: 5
 
 cluster:
   groups:
-    publisher: { count: 1, command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }
+    publisher: { after: [gossip], command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }
     gossip: { count: 22, command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }
 network:
   latency: 20ms
@@ -22,4 +22,5 @@ for: 40s
 limit: 2m
 expect:
   metrics:
-    - { metric: publisher.reachedShare, atLeast: 50% }
+    # This also fails if a node has not received any message.
+    - { metric: gossip.delayMs.p50, atMost: 1s }

@@ -1,14 +1,19 @@
 /** Compares the values of metrics with the bounds in a scenario. */
 import { boundSchemas, choicesOf, type MetricExpectation, metricNamed } from '@skep/contract';
 
+/** The bounds in the unit of the metric. */
+export function boundsOf({ metric, atLeast, atMost }: MetricExpectation): {
+  atLeast?: number;
+  atMost?: number;
+} {
+  const bound = boundSchemas[metricNamed(metric).unit].optional();
+  return { atLeast: bound.parse(atLeast), atMost: bound.parse(atMost) };
+}
+
 /** True if `value` is inside the bounds. A missing value never meets a condition. */
-export function isMet({ metric, atLeast, atMost }: MetricExpectation, value: number | undefined): boolean {
-  if (value === undefined) return false;
-  const bound = boundSchemas[metricNamed(metric).unit];
-  return (
-    (atLeast === undefined || value >= bound.parse(atLeast)) &&
-    (atMost === undefined || value <= bound.parse(atMost))
-  );
+export function isMet(plan: MetricExpectation, value: number | undefined): boolean {
+  const { atLeast = -Infinity, atMost = Infinity } = boundsOf(plan);
+  return value !== undefined && value >= atLeast && value <= atMost;
 }
 
 /** For example, `progress of peer-2 at least 50%`. */

@@ -2,16 +2,18 @@
  * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation keeps the
  * run going. It stays undecided while its measurement lasts, so one node's false report cannot fail it early.
  */
-import type {
-  ExpectationOutcome,
-  Expectations,
-  RunMetricName,
-  RunnerName,
-  RunRecord,
-  ScenarioPlan,
-  Verdict,
+import {
+  type ExpectationOutcome,
+  type Expectations,
+  formatTime,
+  isRunMetric,
+  judgesWholeRun,
+  type RunMetricName,
+  type RunnerName,
+  type RunRecord,
+  type ScenarioPlan,
+  type Verdict,
 } from '@skep/contract';
-import { formatTime, isRunMetric, judgesWholeRun } from '@skep/contract';
 import type { DownloadTracker } from './downloads.ts';
 import type { HealingWatch } from './healing-watch.ts';
 import { metricExpectation } from './metric-expectations.ts';
@@ -31,9 +33,8 @@ export interface Observations {
   readonly violations: readonly { readonly invariant: string; readonly detail: string }[];
 }
 
-export interface Finding {
-  readonly outcome: 'passed' | 'failed' | 'not-judged' | 'undecided';
-  readonly detail: string;
+export interface Finding extends Omit<ExpectationOutcome, 'expectation' | 'outcome'> {
+  readonly outcome: ExpectationOutcome['outcome'] | 'undecided';
 }
 
 export interface Expectation {
@@ -44,12 +45,16 @@ export interface Expectation {
 }
 
 /** The expectations of a scenario, in a fixed order. The simulator always checks the invariants. */
-export function expectationsOf(expect: Expectations, runner: RunnerName): Expectation[] {
+export function expectationsOf(
+  expect: Expectations,
+  runner: RunnerName,
+  reportIntervalMs = 0,
+): Expectation[] {
   const list: Expectation[] = [];
   if (expect.downloads !== undefined) list.push(downloadsComplete(expect.downloads));
   if (expect.healed !== undefined) list.push(clusterHealed(expect.healed));
   if (expect.lastFinisher !== undefined) list.push(lastFinisherNearBound(expect.lastFinisher));
-  list.push(...(expect.metrics ?? []).map(metricExpectation));
+  list.push(...(expect.metrics ?? []).map((each) => metricExpectation(each, reportIntervalMs)));
   if (runner === 'sim') list.push(invariantsHold());
   else if (expect.invariants) list.push(notJudged('invariants', 'only the simulator can check invariants'));
   return list;
@@ -63,15 +68,17 @@ export function namedMetrics({ measure = [], expect }: ScenarioPlan): RunMetricN
     ...(expect.downloads ? ['downloadMedian', 'downloadLast', 'shareComplete'] : []),
     ...(expect.healed ? ['healingTime'] : []),
     ...(expect.lastFinisher ? ['lastOverBound'] : []),
-    ...(expect.metrics ?? []).filter(judgesWholeRun).map(({ metric }) => metric),
+    ...(expect.metrics ?? []).flatMap((each) =>
+      each.fromMs === 'lastFault' ? 'recoveryTime' : judgesWholeRun(each) ? each.metric : [],
+    ),
   ];
   return [...new Set(names)].filter(isRunMetric);
 }
 
 /** The final outcome. An expectation that is still undecided at the end of the run fails. */
 export function outcomeOf(expectation: Expectation, observations: Observations): ExpectationOutcome {
-  const { outcome, detail } = expectation.evaluate(observations);
-  return { expectation: expectation.name, outcome: outcome === 'undecided' ? 'failed' : outcome, detail };
+  const { outcome, ...rest } = expectation.evaluate(observations);
+  return { expectation: expectation.name, outcome: outcome === 'undecided' ? 'failed' : outcome, ...rest };
 }
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {

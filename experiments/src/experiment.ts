@@ -20,6 +20,7 @@ import type { Clock, Compute } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { type ContentPort, seedersOf } from './content.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
+import { recoveryTimeOf, watchesOf } from './metric-expectations.ts';
 import { MACHINE_TIMEOUT_MS } from './observe/audit.ts';
 import { causeOfFailure } from './observe/cause.ts';
 import { DetailRecorder, type ReadDetail } from './observe/details.ts';
@@ -138,11 +139,13 @@ class Experiment {
   async #start(): Promise<ClusterView> {
     const { cluster, sources, directory } = this.#plan;
     const { api, clock } = this.#parts;
+    const watches = watchesOf(this.#plan.expect.metrics ?? []);
     const startedAtMs = clock.now();
     const timeoutMs = this.#options.slowMachines ? SLOW_CLUSTER_MS : MACHINE_TIMEOUT_MS;
     await this.#subject.create({
       ...plannedCluster(this.#plan),
       ephemeral: this.#options.ephemeral,
+      ...(watches.length > 0 && { watches }),
       ...(sources && { sources }),
       ...(directory && { directory }),
       ...(hasPrograms(cluster) && { seed: this.#options.seed, restart: 'never' }),
@@ -214,7 +217,7 @@ class Experiment {
   /** Takes samples until the timeline is done and all expectations are decided, or until the time limit. */
   async #watch(observer: Observer, timeline: Timeline): Promise<ExpectationOutcome[]> {
     const { expect, measure, forMs, limitMs, sampleIntervalMs } = this.#plan;
-    const expectations = expectationsOf(expect, this.#options.runner);
+    const expectations = expectationsOf(expect, this.#options.runner, this.#plan.cluster.reportIntervalMs);
     // The report needs the final values of these metrics, even if no expectation of this run does.
     const mustSettle = measure !== undefined || expect.variants !== undefined;
     let decidedAtMs = Infinity;
@@ -227,11 +230,10 @@ class Experiment {
         dueMs = observer.now() + POLL_INTERVAL_MS;
         continue;
       }
-      if (observer.programFailure !== undefined)
-        return this.#unlessSpoiled(observer, [
-          { expectation: 'programs', outcome: 'failed', detail: observer.programFailure },
-        ]);
-      if (timeline.failure !== undefined) return this.#unlessSpoiled(observer, [timeline.failure]);
+      const failure = observer.failure ?? timeline.failure;
+      // A failure says nothing about the subject if the platform has already had a problem.
+      if (failure && observer.audit.problem) throw new InconclusiveRun(observer.audit.problem);
+      if (failure) return [failure];
       // Skip the samples that were missed during a slow poll.
       dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
       for (const each of expectations) each.sample?.(nowMs, observer);
@@ -258,12 +260,6 @@ class Experiment {
         return outcomes;
       }
     }
-  }
-
-  /** A failure says nothing about the subject if the platform has already had a problem. */
-  #unlessSpoiled({ audit }: Observer, outcomes: ExpectationOutcome[]): ExpectationOutcome[] {
-    if (audit.problem !== undefined) throw new InconclusiveRun(audit.problem);
-    return outcomes;
   }
 
   #observations(observer: Observer, nowMs: number, timelineDone: boolean): Observations {
@@ -299,6 +295,7 @@ class Experiment {
       expectations: this.#outcomes,
       ...(this.#startupMs === undefined ? {} : { startupMs: this.#startupMs }),
       ...this.#measurements,
+      metrics: { ...this.#measurements.metrics, ...recoveryTimeOf(this.#outcomes) },
       violations,
     };
   }

@@ -150,7 +150,7 @@ function extremeOf(nodes: readonly NodeView[], metric: string, sign: 1 | -1): st
     .map((node) => ({ slot: node.slot, value: ownMetricsOf(node)?.[metric.split('.')[1]!] }))
     // A metric such as `isLeader` is 0 on all nodes during an election. Any highest node would then be wrong.
     .filter(({ value }) => typeof value === 'number' && (sign === 1 || value > 0))
-    .sort((one, other) => sign * (one.value! - other.value!));
+    .sort((one, other) => sign * (Number(one.value) - Number(other.value)));
   if (best !== undefined) return best.slot;
   const wanted = sign === 1 ? 'a value' : 'a value above 0';
   throw new SelectorError(`No node has ${wanted} for ${metric} at this time. Wait for one with when.`);

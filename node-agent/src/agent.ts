@@ -22,6 +22,7 @@ import { ControlLink } from './control-link.ts';
 import { EventOutbox } from './event-outbox.ts';
 import { serveHealth } from './health.ts';
 import type { Log } from './log.ts';
+import { watchMetrics } from './metric-watch.ts';
 import type { Programs } from './programs/programs.ts';
 import { createProgramServices, createServices, type Services } from './services/index.ts';
 import type { KernelTarget } from './services/network-conditions.ts';
@@ -33,7 +34,7 @@ import {
   type Service,
   type ServiceContext,
 } from './services/service.ts';
-import type { RunningStrategy, StartStrategy } from './strategy/index.ts';
+import type { RunningStrategy, StartStrategy, StrategyComponents } from './strategy/index.ts';
 import { torrentDetails } from './torrent-details.ts';
 
 /**
@@ -231,7 +232,10 @@ class Machine implements Agent {
     // An event must have a later Lamport time than the node's joining, which the first response brings.
     const emit = (event: NodeEvent) =>
       void this.#firstResponse.promise.then(() => this.#emit(event, undefined));
-    return start({ random: this.#host.random, reputation: this.#policy, emit }, strategy);
+    const { watches, generation } = this.#config;
+    const watch = watches && watchMetrics(watches, this.#host.clock, emit);
+    const onMetrics: StrategyComponents['onMetrics'] = watch && ((values) => watch(values, generation));
+    return start({ random: this.#host.random, reputation: this.#policy, emit, onMetrics }, strategy);
   }
 
   async #startNode(options: NodeOptions): Promise<{ node: Node; service?: Service }> {

@@ -19,7 +19,7 @@ export interface StrategySetup {
    * Sets this peer's value of a metric. The group's result is the median of its peers' last values. A name that
    * ends in `Ms`, `Bytes`, `BytesPerSecond` or `Share` has that unit.
    */
-  record(name: string, value: number): void;
+  record(name: string, value: number | string): void;
   /** Skep's own decisions, with the cluster's reputation policy. */
   readonly defaults: Decisions;
 }

@@ -53,8 +53,7 @@ it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write',
 it('delays the messages of gossipsub', async () => {
   const { scenario, runWith } = await copyExample('gossipsub');
   scenario.cluster.groups.gossip.count = 3;
-  scenario.cluster.groups.publisher.env = { RECEIVERS: 3 };
-  const arrival = { metric: 'publisher.medianMs', atLeast: '20ms', within: '90s' };
+  const arrival = { metric: 'gossip.delayMs.p50', atLeast: '20ms', within: '90s' };
   await runWith({ for: '1s', expect: { metrics: [arrival] } });
 }, 240_000);
 

@@ -25,7 +25,7 @@ import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
-import { StrategyConfig, StrategyStatus } from './strategy.ts';
+import { StrategyConfig, StrategyStatus, Watches } from './strategy.ts';
 import { MAX_DETAILED_TORRENTS, TorrentDetail } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
@@ -66,6 +66,7 @@ export const AgentConfig = z
     /** Set if this peer attacks its cluster. The `attack` command names its targets. */
     attack: AttackConfig.optional(),
     strategy: StrategyConfig.optional(),
+    watches: Watches.optional(),
     /** The NAT in front of this peer. */
     nat: NatKind.optional(),
     /** The image of this peer's group. The launcher runs it beside the agent. */

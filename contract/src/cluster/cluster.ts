@@ -10,7 +10,7 @@ import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
 import { ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
-import { Sources, StrategyStatus } from './strategy.ts';
+import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
@@ -76,6 +76,9 @@ export const ClusterSpec = z
           'in the folder of this file.',
       ),
     seed: z.string().max(200).optional().describe('The random seed for programs. By default, a random one.'),
+    watches: Watches.optional().describe(
+      'Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.',
+    ),
     restart: z
       .enum(['on-failure', 'never'])
       .optional()

@@ -7,6 +7,9 @@ import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 /** How long a program may take to end after SIGTERM. */
 export const PROGRAM_STOP_MS = 10_000;
 
+/** HdrHistogram counts integers, so it counts an observation as this many times its value. */
+export const OBSERVATION_SCALE = 1e6;
+
 const Text = z.string().min(1).max(4_096);
 /** YAML reads `8080` and `true` as a number and a boolean, but a program receives them as texts. */
 const Word = z.union([z.string().max(4_096), z.number(), z.boolean()]);
@@ -128,6 +131,11 @@ export const ProgramStatus = z
     starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
     appliedFaults: AppliedFaults.describe('The latest faults that have reached the program.'),
     metrics: OwnMetrics.describe('The last value of each metric since that start.'),
+    observed: z
+      .record(OwnMetricName, z.base64().max(32_768))
+      .refine((each) => Object.keys(each).length <= strategyLimits.metrics, 'too many distributions')
+      .optional()
+      .describe('The observations of all starts, in millionths. Each is a compressed HdrHistogram.'),
   })
   .meta({ id: 'ProgramStatus' });
 export type ProgramStatus = z.infer<typeof ProgramStatus>;

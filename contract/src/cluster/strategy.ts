@@ -8,6 +8,8 @@ export const strategyLimits = {
   /** Max number of metrics that one peer records. */
   metrics: 20,
   failureLength: 400,
+  /** Max length of a value that is a text, such as a hash. */
+  textLength: 128,
 } as const;
 
 export const StrategyFile = z
@@ -30,10 +32,25 @@ export const StrategyConfig = z.strictObject({
 });
 export type StrategyConfig = z.infer<typeof StrategyConfig>;
 
-export const OwnMetricName = z.string().regex(/^[a-z][a-zA-Z0-9]{0,39}$/);
+export const OwnMetricName = z.string().regex(/^[a-z]\w{0,39}$/);
+export const OwnValue = z.union([z.number(), z.string().max(strategyLimits.textLength)]);
+export type OwnValue = z.infer<typeof OwnValue>;
+
+/** Bounds of a group's metric. Its nodes report each value that crosses one as an event, so no report hides it. */
+export const Watches = z
+  .array(
+    z.strictObject({
+      group: z.string().max(30),
+      name: OwnMetricName,
+      atLeast: z.number().optional(),
+      atMost: z.number().optional(),
+    }),
+  )
+  .max(100);
+export type Watches = z.infer<typeof Watches>;
 
 export const OwnMetrics = z
-  .record(OwnMetricName, z.number())
+  .record(OwnMetricName, OwnValue)
   .refine((metrics) => Object.keys(metrics).length <= strategyLimits.metrics, 'too many metrics');
 
 export const StrategyStatus = z

@@ -181,6 +181,16 @@ const nodeEvents = {
   ),
   'program-exited': event('The program of the node ended with exit code 0. The node stays.', {}),
   'program-failed': event('The program of the node failed.', { message: text }),
+  'metric-crossed': event(
+    'A watched metric crossed a bound, or got or lost its value. `skipped` counts crossings that came too fast.',
+    { name: text, start: number, value: z.union([number, text]).optional(), skipped: number.optional() },
+  ),
+  'assertion-failed': event('An assertion of an Antithesis SDK failed.', { message: text, place: text }),
+  'assertion-seen': event('The program has a `sometimes` or `reachable` assertion.', {
+    message: text,
+    place: text,
+    hasHeld: z.boolean(),
+  }),
   'shaping-failed': event('The node could not apply its network conditions, and exits.', { message: text }),
   'strategy-log': event('The strategy of the node called `console.log`.', { message: text }),
   'strategy-failed': event("The strategy of the node failed. The node goes on with Skep's defaults.", {

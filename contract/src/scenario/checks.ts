@@ -126,7 +126,8 @@ function expectationProblems({
   if (expect.lastFinisher !== undefined && network?.links === undefined) {
     problem(['expect', 'lastFinisher'], 'this expectation needs limited link rates: set network.links');
   }
-  if (hasPrograms(cluster) && forMs === 0 && timeline.length === 0 && expect.metrics === undefined)
+  const waits = expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
+  if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
   return found;
@@ -143,7 +144,13 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
       const advice = groups.length > 0 ? groups.join(', ') : 'another metric';
       return { path, message: `there is no group ${group}: add it to cluster.groups, or use ${advice}` };
     }
-    if (cluster.bootstrap > 0 || refusal || metric === 'serving' || isOwnMetric(metric)) return [];
+    if (
+      cluster.bootstrap > 0 ||
+      refusal ||
+      ['serving', 'recoveryTime'].includes(metric) ||
+      isOwnMetric(metric)
+    )
+      return [];
     const advice = `use a metric that your program records, as in ${groups[0]}.METRIC`;
     return { path, message: `this measures Skep’s own nodes, which a cluster of programs lacks: ${advice}` };
   };
@@ -333,8 +340,36 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
   );
 }
 
-function windowProblems({ limitMs }: ScenarioPlan, expectation: MetricExpectation): Contradiction[] {
-  const { metric, holds, withinMs, fromMs = 0, untilMs } = expectation;
+function windowProblems(
+  { limitMs, timeline }: ScenarioPlan,
+  expectation: MetricExpectation,
+): Contradiction[] {
+  const { metric, holds, withinMs, untilMs, missing } = expectation;
+  const isRecovery = expectation.fromMs === 'lastFault';
+  const fromMs = typeof expectation.fromMs === 'number' ? expectation.fromMs : 0;
+  const [unusable] = broken(
+    [
+      missing !== undefined && !isOwnMetric(metric),
+      'missing',
+      'only the metric of a program or a strategy has this: remove it',
+    ],
+    [
+      metric === 'recoveryTime',
+      'metric',
+      'to limit this time, give another metric within and from: lastFault',
+    ],
+    [
+      isRecovery && withinMs === undefined,
+      'from',
+      'add the time that the recovery may take, such as within: 20s',
+    ],
+    [
+      isRecovery && !timeline.some(({ fault, upgrade }) => fault ?? upgrade),
+      'from',
+      'there is no fault: add one to the timeline',
+    ],
+  );
+  if (unusable !== undefined) return [unusable];
   if (isRunMetric(metric) && !isOwnMetric(metric)) {
     return windowFields
       .filter((key) => expectation[key] !== undefined)

@@ -45,7 +45,7 @@ export function metricNameAmong<const Name extends string>(names: readonly Name[
 export const Condition = z.strictObject({
   metric: z
     .union([z.enum(sampledMetricNames), z.string().regex(ownMetricPattern) as z.ZodType<OwnMetric>], {
-      error: `Use one of ${sampledMetricNames.join(', ')}, or a program's metric, such as store.writes.sum.`,
+      error: `Use one of ${sampledMetricNames.join(', ')}, or ${GROUP_METRIC_HINT}.`,
     })
     .describe('The metric to watch.'),
   of: NodeSelector.optional().describe(
@@ -65,8 +65,18 @@ export const MetricExpectation = Condition.extend({
     .enum(['always', 'never', 'atEnd', 'onAverage'])
     .optional()
     .describe('When the metric must be inside the bounds. Without `within`, the default is `atEnd`.'),
-  fromMs: TimeMs.optional().describe('Start of the time window. By default, when the cluster is ready.'),
+  fromMs: z
+    .union([TimeMs, z.literal('lastFault')], { error: 'Write a time such as 10s, or lastFault.' })
+    .optional()
+    .describe(
+      'Start of the time window. By default, when the cluster is ready. With `lastFault`, `within` counts from ' +
+        'the end of the last fault, and the metric must then stay inside the bounds.',
+    ),
   untilMs: TimeMs.optional().describe('End of the time window. By default, the end of the run.'),
+  missing: z
+    .literal('ignore', { error: 'Write ignore, or remove this field.' })
+    .optional()
+    .describe('Skips the nodes of a group that have no value. By default, they fail the expectation.'),
 });
 export type MetricExpectation = z.infer<typeof MetricExpectation>;
 

@@ -142,6 +142,7 @@ export const ScenarioForm = z.strictObject({
     directory: true,
     seed: true,
     restart: true,
+    watches: true,
   })
     .prefault({})
     .describe('Size and settings of the cluster.'),

@@ -80,7 +80,7 @@ export function choiceRefusal(choice: NodeChoice, cluster: Cluster): string | un
   }
   if (typeof choice === 'object') {
     const [key, metric] = Object.entries(choice)[0]!;
-    if (isGroup && /^\w+\.[a-z][a-zA-Z0-9]{0,39}$/.test(metric)) return undefined;
+    if (isGroup && /^\w+\.[a-z]\w{0,39}$/.test(metric)) return undefined;
     return `${metric} is no metric of a group: write { ${key}: ${example}.METRIC } (groups: ${groups.join(', ') || 'none'})`;
   }
   if (word === 'leader' && cluster.bootstrap === 0)

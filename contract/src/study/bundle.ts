@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { KernelFacts, RunningClient, Shaping } from '../cluster/clients.ts';
 import { Generation, InfoHash, SlotName } from '../cluster/identity.ts';
 import { InstanceCounters } from '../cluster/instance.ts';
+import { OwnValue } from '../cluster/strategy.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
 import {
   eventFields,
@@ -71,7 +72,7 @@ export const RunSample = z
     dhtNodes: z.int().optional(),
     indexRows: z.int().optional(),
     /** The latest values that the node's program or strategy has recorded. */
-    metrics: z.record(z.string(), z.number()).optional(),
+    metrics: z.record(z.string(), OwnValue).optional(),
     torrents: z.array(
       z.strictObject({
         infoHash: InfoHash,
@@ -170,6 +171,10 @@ export const ExpectationOutcome = z.strictObject({
   outcome: z.enum(['passed', 'failed', 'not-judged']),
   /** The measurement, as text for the user. */
   detail: z.string(),
+  /** When the expectation was first broken, and on which node, if that is known. */
+  violation: z.strictObject({ atMs: RunTimeMs, slot: SlotName.optional() }).optional(),
+  /** Set for an expectation with `from: lastFault`. `tookMs` is absent if the metric did not recover. */
+  recovery: z.strictObject({ tookMs: z.number().optional() }).optional(),
 });
 export type ExpectationOutcome = z.infer<typeof ExpectationOutcome>;
 
@@ -198,6 +203,16 @@ export const RunRecord = z
     durationMs: z.number().optional(),
     /** Values by metric name. A metric without a value is absent. */
     metrics: z.record(z.string(), z.number()),
+    /** The metrics of programs and strategies for which some nodes of the group had no value at the end. */
+    coverage: z.record(z.string(), z.strictObject({ withValue: z.int(), nodes: z.int() })).optional(),
+    /** The observations of each `GROUP.NAME`: their number, and the percentiles from 0 to 100. */
+    distributions: z
+      .record(z.string(), z.strictObject({ count: z.number(), percentiles: z.array(z.number()) }))
+      .optional(),
+    /** The `sometimes` and `reachable` assertions of the programs. */
+    assertions: z
+      .array(z.strictObject({ message: z.string(), place: z.string(), hasHeld: z.boolean() }))
+      .optional(),
     downloads: z.array(DownloadSummary),
     peers: z.array(PeerRecord),
     groups: z.array(GroupRecord).optional(),

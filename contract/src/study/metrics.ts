@@ -192,6 +192,12 @@ export const runMetrics = {
     'lower',
     'Time from the end of the last fault until the cluster was healthy.',
   ),
+  recoveryTime: metric(
+    'Recovery time',
+    'ms',
+    'lower',
+    'Time from the end of the last fault until all expectations with `from: lastFault` held for good.',
+  ),
   indexHealingTime: metric(
     'Index healing time',
     'ms',
@@ -236,17 +242,20 @@ export const runMetrics = {
 export type OwnMetric = `${string}.${string}`;
 export type GroupMetricName = `${string}Download` | `${string}Upload` | OwnMetric;
 const GROUP = '([a-z][a-zA-Z0-9]{0,29})';
-const OWN = '\\.[a-z][a-zA-Z0-9]{0,39}(?:\\.(?:min|max|mean|sum))?';
+const combinations = ['min', 'max', 'mean', 'median', 'sum', 'distinct', 'p50', 'p90', 'p99'] as const;
+const OWN = `\\.[a-z]\\w{0,39}(?:\\.(?:${combinations.join('|')}))?`;
 export const ownMetricPattern = new RegExp(`^${GROUP}${OWN}$`);
 export const groupMetricPattern = new RegExp(`^${GROUP}(Download|Upload|${OWN})$`);
-export const GROUP_METRIC_HINT = 'a metric of a group, such as othersDownload or store.delayMs.max';
+export const GROUP_METRIC_HINT = `a metric of a group, such as othersDownload or store.delayMs. One of .${combinations.join(', .')} may follow the latter`;
 
 export const isOwnMetric = (name: string): name is OwnMetric => ownMetricPattern.test(name);
 
-/** `statistic` says how to combine the values of the group's nodes. */
+/** `combination` says how to combine the values of the group's nodes. A percentile combines their observations. */
 export function parseOwnMetric(metric: OwnMetric) {
-  const [group, name, statistic = 'median'] = metric.split('.');
-  return { group: group!, name: name!, statistic: statistic as 'median' | 'min' | 'max' | 'mean' | 'sum' };
+  const [group, name, last] = metric.split('.');
+  const combination = combinations.find((each) => each === last);
+  const percent = combination?.startsWith('p') ? Number(combination.slice(1)) : undefined;
+  return { group: group!, name: name!, combination, percent };
 }
 
 export type RunMetricName = keyof typeof runMetrics | GroupMetricName;
@@ -281,14 +290,16 @@ export function groupFigure(figure: string): Metric {
       'neither',
       'Mean upload of the group’s leeches until the run ended.',
     );
-  const { name, statistic } = parseOwnMetric(figure as OwnMetric);
-  const unit = Object.entries(unitsByEnding).find(([ending]) => name.endsWith(ending))?.[1] ?? 'count';
-  return metric(
-    figure.slice(1),
-    unit,
-    'neither',
-    `The ${statistic} of the last value that each peer recorded.`,
-  );
+  const { name, combination = 'median', percent } = parseOwnMetric(figure as OwnMetric);
+  const label = figure.slice(1);
+  if (combination === 'distinct')
+    return metric(label, 'count', 'neither', 'The number of different values among the nodes at the end.');
+  const camelCase = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+  const unit = Object.entries(unitsByEnding).find(([ending]) => camelCase.endsWith(ending))?.[1] ?? 'count';
+  const description = percent
+    ? `The value that ${percent} % of the observations of all nodes do not exceed.`
+    : `The ${combination} of the nodes’ values at the end.`;
+  return metric(label, unit, 'neither', description);
 }
 
 /** The label, unit and description of any metric. */
@@ -296,7 +307,7 @@ export function metricNamed(name: MetricName): Metric {
   const ofGroup = parseGroupMetric(name);
   if (ofGroup === undefined) return catalogue[name]!;
   const figure = groupFigure(ofGroup.figure);
-  return { ...figure, label: `${figure.label} of ${ofGroup.group}` };
+  return { ...figure, label: isOwnMetric(name) ? name : `${figure.label} of ${ofGroup.group}` };
 }
 
 /** Formats a value for people, with its unit: `12.3 s`, `4.5 MiB`, `90 %`. */
@@ -319,4 +330,9 @@ export function formatMetric(value: number, unit: MetricUnit): string {
     case 'count':
       return short(value);
   }
+}
+
+/** The values of a node that are numbers. Only those can be plotted or exported. */
+export function numbersIn(values: Readonly<Record<string, number | string>> = {}): [string, number][] {
+  return Object.entries(values).filter((entry): entry is [string, number] => typeof entry[1] === 'number');
 }

@@ -7,6 +7,7 @@ import {
   type Link,
   NodeState,
   type NodeView,
+  numbersIn,
   ownMetricsOf,
   type PieceMap,
   RedeploymentState,
@@ -177,7 +178,7 @@ function addGroups(text: MetricsText, ofCluster: Labels, { nodes }: ClusterSnaps
   const help = 'A metric that programs or strategies record, over the serving nodes of a group.';
   const serving = nodes.filter(({ state }) => state === 'serving');
   for (const [group, members] of Map.groupBy(serving, ({ group = '' }) => group)) {
-    const recorded = members.flatMap((node) => Object.entries(ownMetricsOf(node) ?? {}));
+    const recorded = members.flatMap((node) => numbersIn(ownMetricsOf(node)));
     for (const [name, entries] of Map.groupBy(recorded, ([name]) => name)) {
       const values = entries.map(([, value]) => value);
       const mean = values.reduce((sum, value) => sum + value / values.length, 0);
@@ -202,7 +203,7 @@ function addNode(text: MetricsText, labels: Labels, node: NodeView): void {
     text.add('node_suspicions', 'Ring members that suspect this node.', labels, suspectedBy.length);
   text.add('node_index_rows', 'Torrents in the search index.', labels, index?.rows);
   text.add('node_index_caught_up', 'Whether an index node has copied all rows.', labels, index?.isCaughtUp);
-  for (const [name, value] of Object.entries(ownMetricsOf(node) ?? {}))
+  for (const [name, value] of numbersIn(ownMetricsOf(node)))
     text.add(
       'node_metric',
       'A metric of a program or strategy.',

@@ -1,4 +1,5 @@
 /** The metrics that programs and strategies record, over time. */
+import { numbersIn } from '@skep/contract/study/metrics';
 import { countWhile } from './series.ts';
 
 /** A value holds until the next point. It is undefined while the node has none. */
@@ -14,8 +15,8 @@ export class Readings {
   #pointCount = 0;
 
   /** The values of a slot must arrive in order of time. Only changes are kept. */
-  add(slot: string, atMs: number, metrics: Readonly<Record<string, number>> = {}): void {
-    const values = new Map(Object.entries(metrics));
+  add(slot: string, atMs: number, metrics: Readonly<Record<string, number | string>> = {}): void {
+    const values = new Map(numbersIn(metrics));
     for (const name of values.keys())
       if (!this.lines.has(name) && this.lines.size < MAX_METRICS) this.lines.set(name, new Map());
     for (const [name, bySlot] of this.lines) {

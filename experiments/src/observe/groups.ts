@@ -3,25 +3,17 @@ import {
   type ClusterView,
   type GroupMetricName,
   groupNames,
-  isOwnMetric,
-  isProgram,
   memberOf,
-  type OwnMetric,
-  parseOwnMetric,
   type RunningClient,
   type RunRecord,
-  type ScenarioPlan,
-  strategyLimits,
 } from '@skep/contract';
 import { type DownloadTracker, timeQuantile, withoutUndefined } from '../downloads.ts';
-import { namedMetrics } from '../expectations.ts';
+import { mean } from '../statistics/bootstrap.ts';
 import { InconclusiveRun } from '../subject.ts';
-import { combine, mean } from './sampled-metrics.ts';
 import type { Traffic } from './traffic.ts';
 
 /** The parts of the observer that this module reads. */
 interface Sources {
-  readonly plan: ScenarioPlan;
   readonly view: ClusterView;
   readonly downloads: readonly DownloadTracker[];
   readonly attacks: { readonly riderDownloads: readonly DownloadTracker[] };
@@ -30,8 +22,6 @@ interface Sources {
 
 interface Group {
   client?: RunningClient;
-  /** The latest value of each metric of the program or strategy, by slot. It outlives a peer that leaves. */
-  readonly recorded: Map<string, Map<string, number>>;
 }
 
 export class GroupWatch {
@@ -45,22 +35,15 @@ export class GroupWatch {
 
   /** Call this with each new view. Throws InconclusiveRun if a strategy has failed. */
   observe(): void {
-    const { nodes, spec } = this.#sources.view;
+    const { nodes } = this.#sources.view;
     for (const node of nodes) {
       const { slot, group: name, client, strategy } = node;
       if (name === undefined) continue;
-      const group: Group = this.#groups.get(name) ?? { recorded: new Map() };
+      const group: Group = this.#groups.get(name) ?? {};
       this.#groups.set(name, group);
       group.client ??= client;
-      const settings = spec.groups?.[name] ?? {};
-      if (!('strategy' in settings) && !isProgram(settings)) continue;
       if (strategy?.failure !== undefined)
         throw new InconclusiveRun(`The strategy of ${name} failed on ${slot}. ${strategy.failure}`);
-      for (const [metric, value] of Object.entries((node.program ?? strategy)?.metrics ?? {})) {
-        if (!group.recorded.has(metric) && group.recorded.size < strategyLimits.metrics)
-          group.recorded.set(metric, new Map());
-        group.recorded.get(metric)?.set(slot, value);
-      }
     }
   }
 
@@ -76,7 +59,7 @@ export class GroupWatch {
   metrics(): Record<GroupMetricName, number | undefined> {
     const { traffic } = this.#sources;
     const metrics: Record<GroupMetricName, number | undefined> = {};
-    for (const { name, downloads, recorded, settings } of this.#each()) {
+    for (const { name, downloads, settings } of this.#each()) {
       const uploads = downloads.map((each) =>
         traffic.total('uploadedBytes', (slot, infoHash) => slot === each.slot && infoHash === each.infoHash),
       );
@@ -86,11 +69,6 @@ export class GroupWatch {
       );
       // A custom command has no API, so its upload is unknown.
       if (settings?.client !== 'custom') metrics[`${name}Upload`] = mean(uploads);
-      const named = namedMetrics(this.#sources.plan).filter(isOwnMetric);
-      for (const metric of [...[...recorded.keys()].map((own): OwnMetric => `${name}.${own}`), ...named]) {
-        const { group, name: own } = parseOwnMetric(metric);
-        if (group === name) metrics[metric] = combine(metric, [...(recorded.get(own)?.values() ?? [])]);
-      }
     }
     return metrics;
   }

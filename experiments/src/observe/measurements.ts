@@ -3,15 +3,17 @@
 import { hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
 import { namedMetrics } from '../expectations.ts';
-import { quantile } from '../statistics/bootstrap.ts';
+import { mean, quantile } from '../statistics/bootstrap.ts';
 import { isHealingMetric } from '../statistics/values.ts';
 import type { Observer } from './observer.ts';
-import { mean } from './sampled-metrics.ts';
 
 export type Measurements = Pick<
   RunRecord,
   | 'durationMs'
   | 'metrics'
+  | 'coverage'
+  | 'distributions'
+  | 'assertions'
   | 'downloads'
   | 'peers'
   | 'faults'
@@ -35,10 +37,13 @@ export function measurementsOf(observer: Observer): Measurements {
   const { downloads, traffic, faults, healing } = observer;
   const durationMs = Math.round(observer.now());
   const metrics = runMetricsOf(observer);
+  const own = observer.nodeValues.figures(namedMetrics(observer.plan));
   const redeployments = observer.redeployments();
   return withoutUndefined({
     durationMs,
-    metrics,
+    ...own,
+    metrics: { ...metrics, ...own.metrics },
+    assertions: observer.assertions.size === 0 ? undefined : [...observer.assertions.values()],
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,
@@ -70,7 +75,7 @@ export function measurementsOf(observer: Observer): Measurements {
 
 /** Computes the run metrics of the catalogue in contract/src/study/metrics.ts. Omits those without a value. */
 export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
-  if (observer.view.spec.bootstrap === 0) return withoutUndefined(observer.groups.metrics());
+  if (observer.view.spec.bootstrap === 0) return {};
   const { downloads, traffic, population } = observer;
   const times = downloads.flatMap(({ leeches }) => leeches.map(({ finished }) => finished?.tookMs));
   const summaries = downloads.map((tracker) => tracker.summary());
@@ -112,6 +117,8 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     meanLeeches: mean(population.leeches),
     meanSeeders: mean(population.seeders),
     healingTime: healedAfterMs && Math.round(healedAfterMs),
+    // The expectations measure it.
+    recoveryTime: undefined,
     indexHealingTime: observer.indexHealedAfterMs,
     healDetect: medianOf('detectMs'),
     healElect: medianOf('electMs'),

@@ -2,13 +2,17 @@
 import {
   type ClusterView,
   type Condition,
+  type ExpectationOutcome,
   type Fault,
   type FaultRecord,
   formatMetric,
+  isOwnMetric,
+  type JournalEvent,
   type KernelFacts,
   type RedeploymentRecord,
   type RunAction,
   type RunEvent,
+  type RunRecord,
   type RunSample,
   reporterOf,
   type ScenarioPlan,
@@ -17,8 +21,10 @@ import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
+import { isMet } from '../conditions.ts';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
+import { holdsNow } from '../node-metrics.ts';
 import { samplesOf } from '../samples.ts';
 import { slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
@@ -27,7 +33,8 @@ import { Audit } from './audit.ts';
 import type { DetailRecorder } from './details.ts';
 import { GroupWatch } from './groups.ts';
 import { InstanceWatch } from './instances.ts';
-import { measure } from './sampled-metrics.ts';
+import { NodeValues } from './node-values.ts';
+import { measure, type SampledCondition, selectedBy } from './sampled-metrics.ts';
 import { Traffic } from './traffic.ts';
 
 /** Stores a run's data. The callbacks must return quickly. If one throws, the run is inconclusive. */
@@ -66,8 +73,11 @@ export class Observer {
   readonly plan: ScenarioPlan;
   /** Set if the kernel shapes the network. */
   readonly kernel: KernelFacts | undefined;
-  /** The message of the first program that failed. */
-  programFailure: string | undefined;
+  readonly nodeValues: NodeValues;
+  /** The first program or assertion that failed. */
+  failure: ExpectationOutcome | undefined;
+  /** The `sometimes` and `reachable` assertions, by their message. */
+  readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly #parts: ObserverParts;
   readonly #zeroMs: number;
   readonly #zeroWallMs: number;
@@ -88,6 +98,7 @@ export class Observer {
     this.#zeroWallMs = parts.clock.wallTime();
     this.healing = new HealingWatch(plan.cluster);
     this.audit = new Audit(plan);
+    this.nodeValues = new NodeValues(plan, this.audit);
   }
 
   get view(): ClusterView {
@@ -108,6 +119,7 @@ export class Observer {
       const atMs = this.now();
       this.#view = view;
       this.groups.observe();
+      this.nodeValues.observe(view.nodes, atMs);
       this.attacks.observe(atMs);
       const honest = this.#honestNodes();
       for (const tracker of this.downloads) tracker.observe(honest, atMs);
@@ -124,7 +136,11 @@ export class Observer {
   /** Takes a sample and returns its time, or undefined if the control API did not answer. */
   async sample(): Promise<number | undefined> {
     this.#parts.details.request();
-    const isFresh = (await this.readEvents()) && (await this.poll());
+    // With watches, the events must be at least as new as the reports, or a crossing could be missing.
+    const isFresh =
+      (await this.readEvents()) &&
+      (await this.poll()) &&
+      (!this.#view.spec.watches || (await this.readEvents()));
     const atMs = Math.round(this.now());
     if (atMs - this.#sampledAtMs > this.plan.sampleIntervalMs + MAX_SAMPLE_DELAY_MS) {
       throw new InconclusiveRun(
@@ -167,10 +183,25 @@ export class Observer {
         );
       if (event.kind === 'node-dead' && event.data.isEvicted)
         this.audit.flagCause(`${event.slot} was taken away: ${event.data.evidence}. Repeat the run.`);
-      if (event.kind === 'program-failed') this.programFailure ??= event.data.message;
+      this.#takeProgramEvent(event, runTimeOf(happenedAtMs ?? atMs));
       if (reporterOf(event) !== 'node')
         this.#events.push({ ...event, atMs: runTimeOf(happenedAtMs ?? atMs) });
     });
+  }
+
+  #takeProgramEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
+    const fail = (expectation: string, detail: string) => {
+      this.failure ??= { expectation, outcome: 'failed', detail, violation: { atMs, slot } };
+    };
+    if (kind === 'metric-crossed') this.nodeValues.trackCrossing({ ...data, slot, atMs });
+    if (kind === 'program-failed') fail('programs', data.message);
+    if (kind === 'assertion-failed')
+      fail(
+        'assertions',
+        `"${data.message}" failed on ${slot} at ${formatMetric(atMs, 'ms')}, in ${data.place}`,
+      );
+    if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
+      this.assertions.set(data.message, data);
   }
 
   /** The events of the control API and the ring since the cluster became ready. */
@@ -206,6 +237,7 @@ export class Observer {
     if (this.audit.departed.has(slot)) return;
     this.emit({ kind: 'peer-left', data: { slot, finished: this.hasFinished(slot) } });
     this.audit.expectDeparture(slot);
+    this.nodeValues.trackDeparture(slot, this.now());
     this.#removeLeech(slot, Infinity);
   }
 
@@ -218,6 +250,7 @@ export class Observer {
   trackFault(fault: Fault): FaultRecord {
     const atMs = this.now();
     this.audit.expectFault(fault, this.#view.nodes, atMs);
+    this.nodeValues.trackFault(fault, this.#view.nodes, atMs);
     this.healing.injected(fault, this.#view.nodes, atMs);
     if (fault.kind === 'crash' && !this.plan.cluster.heal.includes('peer')) {
       for (const { slot, generation } of this.#view.nodes)
@@ -235,8 +268,18 @@ export class Observer {
     return this.faults.at(-1)!;
   }
 
-  measure(condition: Condition): number | undefined {
+  measure(condition: SampledCondition): number | undefined {
     return measure(condition, this);
+  }
+
+  /** Whether the condition of a timeline entry holds now. */
+  meets({ metric, ...rest }: Condition): boolean {
+    if (!isOwnMetric(metric)) return isMet({ metric, ...rest }, this.measure({ metric, ...rest }));
+    const includes = selectedBy(rest, this);
+    return holdsNow(
+      { metric, ...rest },
+      this.nodeValues.of(metric).filter(({ slot }) => includes(slot)),
+    );
   }
 
   /** True if all nodes that can report have done so since `atMs`. */

@@ -3,18 +3,15 @@ import {
   type ClusterView,
   type Condition,
   choicesOf,
-  isOwnMetric,
   isTorrentPeer,
   type NodeView,
-  type OwnMetric,
-  ownMetricsOf,
-  parseOwnMetric,
   type SampledMetricName,
 } from '@skep/contract';
 import type { DownloadTracker } from '../downloads.ts';
 import { isNamed, isRunning, type Swarm } from '../selectors.ts';
-import { quantile } from '../statistics/bootstrap.ts';
+import { mean } from '../statistics/bootstrap.ts';
 import type { Audit } from './audit.ts';
+import type { NodeValues } from './node-values.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface Sources {
@@ -22,6 +19,7 @@ export interface Sources {
   readonly view: ClusterView;
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
+  readonly nodeValues: NodeValues;
 }
 
 /** The nodes and files of a run, for selectors. */
@@ -70,23 +68,18 @@ const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> 
   uploaded: ({ traffic, includes }) => traffic.total('uploadedBytes', includes),
 };
 
+/** A condition on one of Skep's own metrics. node-metrics.ts judges those of programs and strategies. */
+export type SampledCondition = Condition & { readonly metric: SampledMetricName };
+
 /** The current value of a metric. Undefined if it has none, such as the progress before a file is added. */
-export function measure(condition: Condition, sources: Sources): number | undefined {
-  const [{ metric }, scope] = [condition, scopeOf(condition, sources)];
-  if (!isOwnMetric(metric)) return formulas[metric](scope);
-  const { name } = parseOwnMetric(metric);
-  return combine(
-    metric,
-    scope.live.flatMap((node) => ownMetricsOf(node)?.[name] ?? []),
-  );
+export function measure(condition: SampledCondition, sources: Sources): number | undefined {
+  return formulas[condition.metric](scopeOf(condition, sources));
 }
 
-/** Combines the nodes' values of a program's or a strategy's metric. Undefined if there are none. */
-export function combine(metric: OwnMetric, values: readonly number[]): number | undefined {
-  if (values.length === 0) return undefined;
-  const { statistic } = parseOwnMetric(metric);
-  if (statistic === 'sum') return values.reduce((sum, value) => sum + value);
-  return statistic === 'mean' ? mean(values) : quantile(values, { min: 0, median: 0.5, max: 1 }[statistic]);
+/** Returns a test for the nodes that the `of` of a condition selects. */
+export function selectedBy({ of }: Pick<Condition, 'of'>, sources: Pick<Sources, 'view' | 'downloads'>) {
+  const swarm = swarmOf(sources);
+  return (slot: string) => !of || choicesOf(of).some((word) => isNamed(word, slot, swarm));
 }
 
 /** These metrics use the last report of every running peer. The others use only live nodes. */
@@ -107,11 +100,8 @@ export function isStale(condition: Condition, sources: Sources): boolean {
   return condition.metric !== 'serving' && silent.length > 0 && silent.length === running.length;
 }
 
-function scopeOf({ metric, of }: Condition, { view, downloads, traffic }: Sources): Scope {
-  const swarm = swarmOf({ view, downloads });
-  const includes = (slot: string) =>
-    (!of || choicesOf(of).some((word) => isNamed(word, slot, swarm))) &&
-    (!isOwnMetric(metric) || isNamed(parseOwnMetric(metric).group, slot, swarm));
+function scopeOf(condition: Condition, { view, downloads, traffic }: Sources): Scope {
+  const includes = selectedBy(condition, { view, downloads });
   const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
   return {
     includes,
@@ -131,9 +121,4 @@ function newestTerm(nodes: readonly NodeView[]): number | undefined {
 
 function total(nodes: readonly NodeView[], field: 'peers' | 'downloadRate' | 'uploadRate'): number {
   return nodes.flatMap(({ torrents }) => torrents).reduce((sum, torrent) => sum + torrent[field], 0);
-}
-
-/** Undefined if there are no values. */
-export function mean(values: readonly number[]): number | undefined {
-  return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value, 0) / values.length;
 }

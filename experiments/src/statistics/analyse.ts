@@ -91,7 +91,7 @@ function chooseMetrics(
     'downloadLast',
     expect.healed && 'healingTime',
     expect.lastFinisher && 'lastOverBound',
-    ...(expect.metrics ?? []).map(({ metric }) => metric),
+    ...(expect.metrics ?? []).map(({ metric, fromMs }) => (fromMs === 'lastFault' ? 'recoveryTime' : metric)),
   ];
   const chosen = [...new Set(wanted)].flatMap((name) => measured.filter((other) => other === name));
   if (chosen.length > 0) return chosen;

@@ -111,3 +111,8 @@ function drawRanks(count: number, rank: number, stream: string): Ranks {
   drawn.set(key, ranks);
   return ranks;
 }
+
+/** Undefined if there are no values. */
+export function mean(values: readonly number[]): number | undefined {
+  return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value, 0) / values.length;
+}

@@ -13,6 +13,7 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
   downloadLast: hasOpenDownload,
   lastOverBound: (run) => hasOpenDownload(run) && run.downloads.some(({ boundMs }) => boundMs !== undefined),
   healingTime: ({ healing }) => healing !== undefined,
+  recoveryTime: ({ expectations }) => expectations.some(({ recovery }) => recovery),
   honestDownload: (run) => Boolean(run.downloadCounts?.honest),
   lateDownload: (run) => Boolean(run.downloadCounts?.late),
   attackerDownload: (run) => Boolean(run.downloadCounts?.attacker),

@@ -23,7 +23,7 @@ import {
   torrentPeers,
 } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
-import { churn } from './churn.ts';
+import { churn, depart } from './churn.ts';
 import { runScript } from './script.ts';
 
 /** The parts of a run that actions use. */
@@ -74,14 +74,11 @@ async function addPeers(count: number, { observer, subject }: ActionContext): Pr
   await observer.poll();
 }
 
-async function leave(
-  selector: NodeSelector,
-  { observer, subject, draw, label }: ActionContext,
-): Promise<void> {
+async function leave(selector: NodeSelector, run: ActionContext): Promise<void> {
+  const { observer, draw, label } = run;
   await observer.poll();
   const slots = resolveNodes(selector, swarmOf(observer), draw, label);
-  for (const slot of slots) observer.trackDeparture(slot);
-  await Promise.all(slots.map((slot) => subject.removePeer(slot)));
+  await Promise.all(slots.map((slot) => depart(slot, run)));
   await observer.poll();
 }
 

@@ -1,5 +1,5 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
-import type { ChurnPlan } from '@skep/contract';
+import { type ChurnPlan, type NodeView, runsProgram } from '@skep/contract';
 import { drawExponential } from '../selectors.ts';
 import type { ActionContext } from './actions.ts';
 
@@ -38,6 +38,19 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
   if (observer.hasFinished(slot)) leaveAtMs = Math.min(stayUntilMs, drawDeadline('seed', plan.seedForMs));
   if (leaveAtMs >= endMs) return;
   await run.sleep(leaveAtMs - observer.now());
+  await depart(slot, run);
+}
+
+/** Makes a peer leave. A program stops first, in the background, so that its node can report its last values. */
+export async function depart(slot: string, run: ActionContext): Promise<void> {
+  const { observer, subject } = run;
   observer.trackDeparture(slot);
-  await subject.removePeer(slot);
+  if (!runsProgram(slot)) return subject.removePeer(slot);
+  run.background(async () => {
+    const id = await subject.inject({ kind: 'stop', nodes: [slot] });
+    const isStopping = (node: NodeView) =>
+      node.slot === slot && node.state === 'serving' && !node.program?.appliedFaults.includes(id);
+    while (observer.view.nodes.some(isStopping)) await run.sleep(run.plan.sampleIntervalMs / 4);
+    await subject.removePeer(slot);
+  });
 }

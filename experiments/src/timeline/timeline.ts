@@ -9,7 +9,7 @@ import {
 } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
-import { describeCondition, isMet } from '../conditions.ts';
+import { describeCondition } from '../conditions.ts';
 import { perform, type RunParts } from './actions.ts';
 
 /** One execution of an entry. */
@@ -46,7 +46,7 @@ export class Timeline {
     const { observer } = this.#parts;
     const nowMs = observer.now();
     const due = [...this.#waiting].filter(
-      ({ entry: { when, atMs = 0 } }) => nowMs >= atMs && isMet(when!, observer.measure(when!)),
+      ({ entry: { when, atMs = 0 } }) => nowMs >= atMs && observer.meets(when!),
     );
     for (const step of due) {
       this.#waiting.delete(step);

@@ -7,6 +7,8 @@ function read(...chunks: string[]) {
   const seen = { lines: [] as string[], events: [] as string[], problems: [] as string[] };
   const output = new ProgramOutput({ now: () => 0 } as Clock, {
     onPrinted: () => undefined,
+    onMetrics: () => undefined,
+    onObservation: () => true,
     onLine: (line) => seen.lines.push(line),
     onEvent: (message) => seen.events.push(message),
     onProblem: (problem) => seen.problems.push(problem),
@@ -34,8 +36,11 @@ it('tells metrics and events from the log, even across chunks', () => {
 it.each(
   [
     ['{"metrics":{"a":NaN}}', 'not valid JSON'],
-    ['{"metrics":{"a":"1"}}', 'must be a number'],
-    ['{"metrics":{"a_b":1}}', 'letters and digits'],
+    ["{'metrics': {'a': 1}}", 'not valid JSON'],
+    ['{"metrics":{"a":true}}', 'must be a number'],
+    ['{"metrics":{"a":1},"at":5}', 'only the fields'],
+    ['{"observe":{"a":-1}}', 'from 0 to'],
+    ['{"metrics":{"a-b":1}}', 'letters, digits and underscores'],
     ['{"metrics":3}', 'Write metrics as'],
     ['{"event":3}', 'must be a text'],
     ['{"event":"again"}\n'.repeat(100), 'events per second'],

@@ -1,5 +1,7 @@
 /** Reads what a user's program prints: its log, and the JSON lines with its metrics and events. */
-import { OwnMetricName, strategyLimits } from '@skep/contract/cluster/strategy';
+import { OBSERVATION_SCALE } from '@skep/contract/cluster/programs';
+import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
+import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { TokenBucket } from '@skep/p2p-core/timing';
 
@@ -11,6 +13,8 @@ const LINE_OVERHEAD = 80;
 const eventLimit = { perSecond: 5, burst: 80 };
 const MAX_LINE_LENGTH = 16_384;
 const MAX_EVENT_LENGTH = 300;
+const MAX_OBSERVATION = Math.floor(Number.MAX_SAFE_INTEGER / OBSERVATION_SCALE);
+const fields = ['metrics', 'observe', 'event'];
 
 export interface OutputListener {
   /** Receives every line, including those with metrics and events. */
@@ -18,13 +22,17 @@ export interface OutputListener {
   /** Receives the lines that belong in the log. */
   onLine(line: string): void;
   onEvent(message: string): void;
+  /** Called after each line that sets or removes metrics. */
+  onMetrics(): void;
+  /** Returns false if the node already has too many distributions. */
+  onObservation(name: string, value: number): boolean;
   /** `problem` continues the sentence "The program …". No calls follow. */
   onProblem(problem: string): void;
 }
 
 export class ProgramOutput {
   /** The latest value of each metric. */
-  readonly metrics = new Map<string, number>();
+  readonly metrics = new Map<string, OwnValue>();
   readonly #clock: Clock;
   readonly #listener: OutputListener;
   readonly #bytes: TokenBucket;
@@ -68,28 +76,40 @@ export class ProgramOutput {
 
   /** Returns the line's problem, if it has one. */
   #interpret(line: string): string | undefined {
-    if (!/^\{\s*"(metrics|event)"/.test(line)) return void this.#listener.onLine(line);
+    // A line that only looks like Skep's, such as a dictionary of Python, must not pass as an ordinary line of the log.
+    const isMeant = /^\s*\{\s*["']?(metrics|observe)\b/.test(line);
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
-    let record: Record<string, unknown>;
-    try {
-      record = JSON.parse(line);
-    } catch {
-      return junk('That is not valid JSON');
+    const record = line.trimStart().startsWith('{') ? jsonOf(line) : undefined;
+    const keys = Object.keys(record ?? {});
+    // Logging libraries have fields of the same names among their own.
+    if (keys.length === 0 || !keys.every((key) => fields.includes(key))) {
+      if (!isMeant) return void this.#listener.onLine(line);
+      return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
     }
-    const { metrics = {}, event, ...other } = record;
-    // Some logging libraries also have a field named `event`.
-    if (Object.keys(other).length > 0 && !('metrics' in record)) return void this.#listener.onLine(line);
-    if (Object.keys(other).length > 0 || metrics === null || typeof metrics !== 'object')
+    const { metrics = {}, observe = {}, event } = record as Record<string, unknown>;
+    if (![metrics, observe].every((each) => each instanceof Object && !Array.isArray(each)))
       return junk('Write metrics as {"metrics":{"delayMs":12}}');
-    for (const [name, value] of Object.entries(metrics)) {
-      if (!OwnMetricName.safeParse(name).success)
-        return junk('Name a metric with letters and digits, such as delayMs');
+    const [values, observations] = [Object.entries(metrics as object), Object.entries(observe as object)];
+    if (![...values, ...observations].every(([name]) => OwnMetricName.safeParse(name).success))
+      return junk(
+        'Name a metric with letters, digits and underscores, and start in lower case, such as delayMs',
+      );
+    for (const [name, value] of values) {
       if (value === null) this.metrics.delete(name);
-      else if (Number.isFinite(value)) this.metrics.set(name, value);
-      else return junk(`The value of ${name} must be a number`);
+      else if (OwnValue.safeParse(value).success) this.metrics.set(name, value);
+      else
+        return junk(
+          `The value of ${name} must be a number, or a text of up to ${strategyLimits.textLength} characters`,
+        );
     }
-    if (this.metrics.size > strategyLimits.metrics)
-      return `recorded more than ${strategyLimits.metrics} metrics. Record fewer`;
+    const tooMany = `recorded more than ${strategyLimits.metrics} metrics. Record fewer`;
+    if (this.metrics.size > strategyLimits.metrics) return tooMany;
+    if (values.length > 0) this.#listener.onMetrics();
+    for (const [name, value] of observations) {
+      if (typeof value !== 'number' || value < 0 || value > MAX_OBSERVATION)
+        return junk(`An observation of ${name} must be a number from 0 to ${MAX_OBSERVATION}`);
+      if (!this.#listener.onObservation(name, value)) return tooMany;
+    }
     if (event === undefined) return undefined;
     if (typeof event !== 'string') return junk('An event must be a text');
     if (!this.#events.trySpend(1, this.#clock.now()))

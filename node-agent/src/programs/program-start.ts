@@ -1,27 +1,31 @@
 /** One start of a user's program: it waits until the program is ready, reads its metrics, and notices its end. */
-import type { RunProgram } from '@skep/contract';
+import type { OwnValue, RunProgram } from '@skep/contract';
 import { strategyLimits } from '@skep/contract/cluster/strategy';
 import { messageOf } from '@skep/contract/unknown-values';
 import { readAtMost } from '@skep/p2p-core/bytes';
 import { sleep } from '@skep/p2p-core/timing';
 import type { MachineContext } from '../services/service.ts';
 import { tryWithin } from '../services/trial.ts';
-import { ProgramOutput, sumOfSeries } from './output.ts';
+import type { Assertions } from './assertions.ts';
+import { type OutputListener, ProgramOutput, sumOfSeries } from './output.ts';
 import type { Program, ProgramSpec } from './programs.ts';
 
 /** A program without `ready` is ready when it has run for this long. */
 const DEFAULT_READY_MS = 1_000;
 /** A command costs more than the other checks, so it runs less often. */
 const [READY_POLL_MS, COMMAND_POLL_MS] = [100, 250];
+const ASSERTION_POLL_MS = 250;
 const PROBE_TIMEOUT_MS = 2_000;
 const COMMAND_TIMEOUT_MS = 10_000;
 const MAX_SCRAPE_BYTES = 8 * 2 ** 20;
 const logEnd = { lines: 15, characters: 1_400 };
 
-export interface StartOptions {
+export interface StartOptions extends Pick<OutputListener, 'onMetrics' | 'onObservation'> {
   readonly command: RunProgram;
   /** Returns a command with the variables and the folders of the program. */
-  specOf(command: RunProgram['command']): ProgramSpec;
+  specOf(command: RunProgram['command'], more?: ProgramSpec['env']): ProgramSpec;
+  readonly assertions: Assertions;
+  readonly assertionFile: string;
   /** Not called after `stop`. A failure has a message for the user, and its processes are being killed. */
   onState(state: 'ready' | 'exited' | 'failed', message?: string): void;
 }
@@ -32,6 +36,8 @@ export class ProgramStart {
   readonly #end = new AbortController();
   readonly #output: ProgramOutput;
   #program: Program | undefined;
+  /** Resolves when the last output and the last assertions have been read. */
+  #finished: Promise<void> | undefined;
   #scraped: Record<string, number> = {};
   #hasPrintedReady = false;
   #isReady = false;
@@ -47,13 +53,15 @@ export class ProgramStart {
       onPrinted: (line) => {
         if (readyText !== undefined && line.includes(readyText)) this.#hasPrintedReady = true;
       },
+      onMetrics: options.onMetrics,
+      onObservation: options.onObservation,
       onLine: (line) => context.log.info('output', { line }),
       onEvent: (message) => context.emit({ kind: 'program-event', data: { message } }),
       onProblem: (problem) => this.#fail(problem),
     });
   }
 
-  get metrics(): Record<string, number> {
+  get metrics(): Record<string, OwnValue> {
     const metrics = Object.entries({ ...this.#scraped, ...Object.fromEntries(this.#output.metrics) });
     return Object.fromEntries(metrics.slice(0, strategyLimits.metrics));
   }
@@ -69,14 +77,17 @@ export class ProgramStart {
 
   /** Resolves when the first process exists. Never rejects. */
   async launch(): Promise<void> {
-    const { command, specOf, onState } = this.#options;
+    const { command, specOf, onState, assertions, assertionFile } = this.#options;
     const fail = (error: unknown) => this.#fail(`could not run: ${messageOf(error)}`);
     const onOutput: ProgramSpec['onOutput'] = (chunk, stream) => this.#output.take(chunk, stream);
-    const spec = { ...specOf(command.command), mayDetach: true, onOutput };
+    const variables = { ANTITHESIS_SDK_LOCAL_OUTPUT: assertionFile };
+    const spec = { ...specOf(command.command, variables), mayDetach: true, onOutput };
+    await this.#context.host.files.remove(assertionFile).catch(() => undefined);
     this.#program = (await this.#context.groupPrograms!.start(spec).catch(fail)) ?? undefined;
     if (!this.isRunning) return void this.#program?.stop();
-    void this.#program!.exited.then(({ code, signal }) => {
+    this.#finished = this.#program!.exited.then(async ({ code, signal }) => {
       this.#output.flush();
+      await assertions.read(assertionFile).catch(fail);
       // The other signs of readiness cannot be checked any more.
       if (code === 0 && this.#hasPrintedReady) this.#becomeReady();
       const ending = `ended with ${signal ?? `exit code ${code}`}`;
@@ -87,6 +98,7 @@ export class ProgramStart {
       onState('exited');
     });
     this.#watch().catch(fail);
+    this.#readAssertions().catch(fail);
   }
 
   async setPaused(isPaused: boolean): Promise<void> {
@@ -103,6 +115,7 @@ export class ProgramStart {
     const killAtMs = clock.now() + graceMs;
     this.#end.abort();
     await this.#program?.stop(graceMs);
+    await this.#finished;
     return clock.now() < killAtMs;
   }
 
@@ -125,6 +138,13 @@ export class ProgramStart {
     while (scrape !== undefined) {
       await sleep(host.clock, config.reportIntervalMs, signal);
       if (!this.isPaused) await this.#scrape();
+    }
+  }
+
+  async #readAssertions(): Promise<void> {
+    for (;;) {
+      await sleep(this.#context.host.clock, ASSERTION_POLL_MS, this.#end.signal);
+      await this.#options.assertions.read(this.#options.assertionFile);
     }
   }
 
@@ -197,6 +217,7 @@ export class ProgramStart {
       const value = text === undefined ? undefined : sumOfSeries(text, series);
       if (value !== undefined) this.#scraped[name] = value;
     }
+    this.#options.onMetrics();
     return text !== undefined;
   }
 

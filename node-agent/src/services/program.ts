@@ -3,11 +3,15 @@
  * node keeps its address, its data and its log. docs/reference/programs.md describes what the program can rely on.
  */
 import type { Command, ProgramFault, ProgramState, RunProgram } from '@skep/contract';
-import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
+import { OBSERVATION_SCALE, PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
+import { strategyLimits } from '@skep/contract/cluster/strategy';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Timer } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, SerialQueue } from '@skep/p2p-core/timing';
+import type { Histogram } from 'hdr-histogram-js';
+import { type MetricWatch, watchMetrics } from '../metric-watch.ts';
+import { Assertions } from '../programs/assertions.ts';
 import { ProgramStart } from '../programs/program-start.ts';
 import type { ProgramSpec } from '../programs/programs.ts';
 import { userCommand } from '../programs/user-command.ts';
@@ -21,6 +25,14 @@ export class ProgramService implements Service {
   readonly #steps = new SerialQueue();
   readonly #dataFolder: string;
   readonly #nodesFile: string;
+  readonly #assertions: Assertions;
+  readonly #watch: MetricWatch;
+  /** The observations of all starts. */
+  readonly #observed = new Map<string, Histogram>();
+  /** Loaded on demand, so that other agents start faster. */
+  #hdr!: typeof import('hdr-histogram-js');
+  /** Whether the latest start has ended by a fault or a failure. */
+  #isDown = false;
   #command: RunProgram | undefined;
   #current: ProgramStart | undefined;
   /** The state apart from a pause. */
@@ -37,7 +49,9 @@ export class ProgramService implements Service {
   #isClosed = false;
 
   constructor(context: MachineContext) {
-    const { dataDirectory, generation } = context.config;
+    const { dataDirectory, generation, watches = [] } = context.config;
+    this.#assertions = new Assertions(context.host.files, context.emit);
+    this.#watch = watchMetrics(watches, context.host.clock, context.emit);
     this.#context = context;
     this.#dataFolder = `${dataDirectory}/program`;
     this.#nodesFile = `${dataDirectory}/nodes.json`;
@@ -53,6 +67,7 @@ export class ProgramService implements Service {
       await this.#context.host.files.writeAtomic(this.#nodesFile, new TextEncoder().encode(nodes));
       this.#context.setHosts?.(command.nodes.map(({ address, name }) => `${address} ${name}\n`).join(''));
     }
+    this.#hdr ??= await import('hdr-histogram-js');
     this.#command = command;
     for (const fault of command.faults)
       if (!before?.faults.some(({ id }) => id === fault.id)) this.#step(() => this.#applyFault(fault));
@@ -66,7 +81,29 @@ export class ProgramService implements Service {
   report() {
     const { isPaused, metrics = {} } = this.#current ?? {};
     const state: ProgramState = isPaused ? 'paused' : this.#state;
-    return { program: { state, starts: this.#starts, appliedFaults: this.#appliedFaults, metrics } };
+    const encoded = [...this.#observed].map(([name, each]) => [
+      name,
+      this.#hdr.encodeIntoCompressedBase64(each),
+    ]);
+    const observed = encoded.length === 0 ? undefined : Object.fromEntries(encoded);
+    this.#watchMetrics();
+    return {
+      program: { state, starts: this.#starts, appliedFaults: this.#appliedFaults, metrics, observed },
+    };
+  }
+
+  #watchMetrics(): void {
+    const { isPaused, metrics = {} } = this.#current ?? {};
+    this.#watch(this.#isDown || isPaused ? {} : metrics, this.#starts);
+  }
+
+  #observe(name: string, value: number): boolean {
+    if (!this.#observed.has(name) && this.#observed.size >= strategyLimits.metrics) return false;
+    // Two digits keep each percentile within 1 %.
+    const histogram = this.#observed.get(name) ?? this.#hdr.build({ numberOfSignificantValueDigits: 2 });
+    this.#observed.set(name, histogram);
+    histogram.recordValue(Math.round(value * OBSERVATION_SCALE));
+    return true;
   }
 
   async close({ graceful }: { graceful: boolean }): Promise<void> {
@@ -110,7 +147,8 @@ export class ProgramService implements Service {
 
   #step(work: () => Promise<void>): void {
     const { reportNow, onFailed } = this.#context;
-    const report = () => JSON.stringify({ ...this.report().program, metrics: undefined });
+    const report = () =>
+      JSON.stringify({ ...this.report().program, metrics: undefined, observed: undefined });
     const step = async () => {
       const before = report();
       if (!this.#isClosed) await work();
@@ -155,9 +193,14 @@ export class ProgramService implements Service {
     this.#context.emit({ kind: 'program-started', data: { start: this.#starts } });
     this.#current = new ProgramStart(this.#context, {
       command,
-      specOf: (each) => this.specOf(each),
+      specOf: (each, more) => this.specOf(each, more),
+      assertions: this.#assertions,
+      assertionFile: `${this.#context.config.dataDirectory}/assertions-${this.#starts}.ndjson`,
+      onMetrics: () => this.#watchMetrics(),
+      onObservation: (name, value) => this.#observe(name, value),
       onState: (state, message) => this.#onState(state, message),
     });
+    this.#isDown = false;
     await this.#current.launch();
   }
 
@@ -183,6 +226,8 @@ export class ProgramService implements Service {
     this.#restartTimer?.cancel();
     const wasRunning = this.#current?.isRunning;
     const isInTime = await this.#current?.stop(graceMs);
+    this.#isDown = true;
+    this.#watchMetrics();
     if (wasRunning)
       this.#context.emit({ kind: 'program-stopped', data: { signal: isInTime ? 'SIGTERM' : 'SIGKILL' } });
   }

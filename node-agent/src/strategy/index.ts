@@ -3,7 +3,7 @@
  * agents never load it. After its first failure a strategy is never called again, and the defaults decide.
  */
 import type { NodeEvent, StrategyConfig, StrategyStatus } from '@skep/contract';
-import { OwnMetricName, strategyLimits } from '@skep/contract/cluster/strategy';
+import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
 import {
   type Decisions,
   defaultChokePolicy,
@@ -24,6 +24,8 @@ export interface StrategyComponents {
   /** The policy of the cluster. */
   readonly reputation: ReputationPolicy;
   readonly emit: (event: NodeEvent) => void;
+  /** Receives all values after each change, and before each report. */
+  readonly onMetrics?: (values: StrategyStatus['metrics']) => void;
 }
 
 export interface RunningStrategy {
@@ -45,9 +47,9 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
   /** Failures by file. Without this, each simulated peer would wait for the same endless loop in turn. */
   const timeouts = new Map<string, string>();
 
-  return ({ random, reputation, emit }, config) => {
+  return ({ random, reputation, emit, onMetrics }, config) => {
     const { file } = config;
-    const metrics = new Map<string, number>();
+    const metrics = new Map<string, OwnValue>();
     let failure: string | undefined;
     let lines = 0;
 
@@ -76,17 +78,27 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
       });
     }
 
-    function record(name: string, value: number): void {
+    function record(name: string, value: OwnValue): void {
       demand(
         OwnMetricName.safeParse(name).success,
-        `Cannot record ${name}. Use up to 40 letters and digits, as in startupMs.`,
+        `Cannot record ${name}. Use up to 40 letters, digits and underscores, as in startupMs.`,
       );
-      demand(Number.isFinite(value), `Cannot record ${show(value)} as ${name}. Use a finite number.`);
+      demand(
+        OwnValue.safeParse(value).success,
+        `Cannot record ${show(value)} as ${name}. Use a finite number or a short text.`,
+      );
       demand(
         metrics.has(name) || metrics.size < strategyLimits.metrics,
         `Record at most ${strategyLimits.metrics} metrics.`,
       );
       metrics.set(name, value);
+      onMetrics?.(Object.fromEntries(metrics));
+    }
+
+    function status(): StrategyStatus {
+      const values = Object.fromEntries(metrics);
+      onMetrics?.(values);
+      return { metrics: values, failure };
     }
 
     const defaults: Decisions = {
@@ -132,7 +144,7 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
         reputation: { ...reputation, name: 'strategy', rate, ...(own.onReport && { onReport }) },
       }),
     };
-    return { policies, status: () => ({ metrics: Object.fromEntries(metrics), failure }) };
+    return { policies, status };
   };
 }
 

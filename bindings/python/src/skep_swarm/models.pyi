@@ -321,6 +321,13 @@ class ClusterSpecGroups(TypedDict):
     """
 
 
+class ClusterSpecWatch(TypedDict):
+    group: str
+    name: str
+    atLeast: NotRequired[float]
+    atMost: NotRequired[float]
+
+
 class DownloadSettings(TypedDict):
     stopped: bool
     """
@@ -511,9 +518,13 @@ class ProgramStatus(TypedDict):
     """
     The latest faults that have reached the program.
     """
-    metrics: dict[str, float]
+    metrics: dict[str, float | str]
     """
     The last value of each metric since that start.
+    """
+    observed: NotRequired[dict[str, str]]
+    """
+    The observations of all starts, in millionths. Each is a compressed HdrHistogram.
     """
 
 
@@ -609,10 +620,24 @@ class RunRecordVersions(TypedDict):
     skep: str
 
 
-class RunRecordExpectation(TypedDict):
-    expectation: str
-    outcome: Literal['passed', 'failed', 'not-judged']
-    detail: str
+class RunRecordExpectationRecovery(TypedDict):
+    tookMs: NotRequired[float]
+
+
+class RunRecordCoverage(TypedDict):
+    withValue: int
+    nodes: int
+
+
+class RunRecordDistributions(TypedDict):
+    count: float
+    percentiles: list[float]
+
+
+class RunRecordAssertion(TypedDict):
+    message: str
+    place: str
+    hasHeld: bool
 
 
 class RunRecordGroupClient(TypedDict):
@@ -692,7 +717,7 @@ A place in the cluster: a role or the group of a program, and a number, such as 
 
 
 class StrategyStatus(TypedDict):
-    metrics: dict[str, float]
+    metrics: dict[str, float | str]
     """
     The latest value of each metric that the strategy has recorded.
     """
@@ -1139,6 +1164,19 @@ class RunEvent(TypedDict):
     data: dict[str, str | float | bool]
 
 
+class RunRecordExpectationViolation(TypedDict):
+    atMs: float
+    slot: NotRequired[SlotName]
+
+
+class RunRecordExpectation(TypedDict):
+    expectation: str
+    outcome: Literal['passed', 'failed', 'not-judged']
+    detail: str
+    violation: NotRequired[RunRecordExpectationViolation]
+    recovery: NotRequired[RunRecordExpectationRecovery]
+
+
 class RunRecordDownloadFinishedItem(TypedDict):
     slot: SlotName
     generation: int
@@ -1192,6 +1230,9 @@ class RunRecord(TypedDict):
     startupMs: NotRequired[float]
     durationMs: NotRequired[float]
     metrics: dict[str, float]
+    coverage: NotRequired[dict[str, RunRecordCoverage]]
+    distributions: NotRequired[dict[str, RunRecordDistributions]]
+    assertions: NotRequired[list[RunRecordAssertion]]
     downloads: list[RunRecordDownload]
     peers: list[RunRecordPeer]
     groups: NotRequired[list[RunRecordGroup]]
@@ -1217,7 +1258,7 @@ class RunSample(TypedDict):
     term: NotRequired[int]
     dhtNodes: NotRequired[int]
     indexRows: NotRequired[int]
-    metrics: NotRequired[dict[str, float]]
+    metrics: NotRequired[dict[str, float | str]]
     torrents: list[RunSampleTorrent]
 
 
@@ -1291,6 +1332,10 @@ class ClusterSpec(TypedDict):
     seed: NotRequired[str]
     """
     The random seed for programs. By default, a random one.
+    """
+    watches: NotRequired[list[ClusterSpecWatch]]
+    """
+    Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.
     """
     restart: NotRequired[Literal['on-failure', 'never']]
     """

@@ -71,7 +71,8 @@ function rowOf(node: NodeView): string[] {
   });
   if (node.index) torrents.push(`${node.index.rows} indexed${node.index.isCaughtUp ? '' : ' (catching up)'}`);
   const metrics = Object.entries(ownMetricsOf(node) ?? {}).map(
-    ([name, value]) => `${name} ${formatMetric(value, groupFigure(`.${name}`).unit)}`,
+    ([name, value]) =>
+      `${name} ${typeof value === 'string' ? printable(value) : formatMetric(value, groupFigure(`.${name}`).unit)}`,
   );
   return [
     node.slot,

@@ -1,5 +1,5 @@
 /** The metrics that programs and strategies record, over time. */
-import { formatMetric, groupFigure, memberOf } from '@skep/contract';
+import { formatMetric, groupFigure, memberOf, numbersIn } from '@skep/contract';
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
@@ -86,7 +86,7 @@ function linesOf(
   for (const { atMs, slot, state, metrics = {} } of samples()) {
     if (atMs !== nowMs) [previousMs, nowMs] = [nowMs, atMs];
     if (state !== 'serving') continue;
-    for (const [metric, value] of Object.entries(metrics)) {
+    for (const [metric, value] of numbersIn(metrics)) {
       const bySlot = lines.get(metric) ?? new Map<string, Line>();
       const line = bySlot.get(slot) ?? {
         group: memberOf(cluster, slot)?.group ?? '',

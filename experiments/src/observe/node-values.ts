@@ -1,0 +1,129 @@
+/** Collects what programs and strategies report about themselves, in the form that node-metrics.ts judges. */
+import {
+  type Fault,
+  faultDurationMs,
+  isOwnMetric,
+  isProcessFault,
+  isProgram,
+  type NodeView,
+  type OwnMetric,
+  parseOwnMetric,
+  type RunRecord,
+  type ScenarioPlan,
+  strategyLimits,
+} from '@skep/contract';
+import { type Crossing, distributionOf, type Reading, summaryOf } from '../node-metrics.ts';
+import { isRunning } from '../selectors.ts';
+import type { Audit } from './audit.ts';
+
+const programLives = {
+  starting: 'running',
+  ready: 'running',
+  exited: 'finished',
+  paused: 'down',
+  restarting: 'down',
+  stopped: 'down',
+  failed: 'down',
+} as const;
+
+export class NodeValues {
+  /** In the order of their arrival. */
+  readonly crossings: (Crossing & { readonly name: string })[] = [];
+  readonly #groups: ScenarioPlan['cluster']['groups'];
+  readonly #audit: Audit;
+  /** By slot. A reading outlives its node. */
+  readonly #readings = new Map<string, Reading & { readonly group: string }>();
+  /** The machines that faults have killed or paused. Unlike the agent of a program, they cannot say so. */
+  readonly #outages = new Map<string, { generation: number; untilMs: number }>();
+
+  constructor({ cluster }: ScenarioPlan, audit: Audit) {
+    this.#groups = cluster.groups;
+    this.#audit = audit;
+  }
+
+  trackFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
+    const untilMs = fault.kind === 'pause' ? nowMs + faultDurationMs(fault) : Infinity;
+    for (const { slot, generation } of isProcessFault(fault) ? nodes : [])
+      if (fault.nodes.includes(slot)) this.#outages.set(slot, { generation, untilMs });
+  }
+
+  /** The delays of two reports can differ. That must not change the order of a node's crossings. */
+  trackCrossing(crossing: (typeof this.crossings)[number]): void {
+    const before = this.crossings.findLast(({ slot }) => slot === crossing.slot);
+    this.crossings.push({ ...crossing, atMs: Math.max(crossing.atMs, before?.atMs ?? -Infinity) });
+  }
+
+  observe(nodes: readonly NodeView[], nowMs: number): void {
+    for (const node of nodes) {
+      const { slot, group = '', generation, program, heardAgoMs } = node;
+      const settings = this.#groups?.[group];
+      if (settings === undefined || !(settings.strategy || isProgram(settings))) continue;
+      const atMs = Math.round(nowMs - (heardAgoMs ?? 0));
+      const outage = this.#outages.get(slot);
+      const isOut = !isRunning(node) || (outage?.generation === generation && atMs < outage.untilMs);
+      const life = settings.strategy
+        ? isOut
+          ? 'down'
+          : 'running'
+        : programLives[program?.state ?? 'starting'];
+      const before = this.#readings.get(slot);
+      const start = program?.starts ?? generation;
+      const hasLeft = before?.life === 'left';
+      this.#readings.set(slot, {
+        ...{ slot, group, life, start, atMs },
+        isSilent: life === 'running' && heardAgoMs !== undefined && this.#audit.isSilent(node),
+        // The control API forgets the last report of a machine that has ended.
+        values: (program ?? node.strategy)?.metrics ?? (before?.start === start ? before.values : {}),
+        observed: program?.observed ?? before?.observed,
+        ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
+      });
+    }
+    // A node can be told to leave before a poll has shown it.
+    for (const slot of this.#audit.departed) this.trackDeparture(slot, nowMs);
+  }
+
+  trackDeparture(slot: string, nowMs: number): void {
+    const reading = this.#readings.get(slot);
+    if (reading !== undefined && reading.life !== 'left')
+      this.#readings.set(slot, { ...reading, life: 'left', isSilent: false, atMs: Math.round(nowMs) });
+  }
+
+  /** The latest reading of each node in the metric's group. */
+  of(metric: OwnMetric): Reading[] {
+    const { group } = parseOwnMetric(metric);
+    return [...this.#readings.values()].filter((reading) => reading.group === group);
+  }
+
+  /** The figures of all metrics that the nodes have, and of the `wanted` ones. */
+  figures(wanted: readonly string[]): Pick<RunRecord, 'metrics' | 'coverage' | 'distributions'> {
+    const [recorded, observed] = [new Set<OwnMetric>(), new Set<OwnMetric>()];
+    for (const [group, readings] of Map.groupBy(this.#readings.values(), (reading) => reading.group)) {
+      const names = (list: string[]) => [...new Set(list)].slice(0, strategyLimits.metrics);
+      const values = readings.flatMap((reading) => Object.entries(reading.values));
+      for (const name of names(
+        values.map(([name, value]) => (typeof value === 'string' ? `${name}.distinct` : name)),
+      ))
+        recorded.add(`${group}.${name}`);
+      for (const name of names(readings.flatMap((reading) => Object.keys(reading.observed ?? {}))))
+        observed.add(`${group}.${name}`);
+    }
+    const percentiles = [...observed].flatMap((name) => [50, 90, 99].map((percent) => `${name}.p${percent}`));
+    const summaries = [...new Set([...recorded, ...percentiles, ...wanted])]
+      .filter(isOwnMetric)
+      .map((metric) => ({ metric, ...summaryOf(metric, this.of(metric)) }));
+    const gaps = summaries.filter(({ withValue, nodes }) => withValue < nodes);
+    return {
+      metrics: Object.fromEntries(
+        summaries.flatMap(({ metric, value }) => (value === undefined ? [] : [[metric, value]])),
+      ),
+      coverage: recordOf(gaps.map(({ metric, withValue, nodes }) => [metric, { withValue, nodes }])),
+      distributions: recordOf(
+        [...observed].map((metric) => [metric, distributionOf(metric, this.of(metric))]),
+      ),
+    };
+  }
+}
+
+function recordOf<T>(entries: [string, T][]): Record<string, T> | undefined {
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+}

@@ -1,0 +1,150 @@
+/** The verdicts of real programs. test/model has many more histories. Needs bindings/python/scripts/install-tools. */
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { RunRecord } from '@skep/contract';
+import { runCli } from 'skep/testing';
+import { afterAll, expect, it } from 'vitest';
+
+const directory = mkdtempSync(join(tmpdir(), 'skep-verdicts-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const python = join(import.meta.dirname, '../../bindings/python/.venv/bin/python');
+const prelude = `import json, os, signal, sys, time
+say = lambda **values: print(json.dumps({"metrics": values}))
+number, start = int(os.environ["SKEP_INDEX"]) + 1, int(os.environ["SKEP_GENERATION"])`;
+
+async function run(name: string, scenario: object, runner = 'process') {
+  const path = join(directory, name);
+  writeFileSync(`${path}.yaml`, JSON.stringify({ name, limit: '50s', ...scenario }));
+  const { stdout, stderr } = await runCli(
+    ['run', `${path}.yaml`, '--runner', runner, '--out', path],
+    `${path}.state`,
+  );
+  const [file] = globSync(`${path}/*/run.json`);
+  expect(file, stdout + stderr).toBeDefined();
+  const record: RunRecord = JSON.parse(readFileSync(file!, 'utf8'));
+  return { ...record, lines: record.expectations.map(({ outcome, detail }) => `${outcome}: ${detail}`) };
+}
+
+function runProgram(name: string, program: string, fields: object, count = 3) {
+  writeFileSync(join(directory, `${name}.py`), `${prelude}\n${program}\ntime.sleep(99)`);
+  return run(name, {
+    cluster: { grace: '2s', groups: { app: { count, command: [python, `${name}.py`] } } },
+    ...fields,
+  });
+}
+
+it('judges each node, each value and each gap', async () => {
+  const program = `say(lost_writes=500 * (number == 3), errors=0, up=1, hash="b" if number == 2 else "a")
+if number != 2: say(height=50)
+time.sleep(4)
+if number == 1: say(errors=9); say(errors=0); say(up=None)`;
+  const metrics = [
+    { metric: 'app.lost_writes', atMost: 0 },
+    { metric: 'app.lost_writes.median', atMost: 0 },
+    { metric: 'app.height.min', atLeast: 10 },
+    { metric: 'app.height.min', atLeast: 10, missing: 'ignore' },
+    { metric: 'app.errors.max', atMost: 0, holds: 'always' },
+    { metric: 'app.up', atLeast: 1, holds: 'always' },
+    { metric: 'app.hash.distinct', atMost: 1 },
+    { metric: 'app.hash', atMost: 1 },
+  ];
+  const { lines, coverage } = await runProgram('rules', program, { for: '12s', expect: { metrics } });
+  const patterns = [
+    /^failed: 500 on app-3 at [\d.]+ s, expected app.lost_writes at most 0/,
+    /^passed/,
+    /^failed: no value on app-2 /,
+    /^passed: 50 \(skipped app-2\)/,
+    /^failed: 9 on app-1 at /,
+    /^failed: no value on app-1 for over 5 s/,
+    /^failed: 2 at /,
+    /^failed: the text "a"/,
+    /^passed: no program failed/,
+  ];
+  expect(lines).toEqual(patterns.map((each) => expect.stringMatching(each)));
+  expect(coverage?.['app.height.min']).toEqual({ withValue: 2, nodes: 3 });
+});
+
+it('skips a dead leader, keeps the last values of a node that leaves, and measures the recovery', async () => {
+  const program = `signal.signal(signal.SIGTERM, lambda *_: (say(saved=7), sys.exit()))
+say(isLeader=int(number == 1), saved=0)
+while number == 2 and not os.path.exists("crashed"): time.sleep(0.05)
+if number == 2: time.sleep(2); say(isLeader=1)`;
+  const timeline = [
+    { at: '0s', leave: 'app-3' },
+    { at: '1s', fault: { kind: 'crash', nodes: { highest: 'app.isLeader' } } },
+    { at: '1s', script: { nodes: 'app-2', command: 'touch crashed' } },
+  ];
+  const metrics = [
+    { metric: 'app.isLeader.sum', atLeast: 1, atMost: 1, within: '20s', from: 'lastFault' },
+    { metric: 'app.isLeader.sum', atLeast: 1, within: '1s', from: 'lastFault' },
+    { metric: 'app.saved.sum', atLeast: 7 },
+  ];
+  const { lines, metrics: measured } = await runProgram('leader', program, { timeline, expect: { metrics } });
+  expect(lines.slice(0, 3)).toEqual(
+    [/^passed: recovered after .*skipped app-1/, /^failed/, /^passed: 7 /].map((each) =>
+      expect.stringMatching(each),
+    ),
+  );
+  expect(measured.recoveryTime).toBeGreaterThan(2_000);
+});
+
+it('merges the observations of all nodes and starts into percentiles within 1 %', async () => {
+  const program = `for at in range(250): print(json.dumps({"observe": {"delayMs": (at * 4 + number + 2 * start - 2) / 100}}))`;
+  const timeline = [{ at: '0s', fault: { kind: 'restart', nodes: 'app', disk: 'lose' } }];
+  const { metrics, distributions } = await runProgram('delays', program, { timeline }, 2);
+  expect(distributions?.['app.delayMs']?.count).toBe(1_000);
+  for (const percent of [50, 90, 99])
+    expect(metrics[`app.delayMs.p${percent}`]! / (percent / 10)).toBeCloseTo(1, 1.7);
+});
+
+const assertions = `from antithesis.assertions import always, sometimes, unreachable
+always(True, "sums match", {})
+sometimes(False, "a log is compacted", {})
+sometimes(number == 2, "a node leads", {})`;
+
+it('lists the assertions of the Antithesis SDK that never held', async () => {
+  const { verdict, assertions: seen } = await runProgram('quiet', assertions, { for: '1s' });
+  expect(verdict).toBe('passed');
+  expect(seen).toEqual([
+    { message: 'a log is compacted', place: expect.stringMatching(/quiet.py:6$/), hasHeld: false },
+    { message: 'a node leads', place: expect.stringMatching(/quiet.py:7$/), hasHeld: true },
+  ]);
+});
+
+it.each(['always(False, "sums match", {})', 'unreachable("sums match", {})'])(
+  'fails on %s after a restart',
+  async (call) => {
+    const timeline = [{ at: '0s', fault: { kind: 'restart', nodes: 'app', disk: 'keep' } }];
+    const name = call.split('(')[0]!;
+    const { lines } = await runProgram(
+      name,
+      `${assertions}\nif start == 2: ${call}`,
+      { timeline, for: '40s' },
+      1,
+    );
+    expect(lines).toEqual([expect.stringMatching(/^failed: "sums match" failed on app-1 at .*\.py:8$/)]);
+  },
+);
+
+it('applies the same rules to strategies in the simulator', async () => {
+  const strategy = `export default ({ record, defaults }) => ({
+    pickPiece(choice) { record('errors', 1); record('errors', 0); return defaults.pickPiece(choice); } });`;
+  const { lines } = await run(
+    'strategy',
+    {
+      cluster: { bootstrap: 1, peers: 2, groups: { mine: { count: 2, strategy: 'mine.ts' } } },
+      sources: { 'mine.ts': strategy },
+      content: [{ name: 'file', bytes: '1 MiB' }],
+      expect: {
+        metrics: [
+          { metric: 'mine.errors', atMost: 0 },
+          { metric: 'mine.errors', atMost: 0, holds: 'always', missing: 'ignore' },
+        ],
+      },
+    },
+    'sim',
+  );
+  expect(lines[0]).toMatch(/^failed: no value on peer-1 /);
+  expect(lines[1]).toMatch(/^failed: 1 on peer-2 /);
+});

@@ -1,0 +1,211 @@
+/**
+ * Compares Skep's verdicts with a plain model of rules 1 to 4 of docs/reference/verdicts.md. The model sees the whole
+ * history. Skep sees only what real agents would send: one report per sample, and the crossings.
+ */
+import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
+import * as fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/expectations.ts';
+import { watchesOf } from '../../experiments/src/metric-expectations.ts';
+import { Audit } from '../../experiments/src/observe/audit.ts';
+import { NodeValues } from '../../experiments/src/observe/node-values.ts';
+import type { Sources } from '../../experiments/src/observe/sampled-metrics.ts';
+import { watchMetrics } from '../../node-agent/src/metric-watch.ts';
+
+const END_MS = 20_000;
+/** Samples are at whole seconds. Steps are at the other multiples of this time. */
+const TICK_MS = 100;
+
+type Action = number | 'null' | 'crash' | 'start' | 'pause' | 'resume' | 'finish' | 'leave';
+interface Node {
+  life: 'running' | 'crashed' | 'paused' | 'finished' | 'left';
+  value: number | undefined;
+  starts: number;
+  hadValue: boolean;
+}
+
+/** What happens to a node. An action that is impossible in its state does nothing. */
+function act(node: Node, action: Action): Node {
+  const { life, starts } = node;
+  if (life === 'left') return node;
+  if (action === 'leave') return { ...node, life: 'left' };
+  if (action === 'crash') return { ...node, life: 'crashed' };
+  if (action === 'start') return { life: 'running', value: undefined, starts: starts + 1, hadValue: false };
+  if (action === 'resume') return life === 'paused' ? { ...node, life: 'running' } : node;
+  if (life !== 'running') return node;
+  if (action === 'pause' || action === 'finish')
+    return { ...node, life: action === 'pause' ? 'paused' : 'finished' };
+  return action === 'null' ? { ...node, value: undefined } : { ...node, value: action, hadValue: true };
+}
+
+const actions = fc.oneof(
+  { weight: 6, arbitrary: fc.constantFrom<Action>(0, 1, 1, 2, 2, 3) },
+  {
+    weight: 3,
+    arbitrary: fc.constantFrom<Action>(
+      'null',
+      'crash',
+      'start',
+      'start',
+      'pause',
+      'resume',
+      'finish',
+      'leave',
+    ),
+  },
+);
+const steps = fc.uniqueArray(
+  fc.record({
+    tick: fc.integer({ min: 1, max: END_MS / TICK_MS }).filter((tick) => tick % 10 !== 0),
+    node: fc.nat(2),
+    action: actions,
+  }),
+  { selector: ({ tick }) => tick, maxLength: 14 },
+);
+const cases = fc.record({
+  first: fc.array(fc.constantFrom<Action>(1, 1, 2, 2, 'null'), { minLength: 1, maxLength: 3 }),
+  steps,
+  combination: fc.constantFrom('', '', 'min', 'max', 'sum', 'distinct'),
+  bounds: fc.constantFrom([1, 9], [0, 2], [1, 2], [2, 4], [3, 9], [0, 0], [1, 1]),
+  holds: fc.constantFrom('always', 'always', 'never', 'atEnd', 'within'),
+  window: fc.constantFrom([0, END_MS], [0, END_MS], [4_000, END_MS], [3_000, 15_000]),
+  isIgnoring: fc.boolean(),
+});
+type Case = typeof cases extends fc.Arbitrary<infer T> ? T : never;
+
+/** The state of all nodes at each tick. */
+function historyOf({ first, steps }: Case): Node[][] {
+  const history = [
+    first.map((action) => act({ life: 'running', value: undefined, starts: 1, hadValue: false }, action)),
+  ];
+  for (let tick = 1; tick <= END_MS / TICK_MS; tick++) {
+    const step = steps.find((each) => each.tick === tick);
+    history.push(history.at(-1)!.map((node, at) => (step?.node === at ? act(node, step.action) : node)));
+  }
+  return history;
+}
+
+/** Undefined if a gap is so close to 5 s that samples at whole seconds cannot tell. */
+function model(given: Case): boolean | undefined {
+  const { combination, bounds, holds, window, isIgnoring } = given;
+  const ticks = historyOf(given).slice(window[0]! / TICK_MS, window[1]! / TICK_MS + 1);
+  const samples = ticks.filter((_, at) => at % 10 === 0);
+  const isHere = ({ life }: Node) => life === 'running' || life === 'finished';
+  const fits = (nodes: Node[]) => {
+    const values = nodes.flatMap(({ value }) => value ?? []);
+    const sum = values.reduce((all, value) => all + value, 0);
+    const combined = {
+      min: Math.min(...values),
+      max: Math.max(...values),
+      sum,
+      distinct: new Set(values).size,
+    }[combination];
+    const judged = combined === undefined || values.length === 0 ? values : [combined];
+    return judged.every((value) => (value >= bounds[0]! && value <= bounds[1]!) !== (holds === 'never'));
+  };
+  const areEnough = (nodes: Node[], has: (node: Node) => boolean) =>
+    nodes.some(has) && (isIgnoring || nodes.every(has));
+  const passesAt = (all: Node[]) => {
+    const nodes = all.filter(
+      (node) =>
+        isHere(node) || (node.life === 'left' && node.value !== undefined && combination !== 'distinct'),
+    );
+    return areEnough(nodes, ({ value }) => value !== undefined) && fits(nodes);
+  };
+  if (holds === 'atEnd') return passesAt(samples.at(-1)!);
+  if (holds === 'within') return samples.some(passesAt);
+  const seen = combination === 'sum' || combination === 'distinct' ? samples : ticks;
+  if (!seen.every((nodes) => fits(nodes.filter(isHere)))) return false;
+  if (!areEnough(ticks.at(-1)!.filter(isHere), ({ hadValue }) => hadValue)) return false;
+  const gapsMs = given.first.flatMap((_, at) => {
+    const lacks = ticks.map((nodes) =>
+      isHere(nodes[at]!) && nodes[at]!.hadValue && nodes[at]!.value === undefined ? 'x' : ' ',
+    );
+    return lacks
+      .join('')
+      .split(' ')
+      .map(({ length }) => length * TICK_MS);
+  });
+  const longestMs = isIgnoring ? 0 : Math.max(...gapsMs);
+  return longestMs <= 5_000 ? true : longestMs > 7_000 ? false : undefined;
+}
+
+const states = {
+  running: 'ready',
+  crashed: 'stopped',
+  paused: 'paused',
+  finished: 'exited',
+  left: 'stopped',
+};
+
+function skep(given: Case) {
+  const { combination, bounds, holds, window, isIgnoring } = given;
+  const [fromMs, untilMs] = window as [number, number];
+  const times =
+    holds === 'within'
+      ? { within: `${untilMs - fromMs}ms` }
+      : { holds, ...(untilMs < END_MS && { until: `${untilMs}ms` }) };
+  const metric = `app.x${combination && '.'}${combination}`;
+  const plan = Scenario.parse({
+    name: 'model',
+    for: '20s',
+    cluster: withProgramDefaults({ groups: { app: { count: given.first.length, command: 'app' } } }),
+    expect: {
+      metrics: [
+        {
+          metric,
+          atLeast: bounds[0],
+          atMost: bounds[1],
+          from: `${fromMs}ms`,
+          ...times,
+          ...(isIgnoring && { missing: 'ignore' }),
+        },
+      ],
+    },
+  });
+  const [expectation] = expectationsOf(plan.expect, 'process', 1_000);
+  const nodeValues = new NodeValues(plan, new Audit(plan));
+  let atMs = 0;
+  const watches = given.first.map((_, at) =>
+    watchMetrics(watchesOf(plan.expect.metrics!), { now: () => atMs }, ({ kind, data }) => {
+      if (kind === 'metric-crossed') nodeValues.trackCrossing({ ...data, slot: `app-${at + 1}`, atMs });
+    }),
+  );
+  for (const nodes of historyOf(given)) {
+    const views = nodes.map(({ life, value, starts }, at) => {
+      const [slot, metrics] = [`app-${at + 1}`, value === undefined ? {} : { x: value }];
+      watches[at]!(
+        life === 'running' || life === 'finished' ? (metrics as Record<string, number>) : {},
+        starts,
+      );
+      if (life === 'left') nodeValues.trackDeparture(slot, atMs);
+      return {
+        slot,
+        group: 'app',
+        state: 'serving',
+        generation: 1,
+        heardAgoMs: 0,
+        program: { state: states[life], starts, metrics },
+      };
+    });
+    if (atMs % 1_000 === 0) {
+      nodeValues.observe(views as unknown as NodeView[], atMs);
+      expectation!.sample!(atMs, { nodeValues, downloads: [] } as unknown as Sources);
+    }
+    atMs += TICK_MS;
+  }
+  return outcomeOf(expectation!, { nowMs: END_MS, isSettled: true } as Observations);
+}
+
+it('judges histories of values, gaps, crashes and restarts as the rules say', () => {
+  const counts = { passed: 0, failed: 0 };
+  const property = fc.property(cases, (given) => {
+    const passes = model(given);
+    fc.pre(passes !== undefined);
+    const { outcome, detail } = skep(given);
+    expect(outcome, detail).toBe(passes ? 'passed' : 'failed');
+    counts[passes ? 'passed' : 'failed'] += 1;
+  });
+  fc.assert(property, { numRuns: Number(process.env.SKEP_VERDICT_RUNS ?? 3_000) });
+  expect(Math.min(counts.passed, counts.failed)).toBeGreaterThan(500);
+}, 600_000);
