@@ -95,6 +95,7 @@ function model(given: Case): boolean | undefined {
     const values = nodes.flatMap(({ value }) => value ?? []);
     const sum = values.reduce((all, value) => all + value, 0);
     const combined = {
+      '': undefined,
       min: Math.min(...values),
       max: Math.max(...values),
       sum,
