@@ -9,14 +9,17 @@ import {
   endpoints,
   eventTables,
   Fault,
+  fileField,
   type Metric,
   NodeSelector,
   ProblemCode,
+  type Rule,
   runMetrics,
   runnerAbilities,
   Scenario,
   sampledMetrics,
   scenarioJsonSchema,
+  supportTable,
 } from '@skep/contract';
 import { problemType } from '@skep/contract/api/problem-types';
 import { ownProblems } from '@skep/contract/openapi/problems';
@@ -89,10 +92,27 @@ const runnerFacts: Record<string, { node: string; tested: string }> = {
   aws: { node: 'an EC2 instance', tested: 'only against emulators' },
 };
 
+/** The fields that have such a rule in `supportTable`, by their names in files. */
+function fieldsWith(isWanted: (rule: Rule) => boolean): string {
+  const fields = supportTable.flatMap(([object, names, ...rules]) =>
+    rules.some(isWanted)
+      ? names.split(' ').map((name) => `${object.split('.').at(-1)}.${fileField(name).name}`)
+      : [],
+  );
+  return fields.map((field) => code(field.replace(/^(cluster)?\./, ''))).join(', ');
+}
+
+const allRules = supportTable.flatMap(([, , ...rules]) => rules);
+
+function refusedFields(): string {
+  const clusters = new Set(allRules.flatMap(({ cluster }) => cluster ?? []));
+  const item = (kind: string) => `A cluster ${kind}: ${fieldsWith(({ cluster }) => cluster === kind)}`;
+  return [...clusters].map((kind) => wrap(item(kind), '- ')).join('\n');
+}
+
 function runnerTable(): string {
   const yesIf = (isAble: unknown) => (isAble ? 'yes' : 'no');
-  // The type demands a row for each ability.
-  const rows: Record<keyof Abilities, [label: string, cell?: (abilities: Abilities) => string]> = {
+  const rows: { [A in keyof Abilities]: [label: string, cell?: (abilities: Abilities) => string] } = {
     maxStrategyLength: [
       '[Strategies](strategies.md)',
       ({ maxStrategyLength: max }) => (max ? `up to ${max.toLocaleString('en')} characters` : 'yes'),
@@ -102,19 +122,26 @@ function runnerTable(): string {
     readsImages: ['Images without a `command`'],
     losesDisks: ['Restarts that keep the disk', ({ losesDisks }) => yesIf(!losesDisks)],
     hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],
-    sharesMemory: ['The policy `eigentrust`'],
+    simulates: ['The policy `eigentrust`, and power cuts'],
+    placesMachines: ['Instance types and zones'],
   };
-  const row = (label: string, cell: (runner: string) => string) =>
-    `| ${[label, ...Object.keys(runnerAbilities).map(cell)].join(' | ')} |`;
+  const unlisted = allRules.find(({ ability }) => ability && !rows[ability]);
+  if (unlisted) throw new Error(`The table of runners has no row for ${unlisted.ability}. Add one.`);
+  const row = (label: string, cell: (runner: string) => string, fields = '') =>
+    `| ${[label, ...Object.keys(runnerAbilities).map(cell), fields].join(' | ')} |`;
   return [
-    row('Runner', code),
-    row('---', () => '---'),
+    row('Runner', code, 'Fields'),
+    row('---', () => '---', '---'),
     row('A node is', (runner) => runnerFacts[runner]!.node),
     ...Object.entries(rows).map(([ability, [label, cell]]) =>
-      row(label, (runner) => {
-        const abilities = runnerAbilities[runner]!;
-        return cell?.(abilities) ?? yesIf(abilities[ability as keyof Abilities]);
-      }),
+      row(
+        label,
+        (runner) => {
+          const abilities = runnerAbilities[runner]!;
+          return cell?.(abilities) ?? yesIf(abilities[ability as keyof Abilities]);
+        },
+        fieldsWith((rule) => rule.ability === ability),
+      ),
     ),
     row('**Tested**', (runner) => runnerFacts[runner]!.tested),
   ].join('\n');
@@ -180,6 +207,7 @@ export async function renderReference(): Promise<Map<string, string>> {
     'sampled-metrics': metricList(sampledMetrics),
     'run-metrics': metricList(runMetrics),
     runners: runnerTable(),
+    'refused-fields': refusedFields(),
     faults: fieldList(Fault),
     'cluster-spec': fieldList(ClusterFile),
     scenario: fieldList(Scenario),

@@ -137,7 +137,7 @@ class Experiment {
 
   /** Creates the cluster, and waits until all nodes serve and its ring, if it has one, has a leader. */
   async #start(): Promise<ClusterView> {
-    const { cluster, sources, directory } = this.#plan;
+    const { cluster, directory } = this.#plan;
     const { api, clock } = this.#parts;
     const watches = watchesOf(this.#plan.expect.metrics ?? []);
     const startedAtMs = clock.now();
@@ -146,7 +146,6 @@ class Experiment {
       ...plannedCluster(this.#plan),
       ephemeral: this.#options.ephemeral,
       ...(watches.length > 0 && { watches }),
-      ...(sources && { sources }),
       ...(directory && { directory }),
       ...(hasPrograms(cluster) && { seed: this.#options.seed, restart: 'never' }),
     });

@@ -34,7 +34,6 @@ export {
   inconclusiveRecord,
   type StudyResults,
 } from './study/results.ts';
-export { runnerLimits } from './study/runner-limits.ts';
 export {
   describeMistake,
   fieldName,

@@ -38,8 +38,6 @@ class FixedAddresses extends MemoryLauncher {
     this.#hosts = hosts;
   }
 
-  clientSupport = () => ({ loopback: false });
-
   override async allocate(): Promise<readonly SlotAddresses[]> {
     return this.#hosts.map((host) => ({ listen: { host, port: 6881 }, ringPort: 6882, healthPort: 6883 }));
   }

@@ -5,6 +5,7 @@ import {
   describeMissingImage,
   hasGroupWith,
   imagesOf,
+  runnerLimits,
   type ScenarioIssue,
   type ScenarioPlan,
   scriptFields,
@@ -16,7 +17,6 @@ import {
   inlineStrategies,
   MAX_SCENARIO_BYTES,
   planStudy,
-  runnerLimits,
   ScenarioError,
   type StudyOptions,
   type StudyPlan,
@@ -28,7 +28,7 @@ import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { readInputFile } from '../input-file.ts';
-import { clientIssues } from '../runners/client-check.ts';
+import { describeMissingClients } from '../runners/installed-clients.ts';
 import { runnersFor } from '../runners/registry.ts';
 import type { Runner } from '../runners/runner.ts';
 import { countOf, printable } from '../terminal/format.ts';
@@ -123,12 +123,15 @@ export function runnerIssues(
   plan: ScenarioPlan,
   flags: { readonly image?: string },
 ): readonly ScenarioIssue[] {
-  const limits = runnerLimits(plan, runner.name);
+  const limits = runnerLimits(plan, runner.name, runner.kernelProblem);
   if (limits.length > 0) return limits;
   // The setup may build or pull the image.
   const missing = imagesOf(plan.cluster).find((image) => !plan.setup && runner.lacksImage?.(image));
-  if (missing !== undefined) return [{ path: ['cluster', 'groups'], message: describeMissingImage(missing) }];
-  return clientIssues(plan, runner.clientPlace?.(flags));
+  const place = runner.clientPlace?.(flags);
+  const message = missing
+    ? describeMissingImage(missing)
+    : place && describeMissingClients(plan.cluster, place);
+  return message ? [{ path: ['cluster', 'groups'], message }] : [];
 }
 
 export function decode(bytes: Uint8Array): string {

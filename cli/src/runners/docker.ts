@@ -29,7 +29,6 @@ export const dockerRunner = localRunner({
   ],
   choice: ({ image = DEFAULT_IMAGE }, content) => ({ name: 'docker', image, content: [...content] }),
   clientPlace: ({ image = DEFAULT_IMAGE }) => ({
-    support: { loopback: false },
     shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
     advice: (packages) =>
       `The image ${image} lacks ${packages}. Run ` +

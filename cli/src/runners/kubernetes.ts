@@ -26,7 +26,6 @@ export const kubernetesRunner: Runner = {
     clusterNeed('rights', 'the rights to install the chart', BE_ADMIN, flags),
     clusterNeed('image', 'an image that the cluster can run', PUSH_IMAGE, flags),
   ],
-  clientPlace: () => ({ support: { loopback: false } }),
   async up({ env, interrupts }, flags) {
     const { resolveTarget } = await import('../kubernetes/target.ts');
     return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };

@@ -35,8 +35,8 @@ export const processRunner = localRunner({
   nodeIs: 'a process',
   requirements: () => requirements,
   choice: () => ({ name: 'process' }),
+  kernelProblem: namespaceProblem,
   clientPlace: () => ({
-    support: { loopback: true, kernelProblem: namespaceProblem },
     shell: ['sh'],
     advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
   }),

@@ -1,4 +1,4 @@
-import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import type { Abilities, RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, Workload } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/node';
 import type { AwsFlags, RegionFlags } from '../aws/flags.ts';
@@ -6,8 +6,8 @@ import type { Context } from '../context.ts';
 import type { Staged, StageOptions } from '../demo/stages.ts';
 import type { RunOptions, RunWorker, StudyRunOptions } from '../run/run-options.ts';
 import type { RunnerChoice, RunnerFlags } from './choice.ts';
-import type { ClientPlace } from './client-check.ts';
 import type { RunEstimate } from './estimates.ts';
+import type { ClientPlace } from './installed-clients.ts';
 import type { Requirement } from './requirement.ts';
 
 /**
@@ -28,7 +28,8 @@ export interface Runner {
   readonly usesStack?: boolean;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
   requirements(flags: RunnerFlags & AwsFlags): readonly Requirement[];
-  /** Implemented by runners whose peers can run other BitTorrent clients. */
+  readonly kernelProblem?: Abilities['kernelProblem'];
+  /** Implemented by runners that can look for other BitTorrent clients before a run. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Whether the image of a group is known to be missing. */
   lacksImage?(image: string): boolean;

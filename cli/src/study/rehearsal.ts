@@ -1,7 +1,7 @@
 /** Simulates runs at a real runner's speeds, so that the user learns of a likely failure before paying for it. */
-import type { RunRecord, Verdict } from '@skep/contract';
+import { type RunRecord, runnerLimits, type Verdict } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { type PlannedRun, runnerLimits, workloadOf } from '@skep/experiments';
+import { type PlannedRun, workloadOf } from '@skep/experiments';
 import { type SimRequest, SimWorker } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { builtFile } from '../programs.ts';
@@ -28,7 +28,8 @@ export async function rehearse(
 ): Promise<Rehearsal[]> {
   const worker = new SimWorker({ program: builtFile('sim-worker.mjs'), memoryAdvice: 'use fewer peers' });
   const deadlineMs = clock.now() + BUDGET_MS;
-  const simulate = async ({ variant: { plan }, seed }: PlannedRun): Promise<RunRecord> => {
+  const simulate = async ({ variant, seed }: PlannedRun): Promise<RunRecord> => {
+    const plan = { ...variant.plan, cluster: { ...variant.plan.cluster, placement: undefined } };
     if (runnerLimits(plan, 'sim').length > 0) throw new Error('The simulator cannot run this scenario.');
     const timeoutMs = deadlineMs - clock.now();
     if (estimateInSim(workloadOf(plan)).timeMs > timeoutMs)

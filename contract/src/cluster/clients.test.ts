@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import {
-  type ClientSupport,
+  type Abilities,
   ClusterSpec,
   chooseShaping,
-  clientRefusal,
+  clusterRefusal,
   Scenario,
   scenarioIssues,
 } from '../index.ts';
@@ -27,8 +27,8 @@ it.each([
   expect(scenarioIssues(error!)).toMatchObject([{ message: expect.stringContaining(message) }]);
 });
 
-const denied: ClientSupport = { loopback: true, kernelProblem: () => 'No namespaces.' };
-const able: ClientSupport = { loopback: true };
+const denied: Abilities = { runsPrograms: true, loopback: true, kernelProblem: () => 'No namespaces.' };
+const able: Abilities = { runsPrograms: true, loopback: true };
 const links = { byRole: { peer: { upBytesPerSecond: 1_000 } } };
 const programs = { groups: { own: { command: 'run' } } };
 
@@ -44,8 +44,12 @@ it.each([
   [{ network: { links }, ...mix('custom', 'get $UP_LIMIT') }, denied, 'accepted with client'],
   [{ network: { links }, ...mix('custom', 'get') }, able, 'accepted with kernel'],
   [programs, able, 'accepted with kernel'],
-  [programs, { loopback: false, kernelNeedsRights: true }, 'accepted with undefined'],
-  [{ network: { links }, ...programs }, { loopback: false, kernelNeedsRights: true }, 'accepted with kernel'],
+  [programs, { runsPrograms: true, kernelNeedsRights: true }, 'accepted with undefined'],
+  [
+    { network: { links }, ...programs },
+    { runsPrograms: true, kernelNeedsRights: true },
+    'accepted with kernel',
+  ],
   [programs, denied, 'accepted with undefined'],
   [{ network: { links }, ...programs }, denied, 'No namespaces'],
   [{ groups: { home: { nat: 'symmetric' } } }, denied, 'NAT needs'],
@@ -53,5 +57,5 @@ it.each([
   [{ groups: {}, shaping: 'kernel' }, undefined, 'no kernel shaping'],
 ])('%j on %j: %s', (fields, support, message) => {
   const spec = ClusterSpec.parse({ name: 'mix', ...mix('aria2'), ...fields });
-  expect(clientRefusal(spec, support) ?? `accepted with ${chooseShaping(spec, support)}`).toContain(message);
+  expect(clusterRefusal(spec, support) ?? `accepted with ${chooseShaping(spec, support)}`).toContain(message);
 });

@@ -168,8 +168,7 @@ export const ClusterSpec = z
       'Permanent latency, loss and link rates. Faults work without this field.',
     ),
     placement: Placement.optional().describe(
-      'Instance types and zones. By default, the runner chooses. Runners without instance types or ' +
-        'zones ignore this field.',
+      'Instance types and zones. Only the aws runner accepts them. By default, it chooses.',
     ),
     ephemeral: z
       .boolean()

@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest';
 import {
-  abilityRefusal,
   attackOf,
   ClusterSpec,
-  groupRefusal,
+  clusterRefusal,
   memberOf,
   peerNames,
   runnerAbilities,
@@ -81,7 +80,7 @@ it.each([
 
 it('rounds shares so that they fit into the cluster', () => {
   const spec = specOf({ peers: 5, groups: { a: { count: '50%' }, b: { count: '50%' } } });
-  expect(groupRefusal(spec)).toBeUndefined();
+  expect(clusterRefusal(spec, runnerAbilities.process)).toBeUndefined();
   expect(groupsOf(spec, 5)).toBe('a b a b a');
 });
 
@@ -143,6 +142,6 @@ it.each([
   [{ groups: { a: { image: 'etcd' } } }, 'aws', 'accepted'],
 ])('judges %j on %s', (fields, runner, message) => {
   const spec = specOf(fields);
-  const refusal = groupRefusal(spec) ?? abilityRefusal(spec, runnerAbilities[runner]);
-  expect(refusal?.message ?? 'accepted').toContain(message);
+  const refusal = clusterRefusal(spec, runnerAbilities[runner]);
+  expect(refusal ?? 'accepted').toContain(message);
 });

@@ -276,3 +276,15 @@ export function withProgramDefaults(cluster: unknown): unknown {
   const needsRing = data.index || countTorrentPeers({ ...data, peers }) > 0;
   return { peers, ...(!needsRing && { bootstrap: 0 }), ...(cluster as object) };
 }
+
+/** The images that the peers of a cluster run. */
+export function imagesOf(spec: Grouping): string[] {
+  return [...new Set(sizedGroups(spec).flatMap(({ image, count }) => (image && count > 0 ? image : [])))];
+}
+
+export function describeMissingImage(image: string): string {
+  return (
+    `Docker has no image ${image}, and Skep neither pulls nor builds images. ` +
+    `Run \`docker pull ${image}\` or \`docker build -t ${image} FOLDER\`.`
+  );
+}

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { Address, SlotName } from './identity.ts';
+import { parseSelector } from './series.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 
 /** How long a program may take to end after SIGTERM. */
@@ -21,6 +22,17 @@ const HttpTarget = z
 const UserCommand = z.union([Text, z.array(Word).min(1).max(200)], {
   error: 'Write a shell command, or a list of a program and its arguments.',
 });
+
+const Selector = z
+  .string()
+  .max(400)
+  .superRefine((text, context) => {
+    try {
+      parseSelector(text);
+    } catch (error) {
+      context.addIssue({ code: 'custom', message: (error as Error).message });
+    }
+  });
 
 const READY_HINT = 'Write a sign of readiness, such as { tcp: 6379 } or { log: listening }.';
 const Readiness = z
@@ -71,7 +83,7 @@ export const programFields = {
     "The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.",
   ),
   metrics: z
-    .record(OwnMetricName, z.string().regex(/^[a-zA-Z_:][\w:]{0,199}(\{[^}]{1,200}\})?$/))
+    .record(OwnMetricName, Selector)
     .refine((each) => Object.keys(each).length <= strategyLimits.metrics, 'there are too many metrics')
     .optional()
     .describe('The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.'),

@@ -52,7 +52,7 @@ const CrashFault = z
     power: z
       .boolean()
       .optional()
-      .describe('If true, also discards writes that were not synced to disk, if the runner supports it.'),
+      .describe('If true, also discards writes that were not synced to disk. Only the simulator can.'),
   })
   .refine(...returnRule);
 

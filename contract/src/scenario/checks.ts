@@ -1,17 +1,8 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
-import { type Abilities, faultRefusal, groupRefusal } from '../cluster/abilities.ts';
-import { clientFaultRefusal } from '../cluster/client-support.ts';
-import {
-  countTorrentPeers,
-  groupNames,
-  hasPrograms,
-  isProgram,
-  memberOf,
-  peerNames,
-} from '../cluster/groups.ts';
-import { isTorrentPeer, prefixOf, roleOf } from '../cluster/slot-names.ts';
+import { groupNames, hasPrograms, memberOf, peerNames } from '../cluster/groups.ts';
+import { isTorrentPeer, roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isOwnMetric, isRunMetric, metricNamed, parseGroupMetric } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation, windowFields } from './conditions.ts';
@@ -29,6 +20,7 @@ import {
   selectorFields,
   wordOf,
 } from './selectors.ts';
+import { planRefusals } from './support.ts';
 import {
   actionNames,
   countActions,
@@ -63,15 +55,20 @@ export interface Contradiction {
 
 /** Finds errors that involve more than one field. */
 function contradictions(plan: ScenarioPlan): Contradiction[] {
-  return [
+  const refusals = planRefusals(plan);
+  const isClusterRefused = refusals.some(({ path }) => path[0] === 'cluster');
+  const found = [
     ...expectationProblems(plan),
-    ...groupProblems(plan),
+    ...metricProblems(plan, isClusterRefused),
     ...contentProblems(plan),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
       below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),
     ),
   ];
+  // The table cannot judge an action whose nodes do not exist.
+  const actionOf = ({ path }: Contradiction) => path.slice(0, 3).join();
+  return [...refusals.filter((each) => !found.some((other) => actionOf(other) === actionOf(each))), ...found];
 }
 
 function below(parent: Contradiction['path'], found: readonly Contradiction[]): Contradiction[] {
@@ -113,14 +110,7 @@ function expectationProblems({
       problem(['expect', key], 'there is nothing to download: add content');
     }
   }
-  if (expect.healed !== undefined && cluster.bootstrap === 0) {
-    const advice =
-      'expect a metric of the program instead, such as { metric: GROUP.isLeader.sum, atLeast: 1 }';
-    problem(
-      ['expect', 'healed'],
-      `this judges Skep’s own ring, which a cluster of programs lacks: ${advice}`,
-    );
-  } else if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
+  if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
     problem(['expect', 'healed'], 'there is no fault to heal from: add one to the timeline');
   }
   if (expect.lastFinisher !== undefined && network?.links === undefined) {
@@ -133,10 +123,8 @@ function expectationProblems({
   return found;
 }
 
-function groupProblems(plan: ScenarioPlan): Contradiction[] {
-  const { cluster, network, sources, measure = [], expect, content, timeline } = plan;
-  const refusal = groupRefusal({ ...cluster, network, sources });
-  const parent = refusal?.field === 'network' ? [] : ['cluster'];
+function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradiction[] {
+  const { cluster, measure = [], expect, timeline } = plan;
   const metricProblem = (path: Contradiction['path'], metric: string) => {
     const group = parseGroupMetric(metric)?.group;
     const groups = proposedGroups(cluster);
@@ -146,7 +134,7 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
     }
     if (
       cluster.bootstrap > 0 ||
-      refusal ||
+      isClusterRefused ||
       ['serving', 'recoveryTime'].includes(metric) ||
       isOwnMetric(metric)
     )
@@ -155,12 +143,6 @@ function groupProblems(plan: ScenarioPlan): Contradiction[] {
     return { path, message: `this measures Skep’s own nodes, which a cluster of programs lacks: ${advice}` };
   };
   return [
-    ...(refusal ? [{ path: [...parent, fileField(refusal.field).name], message: refusal.message }] : []),
-    ...broken([
-      content.length > 0 && hasPrograms(cluster) && countTorrentPeers(cluster) === 0,
-      'content',
-      'a program downloads no content: remove this, or set client: custom if it is a BitTorrent client',
-    ]),
     ...timeline.flatMap(({ when }, index) =>
       when ? metricProblem(['timeline', index, 'when', 'metric'], when.metric) : [],
     ),
@@ -279,29 +261,9 @@ function scriptProblems(plan: ScenarioPlan, script: Exclude<ScriptPlan, string>)
 
 function upgradeProblems(plan: ScenarioPlan, { nodes, command, env }: UpgradePlan): Contradiction[] {
   const found = selectorProblems(plan, 'nodes', nodes);
-  return broken(
-    [(command ?? env) === undefined, '', 'nothing would change: set command or env'],
-    [
-      found.length === 0 && mayRunPrograms(plan.cluster, nodes).includes(false),
-      'nodes',
-      'only programs can be upgraded: name a group that has a command or an image',
-    ],
-  ).concat(found);
-}
-
-/** For the nodes that a selector can select, whether they run programs. It can have both answers. */
-function mayRunPrograms(cluster: ScenarioPlan['cluster'], selector: NodeSelector): boolean[] {
-  return choicesOf(selector).flatMap((choice) => {
-    const word = wordOf(choice);
-    if (word === 'peer' && hasPrograms(cluster)) return countTorrentPeers(cluster) > 0 ? [true, false] : true;
-    return word !== CONTROL_API_NODE && isProgram(cluster.groups?.[prefixOf(word)] ?? {});
-  });
-}
-
-/** Explains why a fault cannot act on one of the nodes that it may select. */
-export function plannedFaultRefusal({ cluster }: ScenarioPlan, fault: FaultPlan, abilities?: Abilities) {
-  const refusals = mayRunPrograms(cluster, fault.nodes).map((each) => faultRefusal(fault, each, abilities));
-  return refusals.find((refusal) => refusal !== undefined);
+  return broken([(command ?? env) === undefined, '', 'nothing would change: set command or env']).concat(
+    found,
+  );
 }
 
 function selectorProblems(plan: ScenarioPlan, field: string, selector: NodeSelector): Contradiction[] {
@@ -441,10 +403,6 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
     const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
     if (selector !== undefined) found.push(...selectorProblems(plan, key, selector));
   }
-  const refusal =
-    clientFaultRefusal(fault.kind, { shaping: 'kernel', ...plan.cluster }) ??
-    (found.length === 0 && plannedFaultRefusal(plan, fault));
-  if (refusal) found.push({ path: ['kind'], message: refusal });
   // Check the rules that span several fields of the fault, using placeholder nodes.
   const whole = Fault.safeParse({
     ...fault,

@@ -1,7 +1,15 @@
 /** Selectors name nodes in scenarios, on the command line and in Python. */
 import * as z from 'zod';
-import { type Grouping, groupNames, slotName } from '../cluster/groups.ts';
+import {
+  countTorrentPeers,
+  type Grouping,
+  groupNames,
+  hasPrograms,
+  isProgram,
+  slotName,
+} from '../cluster/groups.ts';
 import { Role, SLOT_PATTERN, SlotName } from '../cluster/identity.ts';
+import { prefixOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault } from '../faults/fault.ts';
 
 const SOME_HINT = 'Write a number of nodes, or a share such as 30%.';
@@ -119,4 +127,13 @@ export const FaultPlans = z.discriminatedUnion(
 
 export function choicesOf(selector: NodeSelector): readonly NodeChoice[] {
   return Array.isArray(selector) ? selector : [selector];
+}
+
+/** For the nodes that a selector can select, whether they run programs. It can have both answers. */
+export function mayRunPrograms(cluster: Grouping, selector: NodeSelector): boolean[] {
+  return choicesOf(selector).flatMap((choice) => {
+    const word = wordOf(choice);
+    if (word === 'peer' && hasPrograms(cluster)) return countTorrentPeers(cluster) > 0 ? [true, false] : true;
+    return word !== CONTROL_API_NODE && isProgram(cluster.groups?.[prefixOf(word)] ?? {});
+  });
 }

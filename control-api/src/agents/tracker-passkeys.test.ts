@@ -3,7 +3,7 @@ import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
 
 it('gives each peer only its own passkey, and revokes it when the peer is replaced', async () => {
   const world = await createWorld();
-  Object.assign(world.launcher, { clientSupport: () => ({ clients: ['aria2'] }) });
+  Object.assign(world.launcher, { abilities: { runsPrograms: true } });
   const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({
     body: { name: 'bees', bootstrap: 1, peers: 2, groups: { aria2: { count: 2, client: 'aria2' } } },

@@ -65,7 +65,7 @@ it('rate-limits sending the .torrent file while still accepting reports', async 
 });
 
 it('also rate-limits the .torrent file of a leech in a mix of clients', async () => {
-  Object.assign(world.launcher, { clientSupport: () => ({ loopback: true }) });
+  Object.assign(world.launcher, { abilities: { runsPrograms: true, loopback: true } });
   const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({
     body: { name: 'mix', bootstrap: 1, peers: 3, groups: { aria2: { count: 3, client: 'aria2' } } },

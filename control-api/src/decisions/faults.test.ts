@@ -97,7 +97,10 @@ describe('a crash', () => {
     const state = serving();
     apply(state, decideExit(state, { slot: 'peer-2', generation: 1, attempt: 1 }, 'exit code 1', 0, T0));
     const nodes = ['peer-1', 'peer-1', 'peer-2', 'bootstrap-2'];
-    const row = inject(state, { kind: 'crash', nodes, power: true });
+    const row = apply(
+      state,
+      decide(state, { kind: 'crash', nodes, power: true }, { abilities: { simulates: true } }, T0),
+    );
     expect(row).toMatchObject({ id: '1', state: 'over', injectedAtMs: T0, untilMs: T0 });
     expect([...state.effects.values()]).toEqual([
       { kind: 'kill', slot: 'peer-1', generation: 1, attempt: 1, notBeforeMs: T0, power: true },

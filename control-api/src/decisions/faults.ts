@@ -8,7 +8,6 @@
 import {
   type Abilities,
   CONTROL_API_NODE,
-  clientFaultRefusal,
   type Fault,
   type FaultNode,
   faultRefusal,
@@ -165,9 +164,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       `${about.name} already has ${active} active faults. Cancel one or wait for one to expire.`,
     );
   }
-  const unable = fault.nodes
-    .map((node) => faultRefusal(fault, runsProgram(node), input.abilities))
-    .find((refusal) => refusal !== undefined);
+  const unable = faultRefusal(fault, about.spec, input.abilities);
   if (unable !== undefined) return impossible(unable);
   switch (fault.kind) {
     case 'crash':
@@ -187,8 +184,6 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       }
       return undefined;
     default: {
-      const unreached = clientFaultRefusal(fault.kind, about.spec);
-      if (unreached !== undefined) return impossible(unreached);
       if ((fault.kind === 'partition' || fault.kind === 'degrade') && sharesHost(state)) {
         return impossible(
           `The nodes of ${about.name} share one IP address, so a ${fault.kind} fault cannot tell them apart. Use \`skep up\` on Linux, or the docker runner.`,

@@ -132,6 +132,7 @@ class Player {
       if (key !== 'zones' && key !== 'instanceTypes') spec[key] = Number(value);
       else spec.placement = { ...(spec.placement as object), [key]: value.split(',') };
     }
+    Object.assign(this.#world.launcher, { abilities: { placesMachines: true } });
     await this.#world.client(ADMIN_TOKEN).createCluster({ body: spec as { name: string } });
     await this.#run(1_000);
     await this.#newEvents();

@@ -1,15 +1,13 @@
 /** The endpoint handlers. `routes.ts` validates and authorises each request before it calls them. */
 
 import {
-  abilityRefusal,
   type ClusterSpec,
   chooseShaping,
-  clientRefusal,
+  clusterRefusal,
   describeMissingImage,
   type EndpointName,
   type Endpoints,
   formatMachineId,
-  groupRefusal,
   hasGroupWith,
   hasPrograms,
   imagesOf,
@@ -192,16 +190,13 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         const detail = 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.';
         throw new ProblemError({ code: 'clusters-not-possible', detail });
       }
-      const support = launcher.clientSupport?.();
-      const refusal =
-        (groupRefusal(body) ?? abilityRefusal(body, launcher.abilities))?.message ??
-        clientRefusal(body, support);
+      const refusal = clusterRefusal(body, launcher.abilities);
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
       for (const image of imagesOf(body)) {
         if ((await launcher.hasImage?.(image)) === false)
           throw new ProblemError({ code: 'bad-request', detail: describeMissingImage(image) });
       }
-      const shaping = chooseShaping(body, support);
+      const shaping = chooseShaping(body, launcher.abilities);
       const spec = { ...body, ...(shaping && { shaping }) };
       const known = clusters.byName(spec.name);
       if (known !== undefined) {

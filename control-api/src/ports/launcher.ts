@@ -8,15 +8,7 @@
  * - `allocate` returns no host for it, or the launcher has no `allocate`. Each machine of the slot then gets its
  *   own address, which `launch` returns as `host`.
  */
-import type {
-  Abilities,
-  Address,
-  AgentConfig,
-  ClientSupport,
-  ClusterSpec,
-  MachinePlacement,
-  Role,
-} from '@skep/contract';
+import type { Abilities, Address, AgentConfig, ClusterSpec, MachinePlacement, Role } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
 
@@ -117,8 +109,6 @@ export interface Launcher {
    * Whether the runner applies the cluster's network conditions, so that nodes need not shape their traffic.
    */
   readonly modelsNetwork?: boolean;
-  /** Implemented by launchers whose machines can run other clients and programs, and honour `shapesInKernel`. */
-  clientSupport?(): ClientSupport;
   /** Implemented by launchers that run a group's image, but never pull or build one. */
   hasImage?(image: string): Promise<boolean>;
   /** Max number of concurrent launches and stops. @default 32 */

@@ -1,9 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ScenarioView } from '@skep/contract';
+import { runnerLimits, type ScenarioView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { planStudy } from '../study/plan.ts';
-import { runnerLimits } from '../study/runner-limits.ts';
 
 interface ListOptions {
   /** The runners of the control API. */

@@ -14,6 +14,7 @@ import {
   type RunSample,
   type RunState,
   type RunView,
+  runnerLimits,
   type ScenarioPlan,
   type ScenarioView,
   type StudyAnswer,
@@ -24,7 +25,6 @@ import {
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { planStudy, type StudyPlan } from '../study/plan.ts';
-import { runnerLimits } from '../study/runner-limits.ts';
 import { describeMistake, ScenarioError } from '../study/scenario-source.ts';
 import { RunQueue, type RunQueueComponents, type RunQueueOptions } from './run-queue.ts';
 import { readScenarios } from './scenario-list.ts';

@@ -62,6 +62,31 @@ it('sums the Prometheus samples that have the wanted labels', () => {
   expect(series.map((each) => sumOfSeries(text, each))).toEqual([1, 12, 2, undefined, undefined]);
 });
 
+const page = String.raw`hits{code="200",path="/a b"} 1 170
+hits{code="500",path="/x/{id}"} 2 # {trace="code"} 64
+hits{ code = "503", path="say \"hi\"\n" } 4
+hits{status_code="500",path="c:\\new"} 8
+hits 16
+hits_created 32`;
+
+it.each([
+  ['hits{}', 31],
+  ['hits{code="500"}', 2],
+  [" hits { code = '500' , } ", 2],
+  ['hits{code!="200"}', 30],
+  ['hits{code=""}', 24],
+  ['hits{code=~"5.."}', 6],
+  ['hits{code=~"5|00"}', undefined],
+  ['hits{code!~"5..|"}', 1],
+  ['hits{code=~"\\\\d+",code!="200",path=~"say.*"}', 4],
+  ['hits{path="/x/{id}"}', 2],
+  [`hits{path='say "hi"\\n'}`, 4],
+  ['hits{path="c:\\\\new"}', 8],
+  ['hits{path="\\x2fa\\u0020b"}', 1],
+])('reads %s as PromQL does', (selector, sum) => {
+  expect(sumOfSeries(page, selector)).toBe(sum);
+});
+
 it('replaces known variables in lists and in env, and leaves a text to the shell', () => {
   expect(userCommand({ command: ['run', '$B:$HOME', 80], env: { B: '$A!' } }, { A: 'a' })).toEqual({
     command: 'run',

@@ -1,5 +1,6 @@
 /** Reads what a user's program prints: its log, and the JSON lines with its metrics and events. */
 import { OBSERVATION_SCALE } from '@skep/contract/cluster/programs';
+import { parseSelector } from '@skep/contract/cluster/series';
 import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
 import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
@@ -119,14 +120,17 @@ export class ProgramOutput {
 }
 
 /**
- * The sum of the samples that match a series such as `name` or `name{label="value"}`, in Prometheus' text format.
+ * The sum of the samples that match a selector such as `name{label="value"}`, in Prometheus' text format.
  * Undefined if there are none. See https://prometheus.io/docs/instrumenting/exposition_formats/.
  */
 export function sumOfSeries(text: string, series: string): number | undefined {
-  const labelsIn = (list = ''): string[] => list.match(/\w+="(\\.|[^"\\])*"/g) ?? [];
-  const [name, wanted] = [series.split('{')[0], labelsIn(series)];
-  const values = [...text.matchAll(new RegExp(`^${name}(\\{.*\\})?[ \\t]+(\\S+)`, 'gm'))]
-    .filter(([, labels]) => wanted.every((label) => labelsIn(labels).includes(label)))
+  const { name, matches } = parseSelector(series);
+  const sample = new RegExp(
+    `^[ \\t]*${name}(?:[ \\t]*\\{((?:"(?:\\\\.|[^"\\\\])*"|[^"}])*)\\}|[ \\t])[ \\t]*(\\S+)`,
+    'gm',
+  );
+  const values = [...text.matchAll(sample)]
+    .filter(([, labels = '']) => matches(labels))
     .map(([, , value]) => Number(value))
     .filter(Number.isFinite);
   return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value);

@@ -194,7 +194,7 @@ class ClusterFileNetworkLinks(TypedDict):
 
 class ClusterFilePlacement(TypedDict):
     """
-    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    Instance types and zones. Only the aws runner accepts them. By default, it chooses.
     """
 
     instanceTypes: NotRequired[list[str]]
@@ -912,7 +912,7 @@ class ClusterFile(TypedDict):
     """
     placement: NotRequired[ClusterFilePlacement]
     """
-    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    Instance types and zones. Only the aws runner accepts them. By default, it chooses.
     """
     ephemeral: NotRequired[bool]
     """
@@ -1401,7 +1401,7 @@ class ClusterSpec(TypedDict):
     """
     placement: NotRequired[Placement]
     """
-    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    Instance types and zones. Only the aws runner accepts them. By default, it chooses.
     """
     ephemeral: bool
     """
@@ -1432,7 +1432,7 @@ class FaultFault(TypedDict):
     """
     power: NotRequired[bool]
     """
-    If true, also discards writes that were not synced to disk, if the runner supports it.
+    If true, also discards writes that were not synced to disk. Only the simulator can.
     """
 
 

@@ -1,4 +1,4 @@
-import { abilityRefusal, groupRefusal, runnerAbilities } from '@skep/contract';
+import { clusterRefusal, runnerAbilities } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../arguments.ts';
 import { requireAccount } from '../../aws/account-checks.ts';
@@ -53,8 +53,8 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const { spec, setup } = await readSpec(context, specPath);
   if (setup !== undefined)
     throw usageError('A deployment runs no setup. Run it yourself, and remove the field.');
-  const refusal = groupRefusal(spec) ?? abilityRefusal(spec, runnerAbilities.aws);
-  if (refusal !== undefined) throw usageError(refusal.message);
+  const refusal = clusterRefusal(spec, runnerAbilities.aws);
+  if (refusal !== undefined) throw usageError(refusal);
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
   const { controlInstanceType, context: appContext = {} } = flags;

@@ -14,7 +14,7 @@ const MAX_SHOWN_NODES = 4;
 
 const FAULT_HELP = `
 <fault> is inline YAML or JSON in braces, or a file name. Write it as in a scenario. Examples:
-  {kind: crash, nodes: {some: 30%, of: leech}}        \`power: true\` cuts the power, if the runner supports it
+  {kind: crash, nodes: {some: 30%, of: leech}}        \`power: true\` cuts the power, only in the simulator
   {kind: crash, nodes: redis-1, for: 5s}              kills a program, which comes back; also: \`disk: lose\`
   {kind: stop, nodes: {lowest: redis.offset}}         sends SIGTERM to a program; without \`for\`, it stays down
   {kind: pause, nodes: bootstrap-2, for: 5s}          freezes the node

@@ -9,7 +9,6 @@
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
 import {
-  type ClientSupport,
   ClusterUid,
   ConsoleAnswer,
   type DeployRequest,
@@ -196,16 +195,11 @@ export class AwsLauncher implements Launcher {
     this.#exited(machine.token, 'terminated by teardown');
   }
 
-  /** Ignores `power`, because the disk is always deleted with the instance. */
   async kill(machine: MachineRef): Promise<void> {
     // Skip teardown if the machine does not exist, because teardown would cancel its future launch.
     if (!this.#known.has(machine.token)) await this.list(machine.clusterUid);
     if (this.#known.has(machine.token))
       await this.#tearDown({ scope: 'machines', machines: [machine], crash: true, waitMs: 0 });
-  }
-
-  clientSupport(): ClientSupport {
-    return { loopback: false };
   }
 
   pause(machine: MachineRef, host?: string): Promise<void> {

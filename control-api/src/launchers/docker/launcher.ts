@@ -6,7 +6,7 @@
  * - Each slot has a volume, which it keeps across generations.
  * - Each cluster has a network, in which each slot has a fixed address.
  */
-import { type ClientSupport, runnerAbilities } from '@skep/contract';
+import { runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue } from '@skep/p2p-core/timing';
 import {
@@ -135,10 +135,6 @@ export class DockerLauncher implements Launcher {
     return this.#addresses.allocate(count, taken, clusterUid);
   }
 
-  clientSupport(): ClientSupport {
-    return { loopback: false };
-  }
-
   hasImage(image: string): Promise<boolean> {
     return this.#engine.hasImage(image);
   }
@@ -227,7 +223,6 @@ export class DockerLauncher implements Launcher {
     });
   }
 
-  /** Ignores `power`, because killing a container does not lose unsynced writes. */
   async kill(machine: MachineRef): Promise<void> {
     // The agent's container cannot end while a frozen process is in its namespace.
     await forCompanions(this.#engine, machine, 'paused', 'kill');

@@ -9,7 +9,7 @@
  * Generations share neither an address nor a disk, so `stop` may give up on a pod whose Kubernetes node is
  * dead. docs/explanation/healing.md states the guarantee.
  */
-import { type ClientSupport, runnerAbilities } from '@skep/contract';
+import { runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import {
@@ -95,10 +95,6 @@ export class KubernetesLauncher implements Launcher {
   close(): void {
     this.#pods.close();
     this.#watched.close();
-  }
-
-  clientSupport(): ClientSupport {
-    return { loopback: false, kernelNeedsRights: true };
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -199,7 +195,6 @@ export class KubernetesLauncher implements Launcher {
     await this.#pods.until(name, hasEnded, this.#fenceMs);
   }
 
-  /** Ignores `power`, because a pod's disk ends with it anyway. */
   kill(machine: MachineRef): Promise<void> {
     return this.#applyFault(machine, 'KILL');
   }

@@ -12,7 +12,7 @@ import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync, wri
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { type AgentConfig, type ClientSupport, runnerAbilities } from '@skep/contract';
+import { type AgentConfig, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -79,7 +79,7 @@ const OWNER_ONLY = 0o600;
 const agentFlags = ['--max-semi-space-size=2'];
 
 export class ProcessLauncher implements Launcher {
-  readonly abilities = runnerAbilities.process;
+  readonly abilities = { ...runnerAbilities.process, kernelProblem: namespaceProblem };
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
@@ -145,11 +145,6 @@ export class ProcessLauncher implements Launcher {
     });
   }
 
-  clientSupport(): ClientSupport {
-    return { loopback: true, kernelProblem: namespaceProblem };
-  }
-
-  /** Ignores `power`, because killing a process does not lose unsynced writes. */
   async kill(machine: MachineRef): Promise<void> {
     this.#signal(machine, 'SIGKILL');
   }

@@ -49,7 +49,7 @@ export const namespaceNeeds = [
 
 let isProven = false;
 
-/** See `ClientSupport.kernelProblem`. */
+/** See `Abilities.kernelProblem`. */
 export function namespaceProblem(): string | undefined {
   if (process.platform !== 'linux') return 'Only Linux has it. Use the docker runner on Linux.';
   const unmet = isProven

@@ -1,0 +1,85 @@
+/** The abilities of each runner, and how it shapes a cluster's network. See also scenario/support.ts. */
+import type { ScenarioPlan } from '../scenario/scenario.ts';
+import type { Shaping } from './clients.ts';
+import type { ClusterSpec } from './cluster.ts';
+import { hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
+
+export interface Abilities {
+  /** Whether a machine can take more IP addresses. */
+  readonly hasExtraAddresses?: boolean;
+  /** Whether all machines are simulated in one process. */
+  readonly simulates?: boolean;
+  /** Max size of a strategy's file. On AWS, it must fit into the user data of an instance. */
+  readonly maxStrategyLength?: number;
+  /** Whether machines can run programs and other clients, and honour `shapesInKernel`. */
+  readonly runsPrograms?: boolean;
+  /** Whether a group's own image can run beside the agent. */
+  readonly runsImages?: boolean;
+  /** Whether the runner can find an image's own command, for a group without `command`. */
+  readonly readsImages?: boolean;
+  /** Whether a machine's disk always ends with it. */
+  readonly losesDisks?: boolean;
+  readonly placesMachines?: boolean;
+  /** Whether machines have loopback addresses. With kernel shaping, this computer cannot reach them. */
+  readonly loopback?: boolean;
+  /** Whether kernel shaping needs rights that users often lack. A cluster then gets it only if it must. */
+  readonly kernelNeedsRights?: boolean;
+  /** Says why the kernel of this computer cannot shape the network, and what to do. */
+  readonly kernelProblem?: (() => string | undefined) | undefined;
+}
+
+const containers = { runsPrograms: true, runsImages: true };
+
+/** A runner that is not listed has none of the abilities. */
+export const runnerAbilities: Readonly<Record<string, Abilities>> = {
+  sim: { hasExtraAddresses: true, simulates: true },
+  process: { runsPrograms: true, hasExtraAddresses: true, loopback: true },
+  docker: { ...containers, readsImages: true },
+  kubernetes: { ...containers, losesDisks: true, kernelNeedsRights: true },
+  aws: {
+    ...containers,
+    readsImages: true,
+    losesDisks: true,
+    placesMachines: true,
+    maxStrategyLength: 11_000,
+  },
+};
+
+type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network'>;
+
+export const isNetworkFault = (kind: unknown) => kind === 'partition' || kind === 'degrade';
+/** Whether some peers run code that the agent's ShapedHost cannot reach. */
+export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
+
+/** The scenario's cluster. It asks for kernel shaping if only that can carry out the timeline's faults. */
+export function plannedCluster({ cluster, network, timeline, sources }: ScenarioPlan) {
+  const needsKernel = hasForeignCode(cluster) && timeline.some(({ fault }) => isNetworkFault(fault?.kind));
+  return {
+    ...cluster,
+    ...(network && { network }),
+    ...(sources && { sources }),
+    ...(needsKernel && { shaping: cluster.shaping ?? ('kernel' as const) }),
+  };
+}
+
+/** The shaping that the spec asks for, or else the best one available. Skep's own nodes need none. */
+export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | undefined {
+  if (spec.shaping || !runner.runsPrograms) return spec.shaping;
+  const isMix = hasGroupWith(spec, 'client');
+  const prefersKernel = !runner.kernelNeedsRights && (hasPrograms(spec) || (isMix && spec.network));
+  if ((prefersKernel || kernelNeed(spec, runner)) && !runner.kernelProblem?.()) return 'kernel';
+  return isMix ? 'client' : undefined;
+}
+
+/** Says which part of the cluster works only with kernel shaping. */
+export function kernelNeed(spec: Spec, { loopback }: Abilities): string | undefined {
+  const { network } = spec;
+  if (spec.shaping === 'kernel') return 'This cluster needs kernel shaping.';
+  if (hasGroupWith(spec, 'nat')) return 'NAT needs kernel shaping.';
+  if (network && hasPrograms(spec)) return 'A `network` for programs needs kernel shaping.';
+  if (hasGroupWith(spec, 'client') && (network?.latencyMs || network?.jitterMs || network?.lossRate))
+    return 'Latency, jitter or loss for other clients needs kernel shaping.';
+  if (loopback && sizedGroups(spec).some(({ client, count }) => client === 'transmission' && count > 0))
+    return 'Transmission ignores peers on loopback addresses, so it needs kernel shaping.';
+  return undefined;
+}

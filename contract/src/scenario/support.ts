@@ -1,0 +1,304 @@
+/** The table that decides on which runners and kinds of nodes each field applies. Skep refuses it elsewhere. */
+import { type AttackConfig, manyAddresses } from '../cluster/attackers.ts';
+import { ClusterSpec } from '../cluster/cluster.ts';
+import {
+  countAttackers,
+  countTorrentPeers,
+  hasGroupWith,
+  hasPrograms,
+  isProgram,
+  sizedGroups,
+} from '../cluster/groups.ts';
+import {
+  type Abilities,
+  chooseShaping,
+  hasForeignCode,
+  isNetworkFault,
+  kernelNeed,
+  plannedCluster,
+  runnerAbilities,
+} from '../cluster/runners.ts';
+import { prefixOf, runsProgram } from '../cluster/slot-names.ts';
+import { fileField } from './file-form.ts';
+import type { ScenarioPlan } from './scenario.ts';
+import { type FaultPlan, mayRunPrograms } from './selectors.ts';
+
+type Spec = Omit<ClusterSpec, 'name' | 'ephemeral'>;
+type Group = NonNullable<Spec['groups']>[string];
+
+interface Case {
+  readonly spec: Spec;
+  /** Undefined while no runner is chosen. */
+  readonly runner: Abilities | undefined;
+  /** The object that has the field. Each rule reads only the fields of its row's object. */
+  readonly owner: Group & FaultPlan & { readonly forMs?: number; readonly disk?: string };
+}
+
+/** Returns the reason for a refusal. `ability` and `cluster` tell the docs when the rule refuses. */
+export type Rule = ((each: Case) => string | false | undefined) & {
+  ability?: keyof Abilities;
+  cluster?: string;
+};
+type Test = (each: Case) => unknown;
+
+const refuse =
+  (test: Test, message: string | ((each: Case) => string)): Rule =>
+  (each) =>
+    !!test(each) && (typeof message === 'string' ? message : message(each));
+
+/** Refuses a field on the runners that lack an ability, and names the others. */
+function needs(ability: keyof Abilities, reason: string, isNeeded: Test = () => true): Rule {
+  const able = Object.keys(runnerAbilities).filter((name) => runnerAbilities[name]![ability]);
+  const message = `${reason} Use the ${able.join(', ').replace(/, (?=\w+$)/, ' or ')} runner.`;
+  return Object.assign(
+    refuse((each) => each.runner && !each.runner[ability] && isNeeded(each), message),
+    { ability },
+  );
+}
+
+/** Builds rules that refuse a field in one kind of cluster. */
+const inCluster =
+  (cluster: string, isOfKind: (spec: Spec) => boolean) =>
+  (message: string): Rule =>
+    Object.assign(
+      refuse(({ spec }) => isOfKind(spec), message),
+      { cluster },
+    );
+const isMix = (spec: Spec) => hasGroupWith(spec, 'client');
+const hasOnlyPrograms = (spec: Spec) => hasPrograms(spec) && countTorrentPeers(spec) === 0;
+const inMix = inCluster('with other clients', isMix);
+const withPrograms = inCluster('with programs', hasPrograms);
+const withOnlyPrograms = inCluster('whose peers are all programs', hasOnlyPrograms);
+const withoutPrograms = inCluster('without programs', (spec) => !hasPrograms(spec));
+const withoutRing = inCluster('without a ring', ({ bootstrap }) => bootstrap === 0);
+
+const hitsPrograms: Test = ({ spec, owner }) => mayRunPrograms(spec, owner.nodes).includes(true);
+const hitsOthers: Test = ({ spec, owner }) => mayRunPrograms(spec, owner.nodes).includes(false);
+const hasAddresses: Test = ({ owner }) => manyAddresses.has(owner.attack as AttackConfig['behaviour']);
+const countGrouped = (spec: Spec) => sizedGroups(spec).reduce((sum, { count }) => sum + count, 0);
+/** The spare addresses of a runner are enough for this many attackers. */
+const MAX_WITH_ADDRESSES = 128;
+/** Each peer receives the addresses of all honest nodes, so the commands grow with the square of this. */
+const MAX_ATTACKED_PEERS = 1_000;
+
+/**
+ * A row has the path of an object, some of its fields, and their rules. The rules judge only fields that are set and
+ * differ from their default. Fields without rules apply wherever their object does.
+ */
+// biome-ignore format: One rule per line keeps the table readable.
+export const supportTable: readonly (readonly [object: string, fields: string, ...rules: Rule[]])[] = [
+  ['', 'name question description setup measure vary byRunner repeats runners cluster network timeline expect'],
+  ['', 'forMs limitMs sampleIntervalMs sources sim'],
+  ['vary', 'name set'],
+  ['sim', 'boot launchFailureRate'],
+  ['sim.boot', 'minMs maxMs'],
+
+  ['cluster', 'name sources directory watches ephemeral heal graceMs reportIntervalMs orphanMs'],
+  ['cluster', 'redeploymentsPerSlot redeploymentsPerCluster'],
+  ['cluster', 'groups', refuse(({ spec }) => countGrouped(spec) > spec.peers, ({ spec }) =>
+    `The groups have ${countGrouped(spec)} peers, but the cluster has only ${spec.peers}. Increase peers.`)],
+  ['cluster', 'bootstrap', refuse(({ spec }) => spec.bootstrap === 0 && !hasOnlyPrograms(spec),
+    'Only a cluster of programs can do without bootstrap nodes. Use at least 1.')],
+  ['cluster', 'peers', refuse(({ spec }) => hasGroupWith(spec, 'attack') && spec.peers > MAX_ATTACKED_PEERS,
+    `A cluster with attackers can have at most ${MAX_ATTACKED_PEERS} peers. Use fewer.`)],
+  ['cluster', 'index', withOnlyPrograms('Programs do not use index nodes. Remove this field.')],
+  ['cluster', 'leaseMs watchdogMs', withoutRing('Only Skep’s ring has a lease and a watchdog. Remove this field.')],
+  ['cluster', 'uploadBytesPerSecond downloadBytesPerSecond',
+    withPrograms('This limit would not reach a program. Set `up` and `down` in `network.links` instead.')],
+  ['cluster', 'reputation',
+    inMix('A mix of clients cannot have a policy. Remove this field.'),
+    withOnlyPrograms('A program has no policy for uploads. Remove this field.'),
+    needs('simulates', 'The policy eigentrust needs a view of all nodes.',
+      ({ spec }) => spec.reputation === 'eigentrust')],
+  ['cluster', 'seedForMs',
+    inMix('A mix of clients cannot have a seeding time. Remove this field.'),
+    withOnlyPrograms('A program does not seed. Remove this field.')],
+  ['cluster', 'seed restart', withoutPrograms('Only programs use `seed` and `restart`. Remove this field.')],
+  ['cluster', 'placement', needs('placesMachines', 'This runner has no instance types or zones for `placement`.')],
+  ['cluster.placement', 'instanceTypes zones'],
+
+  ['cluster.groups', 'count params env after ready scrape metrics identities subnets'],
+  ['cluster.groups.ready', 'tcp http log command withinMs'],
+  ['cluster.groups', 'nat', refuse(({ runner }) => runner && !runner.simulates && !runner.runsPrograms,
+    'This runner has no NAT. Use the sim, process or docker runner.')],
+  ['cluster.groups', 'strategy', strategyRefusal],
+  ['cluster.groups', 'attack',
+    inMix('A mix of clients cannot have attackers. Remove the clients or the attacks.'),
+    refuse((each) => hasAddresses(each) && countAttackers(each.spec) > MAX_WITH_ADDRESSES, ({ owner }) =>
+      `A cluster with a ${owner.attack} attacker can have at most ${MAX_WITH_ADDRESSES} attackers. Use fewer.`),
+    needs('hasExtraAddresses', 'This attack needs extra addresses.', hasAddresses),
+    refuse((each) => hasAddresses(each) && chooseShaping(each.spec, each.runner) === 'kernel',
+      'This attack needs extra addresses, which kernel shaping does not offer. Use the sim runner.')],
+  ['cluster.groups', 'client',
+    withPrograms('A mix of clients cannot have programs. Set client in each group.'),
+    needs('runsPrograms', 'This runner cannot run a mix of clients.')],
+  ['cluster.groups', 'image',
+    needs('runsImages', 'This runner cannot run the image of a group.'),
+    needs('readsImages', 'This runner cannot read the command of an image, so the group needs `command`.',
+      ({ owner }) => !owner.command)],
+  ['cluster.groups', 'command', needs('runsPrograms', 'This runner cannot run programs.')],
+  ['cluster', 'shaping',
+    refuse(({ spec }) => spec.shaping === 'client' && !isMix(spec),
+      '`shaping: client` applies only to a mix of clients. Remove it.'),
+    needs('runsPrograms', 'This runner has no kernel shaping.')],
+  ['cluster', 'groups shaping', kernelRefusal],
+  ['cluster.groups', 'command', customRefusal],
+
+  ['network', 'latencyMs jitterMs lossRate links'],
+  ['network.latencyMs', 'minMs maxMs regions'],
+  ['network.links', 'default byRole bySlot', strayLinkRefusal],
+  ...['default', 'byRole', 'bySlot'].map((key) =>
+    [`network.links.${key}`, 'upBytesPerSecond downBytesPerSecond'] as const),
+
+  ['', 'content',
+    withOnlyPrograms('A program downloads no content: remove this, or set client: custom if it is a BitTorrent client.')],
+  ['content', 'name bytes pieceSize seeders leeches atMs'],
+
+  ['timeline', 'atMs everyMs untilMs when afterMs fault addPeers leave addContent churn upgrade'],
+  ['timeline.when', 'metric of atLeast atMost'],
+  ['timeline.churn', 'forMs arriveEveryMs stayMs'],
+  ['timeline.churn', 'seedForMs abortAfterMs', withOnlyPrograms('A program finishes no download. Use `stay` instead.')],
+  ['timeline', 'script', Object.assign(refuse(({ runner }) => runner?.simulates,
+    'The simulator cannot run scripts. Use --runner process or --runner docker.'), { ability: 'runsPrograms' as const })],
+  ['timeline.script', 'file source command nodes limitMs'],
+  ['timeline.upgrade', 'command env'],
+  ['timeline.upgrade', 'nodes',
+    refuse(hitsOthers, 'Only programs can be upgraded: name a group that has a command or an image.')],
+  ['timeline.fault', 'kind', kindRefusal],
+  ['timeline.fault', 'power',
+    refuse(hitsPrograms, 'Skep cannot cut the power of a program. Remove `power`, or use `disk: lose`.'),
+    needs('simulates', 'This runner cannot discard unsynced writes, as `power` demands.')],
+  ['timeline.fault', 'disk', Object.assign(
+    refuse((each) => each.owner.disk === 'keep' && each.runner?.losesDisks && hitsOthers(each),
+      'On this runner, a disk ends with its machine. Use `disk: lose`, or another runner.'),
+    { ability: 'losesDisks' as const })],
+  ['timeline.fault', 'nodes forMs from way with upBytesPerSecond downBytesPerSecond'],
+  ['timeline.fault', 'delayMs jitterMs lossRate duplicateRate reorderRate'],
+  ['timeline.fault', 'skewMs full bytesPerSecond readErrorRate writeErrorRate corruptReadRate'],
+
+  ['expect', 'downloads lastFinisher metrics variants invariants'],
+  ['expect', 'healed', withoutRing('This judges Skep’s own ring, which a cluster of programs lacks: expect a metric ' +
+    'of the program instead, such as { metric: GROUP.isLeader.sum, atLeast: 1 }.')],
+  ['expect.downloads', 'withinMs share'],
+  ['expect.healed', 'withinMs'],
+  ['expect.lastFinisher', 'timesBound'],
+  ['expect.metrics', 'metric of atLeast atMost withinMs holds fromMs untilMs missing'],
+  ['expect.variants', 'metric of atLeast atMost times'],
+];
+
+function strategyRefusal({ spec, runner, owner: { strategy } }: Case) {
+  const [source, max = Infinity] = [spec.sources?.[strategy!], runner?.maxStrategyLength];
+  if (source === undefined)
+    return `The text of ${strategy} is missing. Add it to sources, or let the skep command read the file.`;
+  return source.length > max && `On this runner, a strategy can have at most ${max} characters. Shorten it.`;
+}
+
+function kernelRefusal({ spec, runner }: Case) {
+  const need = runner?.runsPrograms && kernelNeed(spec, runner);
+  const problem =
+    need && (spec.shaping === 'client' ? 'Remove `shaping: client`.' : runner.kernelProblem?.());
+  return problem && `${need} ${problem}`;
+}
+
+/** A custom command that ignores its limits would have a faster link than the other peers. */
+function customRefusal({ spec, runner, owner }: Case) {
+  if (!runner || !owner.client || owner.count === 0) return false;
+  const {
+    byRole,
+    bySlot = {},
+    default: fallback,
+  } = (chooseShaping(spec, runner) !== 'kernel' && spec.network?.links) || {};
+  const links = [spec, byRole?.peer ?? fallback, ...Object.values(bySlot)] as (
+    | Record<string, unknown>
+    | undefined
+  )[];
+  const ignored = ['up', 'down']
+    .filter((way) =>
+      links.some((link) => link?.[`${way}BytesPerSecond`] || link?.[`${way}loadBytesPerSecond`]),
+    )
+    .map((way) => `${way.toUpperCase()}_LIMIT`)
+    .find((name) => !String(owner.command).includes(name));
+  return (
+    ignored && `The custom command must limit its own rate here. Pass $${ignored} to it, or remove the limit.`
+  );
+}
+
+function strayLinkRefusal({ spec }: Case) {
+  const { byRole = {}, bySlot = {} } = spec.network!.links!;
+  const role = spec.bootstrap === 0 && Object.keys(byRole).find((each) => each !== 'peer');
+  if (role) return `A cluster of programs has no ${role} nodes. Use the role peer.`;
+  const stray = Object.keys(bySlot).find((slot) =>
+    runsProgram(slot) ? !isProgram(spec.groups?.[prefixOf(slot)] ?? {}) : spec.bootstrap === 0,
+  );
+  return stray && `There is no node ${stray}. Name a peer as in peer-1, and a program after its group.`;
+}
+
+function kindRefusal(each: Case) {
+  const { kind, forMs } = each.owner as FaultPlan & { forMs?: number };
+  if ((kind === 'clock' || kind === 'disk') && isMix(each.spec))
+    return `A ${kind} fault would not reach other clients. Use crash, pause, restart, partition or degrade.`;
+  if ((kind === 'clock' || kind === 'disk') && hitsPrograms(each))
+    return `A ${kind} fault would not reach a program. Use crash, stop, pause, restart, partition or degrade.`;
+  if (isNetworkFault(kind) && hasForeignCode(each.spec) && each.spec.shaping !== 'kernel')
+    return `A ${kind} fault would not reach other clients or programs without kernel shaping. Set \`shaping: kernel\`.`;
+  if ((kind === 'stop' || (kind === 'crash' && forMs !== undefined)) && hitsOthers(each))
+    return `Only programs can ${kind === 'stop' ? 'stop' : 'crash for a set time'}. For other nodes, use restart, or crash without \`for\`.`;
+  return false;
+}
+
+type Path = (string | number)[];
+const defaults: Record<string, unknown> = {
+  ...ClusterSpec.parse({ name: 'defaults' }),
+  restart: 'on-failure',
+};
+
+/** The objects that `keys` lead to, with their paths. Lists and groups give one for each member. */
+function objectsAt(value: unknown, keys: string[], path: Path = []): [Record<string, unknown>, Path][] {
+  if (typeof value !== 'object' || value === null) return [];
+  if (Array.isArray(value)) return value.flatMap((each, index) => objectsAt(each, keys, [...path, index]));
+  if (path.join() === 'cluster,groups')
+    return Object.entries(value).flatMap(([name, each]) => objectsAt(each, keys, [...path, name]));
+  const [object, [key, ...rest]] = [value as Record<string, unknown>, keys];
+  return key ? objectsAt(object[key], rest, [...path, key]) : [[object, path]];
+}
+
+/** Applies the table to `root`, which is a scenario or a part of one. A row refuses each object at most once. */
+function refusals(root: object, spec: Spec, runner: Abilities | undefined) {
+  return supportTable.flatMap(([object, fields, ...rules]) =>
+    objectsAt(rules.length > 0 && root, object.split('.')).flatMap(([owner, path]) => {
+      const field = fields.split(' ').find((name) => {
+        const value = owner[name] ?? false;
+        if (typeof value === 'object') return Object.keys(value).length > 0;
+        return value !== false && (object !== 'cluster' || value !== defaults[name]);
+      });
+      const each = { spec, runner, owner: owner as unknown as Case['owner'] };
+      const message = field && rules.map((rule) => rule(each)).find(Boolean);
+      return message ? { path: [...path, fileField(field).name], message } : [];
+    }),
+  );
+}
+
+/** The fields of a plan that `runner` cannot apply. Without `runner`, those that no runner can apply. */
+export function planRefusals(plan: ScenarioPlan, runner?: Abilities) {
+  return refusals(plan, plannedCluster(plan), runner);
+}
+
+/** The first reason why a runner cannot run a plan. `kernelProblem` is known only on the computer that runs it. */
+export function runnerLimits(plan: ScenarioPlan, runner: string, kernelProblem?: Abilities['kernelProblem']) {
+  const { runners = [runner] } = plan;
+  if (runners.includes(runner))
+    return planRefusals(plan, { ...runnerAbilities[runner], kernelProblem }).slice(0, 1);
+  const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
+  return [{ path: ['runners'], message }];
+}
+
+/** Explains why a runner cannot start a cluster. */
+export function clusterRefusal(spec: Spec, runner: Abilities = {}): string | undefined {
+  const [first] = refusals({ cluster: spec, network: spec.network }, spec, runner);
+  return first && `${first.path.join('.').replace(/^cluster\./, '')}: ${first.message}`;
+}
+
+/** Explains why a fault cannot act on a running cluster. */
+export function faultRefusal(fault: FaultPlan, spec: Spec, runner: Abilities = {}): string | undefined {
+  return refusals({ timeline: { fault } }, spec, runner)[0]?.message;
+}
