@@ -12,7 +12,7 @@ export type { Table } from './report/figure.ts';
 export { renderReport } from './report/page.ts';
 export { renderFigures } from './report/standalone.ts';
 export { metricsTable } from './report/tables.ts';
-export { analyse } from './statistics/analyse.ts';
+export { analyse, assertionWarnings } from './statistics/analyse.ts';
 export { estimate } from './statistics/bootstrap.ts';
 export { describeChanges } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
@@ -20,6 +20,7 @@ export { formatEstimate, formatSigned, formatValue } from './statistics/format.t
 export { comparedGroups } from './statistics/groups.ts';
 export { overviewText } from './statistics/overview.ts';
 export type { StudySummary } from './statistics/summary.ts';
+export { coverageOf } from './statistics/values.ts';
 export { inlineScripts } from './study/inline-scripts.ts';
 export { inlineStrategies } from './study/inline-strategies.ts';
 export {

@@ -196,10 +196,14 @@ export function holdsNow(plan: Plan, readings: readonly Reading[]): boolean {
 
 /** Rule 5: a metric's value for a whole run, and how many nodes are behind it. Without a combination, the median. */
 export function summaryOf(metric: OwnMetric, readings: readonly Reading[]) {
-  const nodes = withValues(metric, countedAtEnd(metric, readings));
+  const counted = countedAtEnd(metric, readings);
+  const nodes = withValues(metric, counted);
+  const skipped = readings.filter((each) =>
+    readingValue(metric, each) === undefined ? each.life === 'down' : !counted.includes(each),
+  );
   const [subject] = subjectsOf(parseOwnMetric(metric).combination ? metric : `${metric}.median`, nodes);
   const value = subject && !isText(subject) ? Number(subject.value) : undefined;
-  return { value, withValue: nodes.length, nodes: readings.length };
+  return { value, withValue: nodes.length, nodes: readings.length, skipped: skipped.length || undefined };
 }
 
 /** See `RunRecord.distributions`. `metric` is `GROUP.NAME`. */

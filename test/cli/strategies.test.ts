@@ -24,7 +24,7 @@ it('writes a strategy, compares it with the default, and keeps its text in the b
   expect(stdout).toMatch(/Group +Download time +Upload per leech +picks/i);
   const [table] = globSync(at('study/**/runs.csv'));
   expect(readFileSync(table!, 'utf8')).toMatch(/mineDownload,.*mine\.picks/);
-  expect(readFileSync(join(table!, '../report.html'), 'utf8')).toContain('picks by group');
+  expect(readFileSync(join(table!, '../report.html'), 'utf8')).toContain('picks (median of nodes) by group');
   const [bundled] = globSync(at('study/**/runs/0002*/scenario.yaml'));
   expect(readFileSync(bundled!, 'utf8')).toContain(read('mine.ts').split('\n')[0]);
 });

@@ -54,7 +54,7 @@ function variantTable({ variants, keyMetrics, overview }: StudySummary): string[
   if (overview !== undefined) {
     // The intervals would not fit on a line.
     const [headings, ...rows] = overviewText(overview, (median, unit) =>
-      formatEstimate(median && { value: median.value }, unit),
+      formatEstimate(median && { ...median, interval: undefined }, unit),
     );
     return formatTable(headings!, rows);
   }

@@ -1,13 +1,13 @@
 /** Formats the summary of a finished run. */
+import { type DownloadSummary, groupFigure, parseGroupMetric, type RunRecord } from '@skep/contract';
 import {
-  type DownloadSummary,
-  formatMetric,
-  groupFigure,
-  parseGroupMetric,
-  type RunRecord,
-} from '@skep/contract';
-import { describeChanges, instanceWarnings } from '@skep/experiments';
-import { countOf, formatBytes, formatDuration } from '../terminal/format.ts';
+  assertionWarnings,
+  coverageOf,
+  describeChanges,
+  formatEstimate,
+  instanceWarnings,
+} from '@skep/experiments';
+import { countOf, formatBytes, formatDuration, printable } from '../terminal/format.ts';
 
 export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
 
@@ -27,7 +27,9 @@ export function summaryLines(record: RunRecord): string[] {
       ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
     ),
     ...(cause === undefined ? [] : [`  cause         ${cause}`]),
-    ...instanceWarnings([record]).map((warning) => `  ! ${warning}`),
+    ...[...instanceWarnings([record]), ...assertionWarnings([record]).map(printable)].map(
+      (warning) => `  ! ${warning}`,
+    ),
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
     ...(problem === undefined ? [] : [`  ${problem}`]),
     verdict,
@@ -50,13 +52,15 @@ function downloadLines(download: DownloadSummary): string[] {
   return lines;
 }
 
-function groupLines({ groups = [], metrics }: RunRecord): string[] {
+function groupLines(record: RunRecord): string[] {
+  const { groups = [], metrics, coverage } = record;
   return groups.flatMap(({ name }) => {
-    const figures = Object.entries(metrics).flatMap(([metric, value]) => {
+    const figures = Object.keys({ ...metrics, ...coverage }).flatMap((metric) => {
       const { group, figure } = parseGroupMetric(metric) ?? {};
       if (group !== name) return [];
       const { label, unit } = groupFigure(figure!);
-      return `${label.charAt(0).toLowerCase()}${label.slice(1)} ${formatMetric(value, unit)}`;
+      const value = { value: metrics[metric] ?? Number.NaN, note: coverageOf(record, metric) };
+      return `${label.charAt(0).toLowerCase()}${label.slice(1)} ${formatEstimate(value, unit)}`;
     });
     return figures.length === 0 ? [] : `  group         ${name}: ${figures.join(', ')}`;
   });

@@ -182,6 +182,9 @@ export type ExpectationOutcome = z.infer<typeof ExpectationOutcome>;
 export const Verdict = z.enum(['passed', 'failed', 'inconclusive']);
 export type Verdict = z.infer<typeof Verdict>;
 
+/** `skipped` counts the nodes whose value does not count, for example because a fault has taken them down. */
+const Coverage = z.strictObject({ withValue: z.int(), nodes: z.int(), skipped: z.int().optional() });
+
 export const RunRecord = z
   .strictObject({
     format: z.literal(BUNDLE_FORMAT),
@@ -204,7 +207,7 @@ export const RunRecord = z
     /** Values by metric name. A metric without a value is absent. */
     metrics: z.record(z.string(), z.number()),
     /** The metrics of programs and strategies for which some nodes of the group had no value at the end. */
-    coverage: z.record(z.string(), z.strictObject({ withValue: z.int(), nodes: z.int() })).optional(),
+    coverage: z.record(z.string(), Coverage).optional(),
     /** The observations of each `GROUP.NAME`: their number, and the percentiles from 0 to 100. */
     distributions: z
       .record(z.string(), z.strictObject({ count: z.number(), percentiles: z.array(z.number()) }))

@@ -291,7 +291,7 @@ export function groupFigure(figure: string): Metric {
       'Mean upload of the group’s leeches until the run ended.',
     );
   const { name, combination = 'median', percent } = parseOwnMetric(figure as OwnMetric);
-  const label = figure.slice(1);
+  const label = figure.slice(1) + (figure === `.${name}` ? ' (median of nodes)' : '');
   if (combination === 'distinct')
     return metric(label, 'count', 'neither', 'The number of different values among the nodes at the end.');
   const camelCase = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
@@ -307,7 +307,10 @@ export function metricNamed(name: MetricName): Metric {
   const ofGroup = parseGroupMetric(name);
   if (ofGroup === undefined) return catalogue[name]!;
   const figure = groupFigure(ofGroup.figure);
-  return { ...figure, label: isOwnMetric(name) ? name : `${figure.label} of ${ofGroup.group}` };
+  return {
+    ...figure,
+    label: isOwnMetric(name) ? `${ofGroup.group}.${figure.label}` : `${figure.label} of ${ofGroup.group}`,
+  };
 }
 
 /** Formats a value for people, with its unit: `12.3 s`, `4.5 MiB`, `90 %`. */

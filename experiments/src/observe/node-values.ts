@@ -116,7 +116,7 @@ export class NodeValues {
       metrics: Object.fromEntries(
         summaries.flatMap(({ metric, value }) => (value === undefined ? [] : [[metric, value]])),
       ),
-      coverage: recordOf(gaps.map(({ metric, withValue, nodes }) => [metric, { withValue, nodes }])),
+      coverage: recordOf(gaps.map(({ metric, value: _, ...counts }) => [metric, counts])),
       distributions: recordOf(
         [...observed].map((metric) => [metric, distributionOf(metric, this.of(metric))]),
       ),

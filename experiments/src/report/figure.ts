@@ -46,8 +46,9 @@ export interface Figure {
 /** A value with its interval below it. */
 export function estimateCell(estimate: Estimate | undefined, unit: MetricUnit, format = formatValue): Cell {
   const text = format(estimate?.value, unit);
-  const detail = formatInterval(estimate, unit, format);
-  return { text, detail: detail === text ? '' : detail, isBad: estimate?.value === Infinity };
+  const interval = formatInterval(estimate, unit, format);
+  const detail = [interval !== text && interval, estimate?.note].filter(Boolean).join('; ');
+  return { text, detail, isBad: estimate?.value === Infinity };
 }
 
 /** A value without an interval. */

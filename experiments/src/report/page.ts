@@ -82,8 +82,14 @@ function Report({ results, summary }: ReportProps): ComponentChild {
 function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
   const tiles = keyMetrics.map((metric) => {
     const { label, unit } = metricNamed(metric);
-    const value = formatValue(variants[0]!.metrics[metric]?.median.value, unit);
-    return h('li', null, h('small', null, label), h('b', null, value));
+    const { value, note } = variants[0]!.metrics[metric]?.median ?? {};
+    return h(
+      'li',
+      null,
+      h('small', null, label),
+      h('b', null, formatValue(value, unit)),
+      note && h('small', null, note),
+    );
   });
   return h('ul', { class: 'tiles' }, tiles);
 }

@@ -3,7 +3,7 @@ import { metricNamed } from '@skep/contract';
 import { measuredMetrics } from '../statistics/analyse.ts';
 import { formatSigned } from '../statistics/format.ts';
 import type { StudySummary } from '../statistics/summary.ts';
-import { metricOf } from '../statistics/values.ts';
+import { coverageOf, metricOf } from '../statistics/values.ts';
 import type { StudyResults } from '../study/results.ts';
 import { estimateCell, type Table, valueCell } from './figure.ts';
 
@@ -36,7 +36,10 @@ export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySumma
         name,
         cells: [
           { text: run.seed },
-          ...keyMetrics.map((metric) => valueCell(metricOf(run, metric), metricNamed(metric).unit)),
+          ...keyMetrics.map((metric) => ({
+            ...valueCell(metricOf(run, metric), metricNamed(metric).unit),
+            detail: coverageOf(run, metric),
+          })),
           {
             text: run.verdict,
             isBad: run.verdict !== 'passed',

@@ -2,6 +2,7 @@ import {
   type ExpectationOutcome,
   isOwnMetric,
   type RunMetricName,
+  type RunRecord,
   runMetricNames,
   type ScenarioPlan,
 } from '@skep/contract';
@@ -14,7 +15,15 @@ import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
-import { conclusiveRuns, countRuns, gapsOf, metricNamesOf, type RunCounts, valuesOf } from './values.ts';
+import {
+  conclusiveRuns,
+  countRuns,
+  gapsOf,
+  lackOf,
+  metricNamesOf,
+  type RunCounts,
+  valuesOf,
+} from './values.ts';
 
 const ADVISED_RUNS = 10;
 
@@ -49,7 +58,8 @@ export function analyse(results: StudyResults): StudySummary {
       ...instanceWarnings(results.variants.flatMap(conclusiveRuns)),
       ...unfinishedWarning(results),
       ...lossWarning(results),
-      ...unrecordedWarnings(results, measure ?? [], keyMetrics),
+      ...unrecordedWarnings(results, measure ?? []),
+      ...assertionWarnings(results.variants.flatMap(({ runs }) => runs)),
       ...fewRunsWarning(variants, keyMetrics),
     ],
   };
@@ -66,14 +76,18 @@ function summariseMetrics(variant: VariantResults, baseline: VariantResults): Va
   const summaries: Partial<Record<RunMetricName, MetricSummary>> = {};
   for (const metric of metricNamesOf(variant.runs)) {
     const values = valuesOf(variant, metric);
-    if (values.length === 0) continue;
-    const others = variant === baseline ? [] : valuesOf(baseline, metric);
+    const { note, isComparable } = lackOf(variant, metric);
+    if (values.length === 0 && note === undefined) continue;
+    const hasBaseline = variant !== baseline && isComparable && lackOf(baseline, metric).isComparable;
+    const others = hasBaseline ? valuesOf(baseline, metric) : [];
+    const at = (share: number) => (values.length > 0 ? estimate(values, share) : { value: Number.NaN });
     let summary: MetricSummary | undefined;
     const summarise = (): MetricSummary => ({
       n: values.length,
       unfinished: values.filter((value) => value === Infinity).length,
-      median: estimate(values),
-      p90: estimate(values, 0.9),
+      median: { ...at(0.5), ...(note && { note }) },
+      p90: at(0.9),
+      isComparable,
       ...(others.length > 0 && { difference: difference(values, others) }),
     });
     Object.defineProperty(summaries, metric, { enumerable: true, get: () => (summary ??= summarise()) });
@@ -159,20 +173,25 @@ function lossWarning({ variants }: StudyResults): string[] {
 }
 
 /** Only a run shows which metrics a strategy has, so the check of the scenario cannot find a misspelled one. */
-function unrecordedWarnings(
-  { variants }: StudyResults,
-  wanted: readonly string[],
-  found: readonly string[],
-): string[] {
-  if (variants.flatMap(conclusiveRuns).length === 0) return [];
+function unrecordedWarnings({ variants }: StudyResults, wanted: readonly string[]): string[] {
+  const runs = variants.flatMap(conclusiveRuns);
+  if (runs.length === 0) return [];
   return wanted
-    .filter((name) => name.includes('.') && !found.includes(name))
+    .filter((name) => name.includes('.') && !runs.some(({ metrics }) => name in metrics))
     .map((name) => `No peer recorded ${name}. Check its name in measure.`);
+}
+
+/** Lists the `sometimes` and `reachable` assertions that held in none of the runs. */
+export function assertionWarnings(runs: readonly RunRecord[]): string[] {
+  const all = runs.flatMap(({ assertions = [] }) => assertions);
+  return [...Map.groupBy(all, ({ message }) => message)]
+    .filter(([, seen]) => !seen.some(({ hasHeld }) => hasHeld))
+    .map(([message, [first]]) => `The assertion “${message}” (${first!.place}) never held.`);
 }
 
 function fewRunsWarning(variants: readonly VariantSummary[], keyMetrics: readonly RunMetricName[]): string[] {
   const fewest = Math.min(
-    ...variants.flatMap(({ metrics }) => keyMetrics.flatMap((key) => metrics[key]?.n ?? [])),
+    ...variants.flatMap(({ metrics }) => keyMetrics.flatMap((key) => metrics[key]?.n || [])),
   );
   if (fewest >= ADVISED_RUNS) return [];
   const problem =

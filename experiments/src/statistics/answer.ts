@@ -5,6 +5,7 @@ import { excludesZero } from './bootstrap.ts';
 import { describeChange, effectsOf } from './effects.ts';
 import { formatInterval, formatName, formatValue, inPoints } from './format.ts';
 import type { VariantSummary } from './summary.ts';
+import { lackOf } from './values.ts';
 
 /** With more variants, the answer names only the lowest and the highest. */
 const MAX_NAMED = 4;
@@ -16,15 +17,26 @@ export function answerOf(
   keyMetrics: readonly RunMetricName[],
 ): string {
   if (keyMetrics[0] === undefined) return '';
-  const effects = effectsOf(results.variants, keyMetrics[0]);
-  if (effects.length > 0) return listEffects(variants[0]!, keyMetrics[0], effects);
-  if (variants.length > 1) return compareVariants(variants, keyMetrics[0]);
+  const metric = keyMetrics[0];
+  if (variants.length > 1) {
+    const lacks = variants.flatMap(({ name, metrics: { [metric]: own } }) =>
+      own?.median.note
+        ? `In ${formatName(name)}, ${own.median.note}${own.isComparable ? '' : ', so it is not compared'}.`
+        : [],
+    );
+    const more = lacks.length > MAX_NAMED ? 'The table shows more such variants.' : '';
+    const comparable = results.variants.every((variant) => lackOf(variant, metric).isComparable);
+    const effects = comparable ? effectsOf(results.variants, metric) : [];
+    const answer =
+      effects.length > 0 ? listEffects(variants[0]!, metric, effects) : compareVariants(variants, metric);
+    return [...lacks.slice(0, MAX_NAMED), more, answer].filter(Boolean).join(' ');
+  }
   const sentences = keyMetrics.slice(0, 3).map((name, index) => {
     const { label, unit } = metricNamed(name);
     const { median } = variants[0]!.metrics[name]!;
     const interval =
       index === 0 && median.interval ? ` (95 % interval: ${formatInterval(median, unit)})` : '';
-    return `${label}: ${formatValue(median.value, unit)}${interval}.`;
+    return `${label}: ${formatValue(median.value, unit)}${interval}${median.note ? `; ${median.note}` : ''}.`;
   });
   return sentences.join(' ');
 }
@@ -38,8 +50,9 @@ function listEffects({ name, metrics }: VariantSummary, metric: RunMetricName, e
 function compareVariants(variants: readonly VariantSummary[], metric: RunMetricName): string {
   const { label, unit } = metricNamed(metric);
   const measured = variants.flatMap(({ name, metrics }) =>
-    metrics[metric] ? [{ name, ...metrics[metric] }] : [],
+    metrics[metric]?.isComparable ? [{ name, ...metrics[metric] }] : [],
   );
+  if (measured.length === 0) return '';
   const isShort = measured.length <= MAX_NAMED;
   const parts = (isShort ? measured : measured.toSorted((a, b) => a.median.value - b.median.value)).map(
     ({ name, median }) => `${formatValue(median.value, unit)} (${name})`,

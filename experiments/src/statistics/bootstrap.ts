@@ -13,6 +13,8 @@ export interface Estimate {
   readonly value: number;
   /** The 95 % confidence interval. Absent if the runs are too few. */
   readonly interval?: readonly [low: number, high: number];
+  /** Says which nodes or runs had no value. Tables show it beside the value. */
+  readonly note?: string | undefined;
 }
 
 /** Estimates a quantile, by default the median. `values` must not be empty. */

@@ -11,7 +11,7 @@ import { namedMetrics } from '../expectations.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';
-import { conclusiveRuns, gapsOf, isHealingMetric, valuesOf } from './values.ts';
+import { conclusiveRuns, gapsOf, isHealingMetric, lackOf, valuesOf } from './values.ts';
 
 /** The accepted chance that a comparison of equal systems reports any metric of a variant as changed. */
 const FALSE_ALARMS = 0.05;
@@ -72,9 +72,14 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
     if (match === undefined) gaps.push(`B has no variant ${variant.name}.`);
     return match === undefined ? [] : [{ before: variant, after: match }];
   });
+  const notes: string[] = [];
   const changes = pairs.flatMap((pair) => {
     const variant = pair.after.name;
     const measured = [...new Set(options.metrics ?? metricsOf(pair))].flatMap((metric) => {
+      const lacks = [lackOf(pair.before, metric), lackOf(pair.after, metric)];
+      for (const [side, { note, isComparable }] of lacks.entries())
+        if (note) (isComparable ? notes : gaps).push(`${'AB'[side]}: for ${metric} of ${variant}, ${note}.`);
+      if (lacks.some(({ isComparable }) => !isComparable)) return [];
       const [a, b] = [valuesOf(pair.before, metric), valuesOf(pair.after, metric)];
       if (a.length > 0 && b.length > 0) return [{ variant, metric, a, b }];
       if (a.length > 0 || options.metrics)
@@ -101,7 +106,7 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
   const { verdict, sentence } = conclude(findings, options.tolerance);
   const [a, b] = [before, after].map(({ variants }) => variants.flatMap(({ runs }) => runs)[0]?.runner);
   const caveat = a && b && a !== b ? ` A ran on ${a}, and B on ${b}. That alone can cause differences.` : '';
-  return { verdict, sentence: sentence + caveat, ...findings };
+  return { verdict, sentence: [sentence + caveat, ...notes].join(' '), ...findings };
 }
 
 /** The metrics that either scenario names. If they name none, the main results of any run. */

@@ -36,7 +36,8 @@ export function formatEstimate(
 ): string {
   const value = format(estimate?.value, unit);
   const interval = formatInterval(estimate, unit, format);
-  return interval === '' || interval === value ? value : `${value} (${interval})`;
+  const details = [interval !== value && interval, estimate?.note].filter(Boolean).join('; ');
+  return details === '' ? value : `${value} (${details})`;
 }
 
 /** A variant's name or a parameter's value for use in a sentence. Quantities need no quotes. */

@@ -2,6 +2,7 @@
 import {
   type ExpectationOutcome,
   formatMetric,
+  isOwnMetric,
   judgesWholeRun,
   limitSchema,
   metricNamed,
@@ -14,7 +15,7 @@ import { describeTimes } from '../metric-expectations.ts';
 import type { StudyResults } from '../study/results.ts';
 import { MIN_RUNS, ratio } from './bootstrap.ts';
 import { formatEstimate, formatName } from './format.ts';
-import { valuesOf } from './values.ts';
+import { lackOf, valuesOf } from './values.ts';
 
 /** Judges `expect.variants`. */
 export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
@@ -25,7 +26,14 @@ export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
     );
     const other = times === undefined ? '' : ` times that of ${formatName(withoutSharedParts(times, of))}`;
     const expectation = `${metricNamed(metric).label} of ${formatName(of)} is ${limits.join(' and ')}${other}`;
-    return { expectation, ...judgeVariant(results, expected) };
+    const lacks = results.variants
+      .filter(({ name }) => name === of || name === times)
+      .map((variant) => ({ name: variant.name, ...lackOf(variant, metric) }));
+    const { outcome, detail } = lacks.every(({ isComparable }) => isComparable)
+      ? judgeVariant(results, expected)
+      : ({ outcome: 'not-judged', detail: 'values are missing' } as const);
+    const notes = lacks.flatMap(({ name, note }) => (note ? `in ${formatName(name)}, ${note}` : []));
+    return { expectation, outcome, detail: [detail, ...notes].join('; ') };
   });
 }
 
@@ -117,7 +125,8 @@ function titleOf(name: string, earlier: number, { expect }: ScenarioPlan): strin
   const { downloads, healed, lastFinisher } = expect;
   const condition = expect.metrics?.filter(({ metric }) => metric === name)[earlier];
   if (condition) {
-    const title = describeCondition(condition, metricNamed(condition.metric).label);
+    const label = isOwnMetric(name) ? name : metricNamed(condition.metric).label;
+    const title = describeCondition(condition, label);
     return judgesWholeRun(condition) ? title : `${title} ${describeTimes(condition)}`;
   }
   if (earlier > 0) return `${name} (${earlier + 1})`;

@@ -37,6 +37,8 @@ export interface MetricSummary {
   readonly unfinished: number;
   readonly median: Estimate;
   readonly p90: Estimate;
+  /** False if nodes or runs lack a value, and the scenario does not explain why. See `lackOf`. */
+  readonly isComparable: boolean;
   /** The median minus that of the first variant. */
   readonly difference?: Estimate;
 }

@@ -1,5 +1,11 @@
 /** Reads metrics from runs, and says which runs the numbers leave out. */
-import { parseGroupMetric, type RunMetricName, type RunRecord, runMetricNames } from '@skep/contract';
+import {
+  isOwnMetric,
+  parseGroupMetric,
+  type RunMetricName,
+  type RunRecord,
+  runMetricNames,
+} from '@skep/contract';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 
 const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
@@ -30,9 +36,9 @@ function endedWithout(run: RunRecord, metric: RunMetricName): boolean {
 
 /** The metrics that these runs can have: those of the catalogue, and then those of their groups. */
 export function metricNamesOf(runs: readonly RunRecord[]): RunMetricName[] {
-  const ofGroups = runs.flatMap(({ groups = [], metrics }) => [
+  const ofGroups = runs.flatMap(({ groups = [], metrics, coverage }) => [
     ...groups.map(({ name }) => `${name}Download`),
-    ...Object.keys(metrics).filter(parseGroupMetric),
+    ...Object.keys({ ...metrics, ...coverage }).filter(parseGroupMetric),
   ]);
   return [...runMetricNames, ...new Set(ofGroups as RunMetricName[])];
 }
@@ -63,6 +69,33 @@ export function valuesOf(variant: VariantResults, metric: RunMetricName): number
   // The remaining values would be those of the fastest healings, so their median would be too low.
   if (runs.some((run) => wasNotAwaited(run, metric))) return [];
   return runs.flatMap((run) => metricOf(run, metric) ?? []);
+}
+
+/** "1 of 5 nodes had a value". Undefined if all nodes of the run had one. */
+export function coverageOf({ coverage }: RunRecord, metric: string): string | undefined {
+  const counts = coverage?.[metric];
+  return counts && `${counts.withValue} of ${counts.nodes} nodes had a value`;
+}
+
+/**
+ * Rule 5 of docs/reference/verdicts.md. `note` says which nodes and runs lack the metric of a program or a
+ * strategy. They may be the slowest ones, so the variant is comparable only if the scenario explains the lack.
+ */
+export function lackOf(variant: VariantResults, metric: RunMetricName) {
+  const runs = isOwnMetric(metric) ? conclusiveRuns(variant) : [];
+  const gaps = runs.flatMap((run) => (run.coverage?.[metric] ? { run, ...run.coverage[metric] } : []));
+  const [worst] = gaps.sort((one, other) => one.withValue / one.nodes - other.withValue / other.nodes);
+  const isAlike = new Set(runs.map((run) => coverageOf(run, metric))).size === 1;
+  const measured = runs.filter(({ metrics }) => metric in metrics).length;
+  const notes = [
+    worst && `${coverageOf(worst.run, metric)}${isAlike ? '' : ' in the worst run'}`,
+    measured < runs.length && !(worst && isAlike) && `${measured} of ${runs.length} runs had a value`,
+  ];
+  const isExplained =
+    variant.plan.expect.metrics?.some((each) => each.metric === metric && each.missing === 'ignore') ||
+    gaps.every(({ withValue, nodes, skipped = 0 }) => withValue + skipped === nodes);
+  const note = notes.filter(Boolean).join(', ') || undefined;
+  return { note, isComparable: measured === runs.length && isExplained };
 }
 
 export type RunCounts = Readonly<Record<RunRecord['verdict'] | 'planned' | 'missing', number>>;

@@ -1,6 +1,6 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
 import { studyFiles } from '@skep/contract';
-import { metricNamesOf, metricOf } from '../statistics/values.ts';
+import { coverageOf, metricNamesOf, metricOf } from '../statistics/values.ts';
 import type { PlannedRun } from './plan.ts';
 import type { FinishedRun } from './results.ts';
 
@@ -17,6 +17,7 @@ export function rowsOf(finished: readonly FinishedRun[]): Row[] {
   const metrics = metricNamesOf(finished.map(({ record }) => record)).filter((name) =>
     finished.some(({ record }) => metricOf(record, name) !== undefined),
   );
+  const partial = [...new Set(finished.flatMap(({ record }) => Object.keys(record.coverage ?? {})))];
   return finished.map(({ run, record }) => {
     const counts = record.verdict !== 'inconclusive';
     const head = { run: run.number, variant: run.variant.name };
@@ -26,6 +27,7 @@ export function rowsOf(finished: readonly FinishedRun[]): Row[] {
       runner: record.runner,
       verdict: record.verdict,
       ...Object.fromEntries(metrics.map((name) => [name, counts ? cellOf(metricOf(record, name)) : null])),
+      ...Object.fromEntries(partial.map((name) => [`${name}.coverage`, cellOf(coverageOf(record, name))])),
       problem: record.problem ?? null,
       bundle: `${studyFiles.bundles}/${run.name}`,
     };

@@ -44,5 +44,6 @@ export const programFields = {
   runners: ['process'],
   cluster: { peers: 200, groups: { app: { count: 200, command: 'app' } } },
   content: [],
+  for: '1s',
   expect: { metrics: [{ metric: 'app.score', atLeast: 0 }] },
 };

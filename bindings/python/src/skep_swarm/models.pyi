@@ -627,6 +627,7 @@ class RunRecordExpectationRecovery(TypedDict):
 class RunRecordCoverage(TypedDict):
     withValue: int
     nodes: int
+    skipped: NotRequired[int]
 
 
 class RunRecordDistributions(TypedDict):

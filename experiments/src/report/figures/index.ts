@@ -2,6 +2,7 @@ import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
 import { completionFigures } from './completion.ts';
+import { distributionFigures } from './distributions.ts';
 import { faultFigures } from './faults.ts';
 import { groupFigures, recordedFigures } from './groups.ts';
 import { healingFigures } from './healing.ts';
@@ -15,6 +16,7 @@ const makers = [
   completionFigures,
   groupFigures,
   metricFigures,
+  distributionFigures,
   overTimeFigures,
   recordedFigures,
   healingFigures,

@@ -1,6 +1,7 @@
 /** The metrics that programs and strategies record, over time. */
 import { formatMetric, groupFigure, memberOf, numbersIn } from '@skep/contract';
 import type { StudySummary } from '../../statistics/summary.ts';
+import { coverageOf } from '../../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
@@ -47,7 +48,11 @@ export function overTimeFigures({ variants, repeats }: StudyResults, { keyMetric
     const colourOf = (name: string) => `var(--v${[1, 4, 3, 5, 2, 0][names.indexOf(name) % MAX_COLOURS]})`;
     const panels = examples.map(({ name, run, lines }) => ({
       ...{ scale, levels, limits: [] },
-      ...(variants.length > 1 ? { title: name, height: 130 } : { height: 200 }),
+      height: variants.length > 1 ? 130 : 200,
+      title:
+        [variants.length > 1 && name, ...groups.map((group) => coverageOf(run, `${group}.${metric}`))]
+          .filter(Boolean)
+          .join(', ') || undefined,
       curves: [...(lines.get(metric) ?? [])].map(([slot, { group, stretches }]) => ({
         name: `${slot} (${group})`,
         colour: colourOf(isByNode ? slot : group),

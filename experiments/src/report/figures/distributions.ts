@@ -1,0 +1,35 @@
+import { metricNamed, type OwnMetric } from '@skep/contract';
+import { quantile } from '../../statistics/bootstrap.ts';
+import { conclusiveRuns, lackOf } from '../../statistics/values.ts';
+import type { StudyResults } from '../../study/results.ts';
+import type { Figure } from '../figure.ts';
+import { scaleOf } from '../plots/axis.ts';
+import { MAX_COLOURS, variantColour } from '../styles.ts';
+
+/** A figure for each name that the programs observe, with a curve for each variant. */
+export function distributionFigures({ variants }: StudyResults): Figure[] {
+  const runs = variants.flatMap(conclusiveRuns);
+  const names = new Set(runs.flatMap(({ distributions = {} }) => Object.keys(distributions) as OwnMetric[]));
+  return [...names].map((metric) => {
+    const curves = variants.map((variant, index) => {
+      const all = conclusiveRuns(variant).flatMap(({ distributions }) => distributions?.[metric] ?? []);
+      const columns = all[0]?.percentiles.map((_, at) => all.map(({ percentiles }) => percentiles[at]!));
+      const stretches = columns ? [columns.map((values, at) => [quantile(values, 0.5), at] as const)] : [];
+      const { note } = lackOf(variant, `${metric}.p50`);
+      const name = note ? `${variant.name} (${note})` : variant.name;
+      return { name, colour: variantColour(index, variants.length), stretches };
+    });
+    const values = curves.flatMap(({ stretches }) => stretches.flat().map(([value]) => value));
+    const plot = { scale: scaleOf([0, ...values], metricNamed(metric).unit), limits: [], faultLanes: [] };
+    const isSplit = variants.length > MAX_COLOURS;
+    return {
+      id: `distribution-${metric.replace(/\.|(?=[A-Z])/g, '-').toLowerCase()}`,
+      title: `Distribution of ${metric}`,
+      note: 'The share of the observations of all nodes that do not exceed each value. Line: the median of the runs.',
+      legend: isSplit ? undefined : curves,
+      panels: isSplit
+        ? curves.map((curve) => ({ ...plot, height: 110, title: curve.name, curves: [curve] }))
+        : [{ ...plot, height: 240, curves }],
+    };
+  });
+}
