@@ -21,7 +21,7 @@ export interface RemoteSession {
 }
 
 /** Holds the id of the remote study until all its runs are downloaded. */
-const PENDING_FILE = '.pending-study';
+export const PENDING_FILE = '.pending-study';
 const newId = () => randomBytes(6).toString('hex');
 
 /** See `Runner.run`. */
@@ -72,7 +72,6 @@ export async function runStudyRemotely(
       await remote.create({ scenario, seed, vary, repeats, only: [...missing.keys()] });
       await remote.follow(collector(remote, folder, missing, options));
     }
-    rmSync(pending, { force: true });
   });
 }
 
@@ -84,6 +83,7 @@ function collector(
   options: StudyRunOptions,
 ): RunFollower {
   return {
+    onEnd: () => rmSync(join(folder.path, PENDING_FILE), { force: true }),
     onProgress({ number, progress = {} }) {
       const run = missing.get(number);
       if (run !== undefined) options.onProgress(run, progress);

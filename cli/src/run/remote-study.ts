@@ -29,6 +29,8 @@ export interface RunFollower {
   onProgress(run: RunView): void;
   /** Called once for each finished run. */
   onFinish(run: RunView): Promise<void>;
+  /** Called when all runs have ended, also after Ctrl-C. */
+  onEnd?(): void;
 }
 
 const POLL_MS = 1_000;
@@ -85,6 +87,7 @@ export class RemoteStudy {
         note(`Study ${study} may still be running. To cancel it, send DELETE /v1/studies/${study}.`);
       throw error;
     }
+    follower.onEnd?.();
     interrupts.signal.throwIfAborted();
   }
 

@@ -34,23 +34,17 @@ export const dockerRunner = localRunner({
       `The image ${image} lacks ${packages}. Run ` +
       '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
   }),
-  lacksImage(image) {
-    // The runner reports other failures itself, such as an engine that does not respond.
-    const { stderr } = spawnSync('docker', [
-      '--host',
-      engineOf(process.env),
-      'image',
-      'inspect',
-      '--',
-      image,
-    ]);
-    return /no such image/i.test(String(stderr));
-  },
+  // The runner reports other failures itself, such as an engine that does not respond.
+  lacksImage: (image) => /no such image/i.test(String(inspect(image).stderr)),
+  imageId: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
   ownMachines: () => new OwnContainers(),
 });
 
 /** Skep ignores Docker's contexts. */
 const engineOf = (env: NodeJS.ProcessEnv) => env.DOCKER_HOST || 'unix:///var/run/docker.sock';
+
+const inspect = (image: string) =>
+  spawnSync('docker', ['--host', engineOf(process.env), 'image', 'inspect', '--format={{.Id}}', '--', image]);
 
 /** Runs a `docker` command on the engine that Skep uses. */
 function engineAccepts(...args: string[]): Requirement['check'] {

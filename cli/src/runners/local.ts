@@ -6,7 +6,7 @@ import type { Runner } from './runner.ts';
 
 interface LocalRunner
   extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements'>>,
-    Pick<Runner, 'usesImage' | 'lacksImage' | 'kernelProblem'> {
+    Pick<Runner, 'usesImage' | 'lacksImage' | 'kernelProblem' | 'imageId'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
 }

@@ -33,6 +33,8 @@ export interface Runner {
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Whether the image of a group is known to be missing. */
   lacksImage?(image: string): boolean;
+  /** The ID of an image, by default that of Skep's nodes. Empty if it is unknown. */
+  imageId?(image?: string): string;
   /** Runs a scenario for `skep run`. */
   run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
   /** Predicts the cost of one run, for --dry-run and the progress display. */

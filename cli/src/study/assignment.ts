@@ -1,8 +1,8 @@
 /** Decides from the arguments of `skep run` which runs to perform, where, and how many at a time. */
 import { existsSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
-import { bundleFiles, bundleName, studyFiles, type VaryParameters } from '@skep/contract';
+import { dirname, join } from 'node:path';
+import { bundleFiles, bundleName, type StudyManifest, studyFiles, type VaryParameters } from '@skep/contract';
 import {
   matchesVariant,
   type PlannedRun,
@@ -36,7 +36,7 @@ export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
 }
 
 export interface Assignment {
-  /** The path of the scenario. */
+  /** The path of the scenario. The setup and the commands start in its folder. */
   readonly file: string;
   readonly study: StudyPlan;
   /** The runs that --variant and --shard select. */
@@ -45,6 +45,8 @@ export interface Assignment {
   readonly isSingle: boolean;
   /** The preferred path of the result. It gets a number if other results are there. */
   readonly path: string;
+  /** Whether the user named the study's folder at `path`. */
+  readonly isNamed: boolean;
   readonly runner: RunnerFor<'run'>;
   readonly jobs: number;
   /** For one run of each selected variant. */
@@ -56,15 +58,18 @@ export interface Assignment {
 export async function assign(context: Context, source: string, given: RunFlags): Promise<Assignment> {
   const isFolder = existsSync(source) && statSync(source).isDirectory();
   const isStudy = existsSync(join(source, studyFiles.manifest));
-  const flags = { ...(isStudy ? flagsOfStudy(source) : isFolder && flagsOfBundle(source)), ...given };
-  const file = isFolder ? join(source, bundleFiles.scenario) : source;
+  const saved = isStudy ? StudyFolder.read(source).study.manifest : undefined;
+  const flags = { ...(saved ? flagsOfStudy(saved) : isFolder && flagsOfBundle(source)), ...given };
+  const copy = isFolder ? join(source, bundleFiles.scenario) : source;
+  const file = saved?.file !== undefined && existsSync(dirname(saved.file)) ? saved.file : copy;
   const { seed = '1', out = absolutePath('runs'), vary, repeats, image, shard, variant: patterns } = flags;
   const runner = chosenRunner('run', flags);
   const isPicked = (name: string) => patterns?.some((pattern) => matchesVariant(name, pattern)) ?? true;
-  const study = await loadStudy(context, file, {
+  const study = await loadStudy(context, copy, {
     ...{ seed, vary, repeats, image, runner: runner.name },
     check: (plan, name) => (isPicked(name) ? runnerIssues(runner, plan, flags) : []),
   });
+  for (const { plan } of study.variants) if (plan.directory) plan.directory = dirname(file);
   const names = study.variants.map(({ name }) => name);
   const unknown = patterns?.find((pattern) => !names.some((name) => matchesVariant(name, pattern)));
   if (unknown !== undefined)
@@ -78,10 +83,11 @@ export async function assign(context: Context, source: string, given: RunFlags):
     estimates.set(variant, runner.estimate(workloadOf(variant.plan)));
   }
   const name = isSingle ? bundleName({ scenario: study.name, seed, runner: runner.name }) : studyName(study);
+  const isNamed = isStudy && given.out === undefined;
   return {
-    ...{ file, study, isSingle, runner, estimates, flags },
+    ...{ file, study, isSingle, isNamed, runner, estimates, flags },
     runs: shard === undefined ? picked : runsOfShard(picked, shard),
-    path: isStudy && given.out === undefined ? source : join(out, name),
+    path: isNamed ? source : join(out, name),
     jobs: flags.jobs ?? (runner.worker === undefined ? 1 : defaultJobs(context, [...estimates.values()])),
   };
 }
@@ -91,8 +97,7 @@ export function studyName({ name, manifest }: StudyPlan): string {
   return `${name}-study-${manifest.runner}`;
 }
 
-function flagsOfStudy(path: string): RunFlags {
-  const { seed, runner, image, vary, repeats } = StudyFolder.read(path).study.manifest;
+function flagsOfStudy({ seed, runner, image, vary, repeats }: StudyManifest): RunFlags {
   return { seed, runner, image, vary, repeats };
 }
 

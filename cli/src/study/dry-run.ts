@@ -1,12 +1,12 @@
 /** Prints what `skep run` would do, and what that would cost. */
 
 import { workloadOf } from '@skep/experiments';
-import { StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { CliError } from '../failure.ts';
 import { countOf, formatBytes, formatDuration, formatTable, printable } from '../terminal/format.ts';
 import type { Assignment } from './assignment.ts';
 import { rehearsalLines, rehearse } from './rehearsal.ts';
+import { earlierFolder } from './resume.ts';
 
 /** Writes no file and starts no node. */
 export async function printPlan(context: Context, assignment: Assignment): Promise<void> {
@@ -25,8 +25,8 @@ export async function printOutlook(context: Context, assignment: Assignment): Pr
 
 /** Runs that the study's folder already has cost nothing. */
 async function planOf(context: Context, assignment: Assignment) {
-  const { study, runs, runner, path, flags, estimates } = assignment;
-  const folder = flags.fresh ? undefined : StudyFolder.find(path, study);
+  const { study, runs, runner, flags, estimates } = assignment;
+  const folder = earlierFolder(assignment);
   const todo = runs.filter((run) => !folder?.isDecided(run));
   const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));
   let priceProblem: string | undefined;

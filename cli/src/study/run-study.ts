@@ -10,6 +10,7 @@ import { createBoard } from '../terminal/board.ts';
 import { countOf } from '../terminal/format.ts';
 import type { Assignment } from './assignment.ts';
 import { concludeStudy, saving } from './conclusion.ts';
+import { earlierFolder, openFolder } from './resume.ts';
 import { StudyBoard } from './study-board.ts';
 
 /** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
@@ -20,10 +21,11 @@ export async function runStudy(context: Context, assignment: Assignment): Promis
 /** Like `runStudy`, but leaves the tables, the report and the verdict to the caller. */
 export async function performStudy(context: Context, assignment: Assignment): Promise<StudyFolder> {
   const { host, output } = context;
-  const { study, runs, runner, flags, path } = assignment;
-  const before = flags.fresh ? undefined : StudyFolder.find(path, study);
-  const repeatsBefore = before === undefined ? 0 : StudyFolder.read(before.path).study.manifest.repeats;
-  const folder = saving(() => StudyFolder.open(path, study, flags));
+  const { study, runs, runner, flags } = assignment;
+  const earlier = earlierFolder(assignment);
+  const before = earlier && StudyFolder.read(earlier.path);
+  const repeatsBefore = before?.study.manifest.repeats ?? 0;
+  const folder = await openFolder(assignment, before);
   const todo = runs.filter((run) => !folder.isDecided(run));
   const reused = runs.length - todo.length;
   const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));
@@ -63,9 +65,10 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
     } else if (todo.length > 0) await runner.runStudy(context, folder, todo, options);
   } catch (error) {
     terminal.settle();
-    output.note(
-      `The finished runs are saved. Repeat the command${flags.fresh ? ' without --fresh' : ''} to continue.`,
-    );
+    const how = earlierFolder({ ...assignment, flags: { ...flags, fresh: false } })
+      ? `Repeat the command${flags.fresh ? ' without --fresh' : ''}`
+      : `Run \`skep run ${folder.path}\`, with any options for the runner,`;
+    output.note(`The finished runs are saved. ${how} to continue.`);
     saving(() => folder.publish());
     throw error;
   }

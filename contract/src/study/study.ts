@@ -30,7 +30,7 @@ export const Variant = z.strictObject({
 });
 export type Variant = z.infer<typeof Variant>;
 
-/** All inputs of a study. Two folders hold the same study if their manifests differ only in `repeats`. */
+/** All inputs of a study. Two folders hold the same study if their manifests differ only in `repeats` and `file`. */
 export const StudyManifest = z
   .strictObject({
     /** The text of the scenario file. */
@@ -45,6 +45,10 @@ export const StudyManifest = z
     runner: RunnerName,
     /** The container image, if it is not the default. */
     image: z.string().optional(),
+    /** For programs, images and other clients: the path of the scenario file. The commands start in its folder. */
+    file: z.string().optional(),
+    /** For the same studies: the digest of each file and image that Skep could see, by its name. */
+    code: z.record(z.string(), z.string()).optional(),
     versions: z.strictObject({ skep: z.string() }),
   })
   .meta({ id: 'StudyManifest' });

@@ -42,9 +42,11 @@ export class StudyFolder {
     return new StudyFolder(path, planOfManifest(manifest));
   }
 
-  /** Returns the last of the folders `path`, `path-2`, … that holds this study. Changes nothing. */
-  static find(path: string, study: StudyPlan): StudyFolder | undefined {
-    const found = numbersAt(path).findLast((number) => holds(numbered(path, number), study));
+  /** Returns the last of the folders `path`, `path-2`, … that holds this study. `isNamed` prefers `path`. */
+  static find(path: string, study: StudyPlan, isNamed = false): StudyFolder | undefined {
+    const found = [...numbersAt(path), ...(isNamed ? [1] : [])].findLast((number) =>
+      holds(numbered(path, number), study),
+    );
     return found === undefined ? undefined : new StudyFolder(numbered(path, found), study);
   }
 
@@ -52,11 +54,11 @@ export class StudyFolder {
    * Continues the study in the folder that `find` returns, or creates the next numbered folder. The number
    * of repeats may differ from the last time. With `fresh`, always creates a folder.
    */
-  static open(path: string, study: StudyPlan, { fresh = false } = {}): StudyFolder {
+  static open(path: string, study: StudyPlan, { fresh = false, isNamed = false } = {}): StudyFolder {
     for (;;) {
       // Choose the name before the search. If another shard then creates the folder, the move fails.
       const next = numbered(path, (numbersAt(path).at(-1) ?? 0) + 1);
-      const found = fresh ? undefined : StudyFolder.find(path, study);
+      const found = fresh ? undefined : StudyFolder.find(path, study, isNamed);
       if (found !== undefined) return found.#updateRepeats();
       if (create(next, study.manifest)) return new StudyFolder(next, study);
     }
@@ -204,15 +206,16 @@ function unreadable(path: string, file: string): ResultsError {
 
 const manifestIn = (path: string) => readJson(join(path, studyFiles.manifest), StudyManifest);
 
+/** A plan whose `code` is not yet known matches any code. */
 function holds(path: string, study: StudyPlan): boolean {
   const manifest = manifestIn(path);
-  return manifest !== undefined && differences(manifest, study.manifest).length === 0;
+  return manifest !== undefined && !differences(manifest, { code: manifest.code, ...study.manifest }).length;
 }
 
-/** Ignores `repeats`, and also `vary`, whose effect is in `variants`. */
+/** Ignores `repeats` and `file`, and also `vary`, whose effect is in `variants`. */
 function differences(one: StudyManifest, other: StudyManifest): string[] {
   const [a, b] = [StudyManifest.parse(one), StudyManifest.parse(other)];
-  const fields = StudyManifest.omit({ repeats: true, vary: true }).keyof().options;
+  const fields = StudyManifest.omit({ repeats: true, file: true, vary: true }).keyof().options;
   return fields.filter((field) => JSON.stringify(a[field]) !== JSON.stringify(b[field]));
 }
 

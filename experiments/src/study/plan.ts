@@ -116,7 +116,7 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
 
 /** Plans the study of a manifest again. Throws `ScenarioError`. */
 export function planOfManifest(manifest: StudyManifest): StudyPlan {
-  return planStudy(manifest.scenario, { ...manifest, version: manifest.versions.skep });
+  return { ...planStudy(manifest.scenario, { ...manifest, version: manifest.versions.skep }), manifest };
 }
 
 /** Returns the plan of a scenario's first variant. Throws `ScenarioError`. */

@@ -89,7 +89,8 @@ class Study:
         """Runs a scenario, given as a file or a dict. The keywords are the options of `skep run`.
 
         A missed expectation is a result and raises no error, so check `verdict`. After Ctrl-C, the same call
-        continues the study. With `progress`, Skep's messages go to standard error.
+        continues the study, unless it has programs, images or other clients.
+        With `progress`, Skep's messages go to standard error.
         """
         flags = options(
             json=True,

@@ -16,6 +16,7 @@ import { parseVary } from '../../study/vary-option.ts';
 const HELP = `
 One run leaves the bundle NAME-SEED-RUNNER. Several runs are a study, in NAME-study-RUNNER.
 Start a study again to continue it, to retry its inconclusive runs or to add repeats.
+With programs, images or other clients, the file always starts a new study. Name the folder to continue one.
 On kubernetes and aws (default stack: Skep), the control API performs the runs. Ctrl-C cancels them.
 Before runs on aws, the simulator rehearses each variant. A failed rehearsal is only a warning.
 

@@ -1,0 +1,65 @@
+/** Rule 6 of docs/reference/verdicts.md: results belong to the code that made them. */
+import { createHash } from 'node:crypto';
+import { createReadStream, existsSync, statSync } from 'node:fs';
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { imagesOf } from '@skep/contract';
+import type { StudyPlan } from '@skep/experiments';
+import { StudyFolder } from '@skep/experiments/node';
+import { usageError } from '../failure.ts';
+import { PENDING_FILE } from '../run/remote-runs.ts';
+import type { Assignment } from './assignment.ts';
+import { saving } from './conclusion.ts';
+
+/** Whether the study runs code that its scenario does not contain. */
+const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
+  manifest.image !== undefined ||
+  variants
+    .flatMap(({ plan }) => Object.values(plan.cluster.groups ?? {}))
+    .some(({ command, image, client = 'skep' }) => command || image || client !== 'skep');
+
+/** The folder that the command continues, if any. */
+export function earlierFolder({ study, path, flags, isNamed }: Assignment): StudyFolder | undefined {
+  const found = flags.fresh ? undefined : StudyFolder.find(path, study, isNamed);
+  const isPending = found !== undefined && existsSync(join(found.path, PENDING_FILE));
+  return !hasOtherCode(study) || isNamed || isPending || (flags.shard?.count ?? 1) > 1 ? found : undefined;
+}
+
+/** Call this after the setup. Rejects if the code has changed since the saved study `before` began. */
+export async function openFolder(assignment: Assignment, before?: StudyFolder): Promise<StudyFolder> {
+  const { study, path, flags, file, isNamed } = assignment;
+  if (!hasOtherCode(study)) return saving(() => StudyFolder.open(path, study, { ...flags, isNamed }));
+  const code = await digestsOf(assignment);
+  const saved = before ? before.study.manifest.code : code;
+  const changed = Object.keys({ ...saved, ...code }).find((name) => saved?.[name] !== code[name]);
+  if (changed !== undefined) {
+    const advice = `Restore it, or start a new study with ${flags.shard ? 'another --out' : '--fresh'}.`;
+    throw usageError(`${changed} has changed since the study in ${before!.path} began. ${advice}`);
+  }
+  // Shards that start at the same time must find the folder that the first one creates.
+  const fresh = before === undefined && (flags.shard?.count ?? 1) === 1;
+  const manifest = { ...study.manifest, file, code };
+  return saving(() => StudyFolder.open(path, { ...study, manifest }, { fresh, isNamed }));
+}
+
+/** The digests of the files that the commands name, and the IDs of the images. */
+async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Record<string, string>> {
+  const plans = study.variants.map(({ plan }) => plan);
+  const groups = plans.flatMap(({ cluster }) => Object.values(cluster.groups ?? {}));
+  const upgrades = plans.flatMap(({ timeline }) => timeline.flatMap(({ upgrade }) => upgrade ?? []));
+  const words = [...groups, ...groups.map(({ ready }) => ({ command: ready?.command, env: {} })), ...upgrades]
+    .flatMap(({ command = [], env = {} }) => [command, Object.values(env)].flat().map(String))
+    // The word after > is an output, which each run changes.
+    .flatMap((text) => [text, ...text.replace(/>+\s*[^\s;&|]+/g, '').split(/[\s=:,;&|<()"']/)]);
+  const folder = dirname(file);
+  const paths = words.filter((word) => !isAbsolute(word) || word.startsWith(folder));
+  const code: Record<string, string> = {};
+  for (const path of new Set(paths.map((word) => resolve(folder, word)).sort())) {
+    if (!existsSync(path) || !statSync(path).isFile()) continue;
+    const hash = createHash('sha256');
+    for await (const chunk of createReadStream(path)) hash.update(chunk);
+    code[`The file ${relative(folder, path)}`] = hash.digest('hex');
+  }
+  for (const image of new Set([flags.image, ...plans.flatMap(({ cluster }) => imagesOf(cluster))]))
+    if (runner.imageId) code[`The image ${image ?? 'of the nodes'}`] = runner.imageId(image);
+  return code;
+}
