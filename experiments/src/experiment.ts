@@ -229,10 +229,11 @@ class Experiment {
         dueMs = observer.now() + POLL_INTERVAL_MS;
         continue;
       }
-      const failure = observer.failure ?? timeline.failure;
+      const judged = [...timeline.judged, ...(observer.failure ? [observer.failure] : [])];
+      const hasFailed = judged.some(({ outcome }) => outcome === 'failed');
       // A failure says nothing about the subject if the platform has already had a problem.
-      if (failure && observer.audit.problem) throw new InconclusiveRun(observer.audit.problem);
-      if (failure) return [failure];
+      if (hasFailed && observer.audit.problem) throw new InconclusiveRun(observer.audit.problem);
+      if (hasFailed) return judged;
       // Skip the samples that were missed during a slow poll.
       dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
       for (const each of expectations) each.sample?.(nowMs, observer);

@@ -89,7 +89,7 @@ it('lists the metrics of the run when an expectation names an unknown one', asyn
     { command },
     { expect: { metrics: [{ metric: 'app.tick', atLeast: 1 }] } },
   );
-  expect(said).toContain('no value (the run has app.ticks)');
+  expect(said).toContain('no value on app-1 (the run has app.ticks');
 });
 
 it.each([

@@ -19,14 +19,15 @@ writeFileSync(
 cluster: { bootstrap: 1, index: 0, peers: 1 }
 sampleInterval: 100ms
 timeline:
-  - { at: 0s, script: { file: role.sh } }
   - { at: 0s, script: { file: fine.sh, source: exit 0 } }
+  # A failure ends the run at once.
+  - { at: 5s, script: { file: role.sh } }
 `,
 );
 
 it('fails a run whose script fails on one node, and stores the script in the bundle', async () => {
   const { code, stdout, stderr } = await run('process');
-  expect(stderr).toContain('runs code on every node: role.sh, fine.sh');
+  expect(stderr).toContain('runs code on every node: fine.sh, role.sh');
   expect(stdout).toMatch(/role.sh .* failed on 1 of 2 nodes. peer-1: .* role peer/);
   expect(stdout).toMatch(/fine.sh .* passed on 2 of 2 nodes/);
   expect(code).toBe(1);

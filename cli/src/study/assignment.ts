@@ -107,13 +107,17 @@ function flagsOfBundle(path: string): RunFlags {
 }
 
 function requireCompatible(
-  { trace, jobs = 1, stack, region, profile }: RunFlags,
+  { trace, fresh, shard, jobs = 1, stack, region, profile }: RunFlags,
   runner: RunnerFor<'run'>,
   isSingle: boolean,
 ): void {
   if ((stack ?? region ?? profile) !== undefined && !runner.usesStack) {
     throw usageError('--stack, --region and --profile require --runner aws.');
   }
+  if (fresh && shard !== undefined && shard.count > 1)
+    throw usageError(
+      '--fresh cannot be used with --shard, because the parts share one folder. Use another --out.',
+    );
   if (trace !== undefined && !runner.hasTrace) {
     throw usageError(`The ${runner.name} runner does not record traces. Remove --trace.`);
   }

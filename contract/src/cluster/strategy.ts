@@ -40,10 +40,10 @@ export type OwnValue = z.infer<typeof OwnValue>;
 export const Watches = z
   .array(
     z.strictObject({
-      group: z.string().max(30),
-      name: OwnMetricName,
-      atLeast: z.number().optional(),
-      atMost: z.number().optional(),
+      group: z.string().max(30).describe('The group whose nodes watch.'),
+      name: OwnMetricName.describe('The name of the metric.'),
+      atLeast: z.number().optional().describe('The lower bound.'),
+      atMost: z.number().optional().describe('The upper bound.'),
     }),
   )
   .max(100);

@@ -55,9 +55,9 @@ export class Timeline {
     this.#schedule(due.map((step) => ({ ...step, atMs: nowMs + (step.entry.afterMs ?? 0) })));
   }
 
-  /** The first action that has failed. It ends the run at once. */
-  get failure(): ExpectationOutcome | undefined {
-    return this.#outcomes.find(({ outcome }) => outcome === 'failed');
+  /** The outcomes of the actions that have ended. */
+  get judged(): readonly ExpectationOutcome[] {
+    return this.#outcomes;
   }
 
   get isDone(): boolean {

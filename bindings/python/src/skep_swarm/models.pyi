@@ -323,9 +323,21 @@ class ClusterSpecGroups(TypedDict):
 
 class ClusterSpecWatch(TypedDict):
     group: str
+    """
+    The group whose nodes watch.
+    """
     name: str
+    """
+    The name of the metric.
+    """
     atLeast: NotRequired[float]
+    """
+    The lower bound.
+    """
     atMost: NotRequired[float]
+    """
+    The upper bound.
+    """
 
 
 class DownloadSettings(TypedDict):

@@ -1,5 +1,5 @@
 import { MAX_REPEATS } from '@skep/contract';
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../arguments.ts';
 import { withOptionalStack } from '../../aws/flags.ts';
 import type { Perform } from '../../context.ts';
@@ -45,11 +45,7 @@ export function runCommand(perform: Perform): Command {
       (text) => parseShard(text, process.env),
     )
     .option('--jobs <n>', 'simulated runs at a time (default: one per core)', parseInteger(1, 1_024))
-    .addOption(
-      new Option('--fresh', 'start the study in a new folder, without reusing finished runs').conflicts(
-        'shard',
-      ),
-    )
+    .option('--fresh', 'start the study in a new folder, without reusing finished runs')
     .option('--dry-run', 'print the plan with its time, memory, disk space and cost, and run nothing')
     .option(
       '--trace <file>',
