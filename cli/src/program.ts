@@ -22,6 +22,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     kill: async () => (await import('./commands/cluster/kill.ts')).killCommand,
     fault: async () => (await import('./commands/cluster/fault.ts')).faultCommand,
     logs: async () => (await import('./commands/cluster/logs.ts')).logsCommand,
+    exec: async () => (await import('./commands/cluster/exec.ts')).execCommand,
     events: async () => (await import('./commands/cluster/events.ts')).eventsCommand,
     aws: async () => (await import('./commands/aws/aws.ts')).awsCommand,
   },

@@ -3,23 +3,28 @@
  * samples the nodes, evaluates the expectations and deletes the cluster. All runners share this code. They
  * differ only in the components that they pass in.
  */
+
 import {
   type ApiClient,
   BUNDLE_FORMAT,
   type ClusterView,
   type ExpectationOutcome,
   type Fault,
+  hasGroupWith,
   hasPrograms,
+  type MachineId,
   plannedCluster,
   type RunnerName,
   type RunRecord,
   type ScenarioPlan,
 } from '@skep/contract';
+import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Compute } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import { type ContentPort, seedersOf } from './content.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
+import { LogFollower } from './logs.ts';
 import { recoveryTimeOf, watchesOf } from './metric-expectations.ts';
 import { MACHINE_TIMEOUT_MS } from './observe/audit.ts';
 import { causeOfFailure } from './observe/cause.ts';
@@ -48,8 +53,6 @@ export interface ExperimentComponents {
   readonly readDetail?: ReadDetail;
   /** Called just before each fault is injected. */
   readonly onFault?: (fault: Fault) => void;
-  /** Called when the measurements have ended, while the cluster and its logs still exist. */
-  readonly beforeRemoval?: () => Promise<void>;
 }
 
 export interface ExperimentOptions {
@@ -60,6 +63,8 @@ export interface ExperimentOptions {
   readonly cluster: string;
   /** See `ClusterSpec.ephemeral`. */
   readonly ephemeral: boolean;
+  /** Whether the cluster stays if the run does not pass. */
+  readonly keeps?: boolean;
   /** Allows more time to create and delete the cluster, for machines such as EC2 instances. */
   readonly slowMachines?: boolean;
   /** Aborts the run, which then rejects with the signal's reason. The cluster is not deleted. */
@@ -87,6 +92,7 @@ export interface ExperimentListener extends Collector {
 }
 
 const POLL_INTERVAL_MS = 200;
+const LOG_INTERVAL_MS = 10_000;
 /** EC2 launches two instances per second, and a launch that fails takes five minutes. */
 const SLOW_CLUSTER_MS = 1_200_000;
 
@@ -104,6 +110,10 @@ class Experiment {
   readonly #parts: ExperimentComponents;
   readonly #options: ExperimentOptions;
   readonly #subject: Subject;
+  readonly #logs: LogFollower;
+  readonly #hasUserCode: boolean;
+  /** The Unix time from which the times in the logs count. */
+  #zeroWallMs: number;
   #startupMs: number | undefined;
   #startProblem: string | undefined;
   #cause: string | undefined;
@@ -116,21 +126,56 @@ class Experiment {
     this.#parts = components;
     this.#options = options;
     this.#subject = new Subject({ api, clock, signal: options.signal }, options.cluster);
+    this.#logs = new LogFollower(components, options.cluster);
+    this.#hasUserCode = hasGroupWith(plan.cluster, 'command') || hasGroupWith(plan.cluster, 'image');
+    this.#zeroWallMs = clock.wallTime();
   }
 
   async run(): Promise<RunRecord> {
     try {
       await this.#proceed(await this.#prepareContent(await this.#start()));
-      await this.#parts.beforeRemoval?.();
-      await this.#subject.remove(this.#options.slowMachines ? SLOW_CLUSTER_MS : undefined);
+      const hasPassed = verdictOf(this.#outcomes) === 'passed';
+      if (!hasPassed || this.#hasUserCode) await this.#saveLogs();
+      if (hasPassed || !this.#options.keeps)
+        await this.#subject.remove(this.#options.slowMachines ? SLOW_CLUSTER_MS : undefined);
       return this.#record(undefined);
     } catch (error) {
-      // The cluster stays, so that the runner can save its logs before it cleans up.
+      // The runner deletes the cluster.
+      if (!this.#options.signal.aborted || this.#hasUserCode) await this.#saveLogs();
       this.#options.signal.throwIfAborted();
       return this.#record(
         error instanceof InconclusiveRun || error instanceof SelectorError
           ? error.message
           : `Unexpected error during the run: ${messageOf(error)}`,
+      );
+    }
+  }
+
+  /** Passes on the new lines of some nodes, by default of all. Never rejects: a missing log must not hide a verdict. */
+  async #saveLogs(only?: readonly MachineId[]): Promise<void> {
+    const { api, listener, clock } = this.#parts;
+    const { cluster, runner } = this.#options;
+    if (runner === 'sim' || listener.onLog === undefined) return;
+    const nodes = only ?? (await api.listNodes({ params: { cluster } }).catch(() => []));
+    await Promise.all(
+      nodes.map(async (node) => {
+        const lines = await this.#logs.read(node).catch((error) => {
+          const text = `skep: The log could not be read: ${messageOf(error)}`;
+          return [{ atMs: clock.wallTime(), text }];
+        });
+        const texts = lines.map(({ atMs, text }) => formatLogLine({ atMs: atMs - this.#zeroWallMs, text }));
+        listener.onLog!(node.slot, texts.join(''));
+      }),
+    );
+  }
+
+  /** Runners keep only the end of a log, so this reads the logs while they grow. */
+  async #followLogs(observer: Observer, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(this.#parts.clock, LOG_INTERVAL_MS, signal);
+      const { audit, view } = observer;
+      await this.#saveLogs(
+        view.nodes.filter(({ slot, role }) => role === 'peer' && !audit.departed.has(slot)),
       );
     }
   }
@@ -199,7 +244,12 @@ class Experiment {
     const observer = new Observer(plan, { subject, clock, collector: listener, details }, view);
     if (this.#startProblem !== undefined) observer.audit.flag(this.#startProblem);
     const draw = drawBySeed(compute, this.#options.seed);
-    const timeline = new Timeline({ plan, subject, observer, content, draw, onFault }, clock);
+    const saveLog = (slot: string) =>
+      this.#saveLogs(observer.view.nodes.filter((node) => node.slot === slot && this.#hasUserCode));
+    const timeline = new Timeline({ plan, subject, observer, content, draw, onFault, saveLog }, clock);
+    const ended = new AbortController();
+    this.#zeroWallMs = observer.zeroWallMs;
+    const following = this.#hasUserCode && this.#followLogs(observer, ended.signal).catch(() => undefined);
     try {
       await observer.readEvents();
       observer.emit({ kind: 'cluster-serving', data: { nodes: view.nodes.length } });
@@ -208,7 +258,9 @@ class Experiment {
       this.#cause = causeOfFailure(observer, this.#outcomes);
     } finally {
       this.#measurements = measurementsOf(observer);
+      ended.abort();
       await timeline.stop();
+      await following;
     }
     this.#reportProgress('ending', observer.now(), observer);
   }

@@ -1,7 +1,8 @@
 /** Converts node views into the samples that bundles store. */
-import { type NodeView, ownMetricsOf, type RunSample } from '@skep/contract';
+import { type NodeView, ownMetricsOf, type RunSample, sendersAmong } from '@skep/contract';
 
 export function samplesOf(nodes: readonly NodeView[], atMs: number): RunSample[] {
+  const sendersOf = sendersAmong(nodes);
   return nodes.map((node) => ({
     atMs,
     slot: node.slot,
@@ -13,6 +14,7 @@ export function samplesOf(nodes: readonly NodeView[], atMs: number): RunSample[]
     ...(node.dhtNodes === undefined ? {} : { dhtNodes: node.dhtNodes }),
     ...(node.index && { indexRows: node.index.rows }),
     ...(ownMetricsOf(node) && { metrics: ownMetricsOf(node) }),
+    ...(node.traffic && { from: sendersOf(node) }),
     torrents: node.torrents.map((torrent) => ({
       infoHash: torrent.infoHash,
       state: torrent.state,

@@ -1,4 +1,4 @@
-/** The agent's log, with one JSON object per line. */
+/** The agent's log, with one JSON object per line. The numbers of the lines show a reader what is missing. */
 import type { Clock } from '@skep/p2p-core/host';
 
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -10,9 +10,11 @@ export interface Log {
 
 /** `write` receives complete lines. Nothing is redacted, so callers must not log secrets. */
 export function createLog(clock: Clock, write: (line: string) => void): Log {
-  const line = (level: string, message: string, fields: LogFields = {}) =>
+  let number = 0;
+  // Some events have a field `message`, which must not replace their kind.
+  const line = (level: string, message: string, { message: text, ...fields }: LogFields = {}) =>
     write(
-      `${JSON.stringify({ time: new Date(clock.wallTime()).toISOString(), level, message, ...fields })}\n`,
+      `${JSON.stringify({ time: new Date(clock.wallTime()).toISOString(), level, message, text, ...fields, number: ++number })}\n`,
     );
   return {
     info: (message, fields) => line('info', message, fields),

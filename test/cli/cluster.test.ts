@@ -163,7 +163,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(JSON.parse(redeploy.stdout)).toMatchObject({ id: 'bootstrap-2@3', cause: 'operator' });
       expect((await run('nodes', 'redeployments', 'cancel', 'bootstrap-2@9')).code).toBe(3);
       const logs = await run('logs', 'bootstrap-2', '--generation', '1', '--json');
-      expect(JSON.parse(logs.stdout).log).toContain('listening');
+      expect(JSON.parse(logs.stdout.split('\n')[0]!).text).toContain('listening');
       const fault = await run('fault', '{kind: pause, nodes: peer-1, for: 10m}', '--json');
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
       const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');

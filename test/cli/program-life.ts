@@ -86,6 +86,7 @@ function scenarioOf(image: string | undefined, isRestricted = false) {
 export function describeProgramLife(title: string, runner: LifeRunner): void {
   describe(`the life of a program: ${title}`, () => {
     let events: RunEvent[];
+    let log: string;
     const saidBy = (slot: string) =>
       events.flatMap((each) =>
         each.kind === 'program-event' && each.slot === slot ? each.data.message : [],
@@ -106,12 +107,17 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
         .trim()
         .split('\n');
       events = lines.map((line) => JSON.parse(line));
+      log = readFileSync(globSync(`${out}/**/logs/app-2.log`)[0]!, 'utf8');
       return () => rmSync(folder, { recursive: true });
     }, 900_000);
 
     it('has no ring, and keeps the machine of each node', () => {
       const launched = events.flatMap(({ kind, slot }) => (kind === 'node-joined' ? slot : []));
       expect(launched.sort()).toEqual([1, 2, 3, 4, 5, 6, 7].map((each) => `app-${each}`).concat('web-1'));
+    });
+
+    it('leaves the log of every start in the bundle', () => {
+      expect(log).toMatch(/start 1 of app-2.*program-stopped.*start 2 of app-2/s);
     });
 
     it('pauses a daemon, and resumes it', () => {

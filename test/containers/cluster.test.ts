@@ -196,8 +196,8 @@ limit: 3m
           before.map(({ slot, address }) => [slot, address]),
         );
         expect(docker('inspect', '--format', '{{.State.Running}}', cutOff)).toBe('false');
-        const logs = JSON.parse((await run('logs', 'bootstrap-2', '--generation', '1', '--json')).stdout);
-        expect(logs.log).toContain('serving');
+        const logs = await run('logs', 'bootstrap-2', '--generation', '1');
+        expect(logs.stdout).toContain('serving');
 
         // After a crash, the control API adopts its machines again, even while it creates a second cluster.
         process.kill(JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8')).pid, 'SIGKILL');

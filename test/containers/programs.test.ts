@@ -1,10 +1,12 @@
 /** Programs on Docker: commands in Skep's image, and a group's own image beside the agent. */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
@@ -37,6 +39,9 @@ const run = (args: string[]) => runCli(onDocker(args), at('state'));
 
 describeProgramLife('commands on Docker', { run });
 describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
+const prepare = async () => ({ flags: onDocker([]) });
+describeDebugging('commands on Docker', { prepare });
+describeDebugging('images on Docker', { prepare, image: () => OWN_IMAGE });
 
 function runArguments(image: string, fields: object = { for: '1s' }): string[] {
   const cluster = { reportInterval: '200ms', groups: { app: { image } } };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Browser } from 'puppeteer-core';
 import { runCli } from 'skep/testing';
 import { afterAll, expect, it } from 'vitest';
-import { linkIn, startBrowser, Tab } from './browser.ts';
+import { isFirefox, linkIn, startBrowser, Tab } from './browser.ts';
 
 const RING_WORDS =
   /download|leech|seeder|torrent|copies|files|the data|elect|lease|heal|redeploy|DHT|\bring|\blead/i;
@@ -13,7 +13,8 @@ const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 const skep = async (...args: string[]) => (await runCli(args, join(directory, 'state'))).stdout;
 let browser: Browser | undefined;
 
-const command = `echo '{"event":"hello"}'; echo '{"metrics":{"delayMs":1'$SKEP_INDEX',"open":7}}'; exec sleep 600`;
+const command = `echo '{"event":"hello"}'; echo '{"metrics":{"delayMs":1'$SKEP_INDEX',"open":7,"isFirst":'$((1 - SKEP_INDEX))'}}'
+echo I am $SKEP_SLOT; exec bash -c 'while sleep 0.2; do echo hi >/dev/udp/app-1/9; done 2>/dev/null'`;
 const cluster = { groups: { app: { count: 2, command } } };
 
 afterAll(async () => {
@@ -31,26 +32,46 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
     await tab.sees('.figure', '10 ms to 11 ms on 2 nodes');
     await tab.sees('.feed li', 'app-2 reports: hello');
     await tab.click('app-2');
-    await tab.sees('.facts', 'Group app delayMs 11 ms open 7');
+    await tab.sees('.facts', /Group app .*delayMs 11 ms open 7/);
     expect(await tab.page.$$('.reading')).toHaveLength(2);
+    await tab.sees('.background', 'isFirst is 1 on app-1.');
+    await tab.sees('.link title', /app-1 and app-2: [1-9].*\/s/);
+    await tab.sees('.rows rect title', 'app-1: isFirst');
+    await tab.sees('.log', 'I am app-2');
     expect((await tab.texts('body'))[0]).not.toMatch(RING_WORDS);
-    expect([...(await tab.flaws()), ...tab.problems]).toEqual([]);
+    for (const [width, value] of [
+      [390, 'dark'],
+      [390, 'light'],
+      [1440, 'dark'],
+      [1440, 'light'],
+    ] as const) {
+      await tab.page.setViewport({ width, height: 900 });
+      if (!isFirefox) await tab.page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value }]);
+      await expect
+        .poll(async () => [...(await tab.flaws()), ...tab.problems], { timeout: 20_000 })
+        .toEqual([]);
+    }
   }
   await seesPrograms();
   const table = await skep('nodes');
-  expect(table).toMatch(/^app-2 .* app +ready +1 +delayMs 11 ms, open 7$/m);
+  expect(table).toMatch(/^app-2 .* app +ready +1 +delayMs 11 ms, open 7, isFirst 0, sentBytes /m);
   expect(table + (await skep('status')).replace(/^dashboard.*/m, '')).not.toMatch(RING_WORDS);
   expect(await skep('events')).not.toMatch(RING_WORDS);
   await tab.click('Kill');
   await tab.sees('dialog', 'It stays down until you restart it.');
   await tab.click('Kill it');
-  await tab.sees('h1', 'app-2 is stopped.');
+  await tab.sees('h1', 'app-2 is down.');
   await skep('fault', '{kind: restart, nodes: app-2, disk: keep}');
-  await tab.sees('h1', 'All 2 nodes are well.');
+  await tab.sees('h1', 'All 2 programs run.');
+  await tab.sees('.link title', /[1-9].*\/s/);
+  await skep('fault', '{kind: partition, nodes: app-2, for: 5m}');
+  await tab.sees('h1', 'app-2 is cut off.');
+  await tab.sees('.rows rect title', 'app-2: cut off');
 
   const scenario = {
-    ...{ name: 'apps', cluster, for: '2s' },
-    expect: { metrics: [{ metric: 'app.open', atLeast: 7 }] },
+    ...{ name: 'apps', cluster, for: '10s' },
+    timeline: [{ at: '3s', fault: { kind: 'partition', nodes: 'app-2', for: '7s' } }],
+    expect: { metrics: [{ metric: 'app.open', atLeast: 8, holds: 'atEnd' }] },
   };
   await fetch(new URL('/v1/studies', link), {
     method: 'POST',
@@ -61,10 +82,18 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
     body: JSON.stringify({ scenario: JSON.stringify(scenario), runner: 'process' }),
   });
   await tab.click('Experiments');
-  await tab.sees('.verdict', 'The run passed.');
+  await tab.sees('.verdict', 'The run failed.');
   await tab.click('Seed 1');
   await tab.sees('.which', 'Replay: apps');
+  const goTo = (seconds: number) =>
+    tab.page.evaluate((t) => (location.hash = `${location.hash.replace(/&?t=[\d.]+/, '')}&t=${t}`), seconds);
+  await tab.click('Pause');
+  await goTo(2.9);
   await seesPrograms();
   await tab.page.select('.deck select:not(.speed)', 'open');
   await tab.sees('.figure', '7 on 2 nodes');
+  await goTo(600);
+  await tab.sees('h1', 'The expectation “app.open” is broken.');
+  await goTo(9.5);
+  await tab.page.waitForSelector('.link.cut');
 });

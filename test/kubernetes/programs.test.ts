@@ -1,8 +1,10 @@
 /** The life of a program in pods, with and without the right to shape the network. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
+import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
 import { createNamespace } from './cluster.ts';
 import { labImage } from './lab.ts';
@@ -23,4 +25,11 @@ describeProgramLife('images in restricted pods', {
   run: runIn('restricted'),
   image: labImage,
   isRestricted: true,
+});
+describeDebugging('images in pods', {
+  image: labImage,
+  async prepare() {
+    const [image, { name, remove }] = await Promise.all([labImage(), createNamespace('privileged')]);
+    return { flags: ['--runner', 'kubernetes', '--namespace', name, '--image', image], remove };
+  },
 });

@@ -111,8 +111,8 @@ export class PrivateSession {
   }
 
   /** Copies the logs to a directory that `end` does not remove, and returns its path. */
-  async saveLogs(target?: string): Promise<string> {
-    target ??= this.#options.keep
+  async saveLogs(): Promise<string> {
+    const target = this.#options.keep
       ? join(this.directory, 'logs')
       : mkdtempSync(join(tmpdir(), `skep-${this.#options.cluster}-logs-`));
     mkdirSync(target, { recursive: true });

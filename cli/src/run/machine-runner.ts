@@ -1,6 +1,7 @@
 /** Runs a scenario on local processes or containers, with a temporary control API, and then cleans up. */
+import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { BUNDLE_LOGS, hasGroupWith, peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
+import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { generatedContent, runExperiment } from '@skep/experiments';
 import { version } from '@skep/p2p-core/version';
 import type { Context } from '../context.ts';
@@ -15,8 +16,6 @@ export async function runOnMachines(
   options: RunOptions & Pick<SessionOptions, 'runner' | 'machines'>,
 ): Promise<RunRecord> {
   const { seed, runner, machines, listener, note, flags, bundle } = options;
-  const isUsers = hasGroupWith(plan.cluster, 'command') || hasGroupWith(plan.cluster, 'image');
-  const logs = isUsers && bundle !== undefined ? join(bundle, BUNDLE_LOGS) : undefined;
   const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, machines, note });
   const signal = AbortSignal.any([interrupts.signal, session.failure]);
   try {
@@ -33,7 +32,6 @@ export async function runOnMachines(
           { host, api: session.api },
           { cluster: 'run', seed, scratch: join(session.directory, 'content'), signal },
         ),
-        beforeRemoval: async () => void (logs && (await session.saveLogs(logs))),
         listener: {
           ...listener,
           onProgress: (progress) => {
@@ -45,10 +43,8 @@ export async function runOnMachines(
       },
       { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, signal },
     );
-    if (record.verdict === 'inconclusive') {
-      const place = await session.saveLogs(logs);
-      note(`The logs are in ${logs ? `the folder ${BUNDLE_LOGS} of the run's bundle` : place}`);
-    }
+    if (record.verdict === 'inconclusive' && bundle !== undefined)
+      await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);
     return { ...record, ...(flags.image && { image: flags.image }) };
   } finally {
     await session.end(interrupts.hurry);

@@ -93,12 +93,10 @@ function collector(
       if (run === undefined) return;
       const bundle = folder.begin(run);
       try {
-        const record = await remote
-          .download(view, { onEvent: (each) => bundle.event(each), onSample: (each) => bundle.sample(each) })
-          .catch((error) => {
-            if (!(error instanceof CliError && error.code === 'no-results')) throw error;
-            return inconclusiveRecord(folder.study, run, error.message);
-          });
+        const record = await remote.download(view, bundle.collector).catch((error) => {
+          if (!(error instanceof CliError && error.code === 'no-results')) throw error;
+          return inconclusiveRecord(folder.study, run, error.message);
+        });
         options.onFinish(run, bundle.finish(record));
         missing.delete(run.number);
       } finally {

@@ -87,12 +87,21 @@ export class RemoteStudy {
         note(`Study ${study} may still be running. To cancel it, send DELETE /v1/studies/${study}.`);
       throw error;
     }
+    // An interrupted run may have left logs.
+    for (const run of isCancelled ? this.#seen.values() : []) {
+      if (run.state !== 'cancelled' || run.attempts === 0) continue;
+      if ((await this.#call((api) => api.getRun({ params: { run: run.id } }))).record)
+        await follower.onFinish(run);
+    }
     follower.onEnd?.();
     interrupts.signal.throwIfAborted();
   }
 
-  /** Passes a finished run's events and samples to the listener. Rejects with `CliError` if it has none. */
-  async download({ id }: RunView, listener: Pick<RunListener, 'onEvent' | 'onSample'>): Promise<RunRecord> {
+  /** Passes a finished run's events, samples and logs to the listener. Rejects with `CliError` if it has none. */
+  async download(
+    { id }: RunView,
+    listener: Pick<RunListener, 'onEvent' | 'onSample' | 'onLog'>,
+  ): Promise<RunRecord> {
     const params = { run: id };
     const { record, problem = 'Run it again.' } = await this.#call((api) => api.getRun({ params }));
     if (record === undefined) {
@@ -102,6 +111,11 @@ export class RemoteStudy {
       listener.onEvent(event);
     for await (const sample of this.#items((api, query) => api.listRunSamples({ params, query })))
       listener.onSample(sample);
+    for (const slot of record.logs ?? [])
+      listener.onLog(
+        slot,
+        await this.#call(async (api) => (await api.getRunLog({ params: { run: id, slot } })).text()),
+      );
     return record;
   }
 

@@ -34,6 +34,7 @@ export interface RunWorker {
 export interface RunListener {
   onEvent(event: RunEvent): void;
   onSample(sample: RunSample): void;
+  onLog(slot: string, text: string): void;
   onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
   onTrace?(entry: object): void;
 }

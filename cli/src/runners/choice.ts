@@ -31,16 +31,6 @@ export const RunnerChoice = z.strictObject({
 });
 export type RunnerChoice = z.infer<typeof RunnerChoice>;
 
-/** The options that choose a runner and configure it. */
-export interface RunnerFlags {
-  readonly runner?: string;
-  readonly image?: string;
-  readonly context?: string;
-  readonly namespace?: string;
-  /** The path of a file with values for the Helm chart. */
-  readonly values?: string;
-}
-
 /** The environment variables that pass the settings to the control API. */
 export function runnerEnvironment({
   name,

@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { containerName } from '@skep/control-api/container-names';
+import { execInContainer } from '@skep/control-api/containers';
 import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
 import { version } from '@skep/p2p-core/version';
 import { exitCodes } from '../exit-codes.ts';
@@ -37,6 +39,11 @@ export const dockerRunner = localRunner({
   // The runner reports other failures itself, such as an engine that does not respond.
   lacksImage: (image) => /no such image/i.test(String(inspect(image).stderr)),
   imageId: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
+  async exec(node) {
+    const container = containerName(node) + (node.hasImage ? '-program' : '');
+    const docker = ['docker', '--host', engineOf(process.env), 'exec', node.isTerminal ? '-it' : '-i'];
+    return { line: [...docker, container, ...execInContainer(node.hasImage)] };
+  },
   ownMachines: () => new OwnContainers(),
 });
 

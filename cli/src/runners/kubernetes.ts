@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { execInContainer } from '@skep/control-api/containers';
 import type { Context } from '../context.ts';
 import { CliError, usageError } from '../failure.ts';
 import type { RunOptions } from '../run/run-options.ts';
@@ -29,6 +30,11 @@ export const kubernetesRunner: Runner = {
   async up({ env, interrupts }, flags) {
     const { resolveTarget } = await import('../kubernetes/target.ts');
     return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };
+  },
+  async exec({ machine, hasImage, isTerminal }, { kubernetes }) {
+    const { args, env } = (await import('../kubernetes/target.ts')).directTo(kubernetes!, 'kubectl');
+    const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', hasImage ? 'program' : 'agent', '--'];
+    return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
   },
   ...remoteRuns(sessionOf),
   async demo(context, options) {

@@ -5,7 +5,7 @@ import type { OwnMachines } from './own-machines.ts';
 import type { Runner } from './runner.ts';
 
 interface LocalRunner
-  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements'>>,
+  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements' | 'exec'>>,
     Pick<Runner, 'usesImage' | 'lacksImage' | 'kernelProblem' | 'imageId'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;

@@ -1,5 +1,5 @@
 import type { NodeView } from '@skep/contract';
-import { namespaceNeeds, namespaceProblem } from '@skep/control-api/namespaces';
+import { execInProcess, namespaceNeeds, namespaceProblem } from '@skep/control-api/namespaces';
 import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -39,6 +39,10 @@ export const processRunner = localRunner({
   clientPlace: () => ({
     shell: ['sh'],
     advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
+  }),
+  exec: async ({ machine }) => ({
+    line: execInProcess(machine),
+    env: { PATH: process.env.PATH, TERM: process.env.TERM },
   }),
   ownMachines: (clock) => new OwnProcesses(clock),
 });

@@ -1,4 +1,4 @@
-import type { Abilities, RunRecord, ScenarioPlan } from '@skep/contract';
+import type { Abilities, NodeView, RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, Workload } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/node';
 import type { AwsFlags, RegionFlags } from '../aws/flags.ts';
@@ -9,6 +9,13 @@ import type { RunnerChoice, RunnerFlags } from './choice.ts';
 import type { RunEstimate } from './estimates.ts';
 import type { ClientPlace } from './installed-clients.ts';
 import type { Requirement } from './requirement.ts';
+
+export interface ExecTarget extends Pick<NodeView, 'slot' | 'generation' | 'attempt'> {
+  readonly machine: string;
+  readonly clusterUid: string;
+  readonly hasImage: boolean;
+  readonly isTerminal: boolean;
+}
 
 /**
  * A place where nodes run. Each command offers the runners that have its method. Commands load all runners
@@ -52,6 +59,8 @@ export interface Runner {
     runs: readonly PlannedRun[],
     options: StudyRunOptions,
   ): Promise<void>;
+  /** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
+  exec?(node: ExecTarget, choice: RunnerChoice): Promise<{ line: string[]; env?: NodeJS.ProcessEnv }>;
   /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
   demo?(context: Context, options: StageOptions): Promise<Staged>;
   /** Returns the settings of the control API that `skep up` starts. Nodes may read the paths in `content`. */

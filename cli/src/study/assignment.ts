@@ -30,6 +30,7 @@ export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
   readonly shard?: Shard;
   readonly jobs?: number;
   readonly fresh?: boolean;
+  readonly keep?: boolean;
   readonly dryRun?: boolean;
   readonly trace?: string;
   readonly json?: boolean;
@@ -107,7 +108,7 @@ function flagsOfBundle(path: string): RunFlags {
 }
 
 function requireCompatible(
-  { trace, fresh, shard, jobs = 1, stack, region, profile }: RunFlags,
+  { trace, keep, fresh, shard, jobs = 1, stack, region, profile }: RunFlags,
   runner: RunnerFor<'run'>,
   isSingle: boolean,
 ): void {
@@ -126,6 +127,12 @@ function requireCompatible(
       'A trace records only one run. Run the study first, then use skep run BUNDLE --trace FILE.',
     );
   }
+  if (keep && runner.up === undefined)
+    throw usageError(
+      `The ${runner.name} runner cannot keep a cluster. Use --runner process, docker or kubernetes.`,
+    );
+  if (keep && !isSingle)
+    throw usageError('--keep needs a single run. Run the study first, then use skep run BUNDLE --keep.');
   if (jobs > 1 && runner.worker === undefined) {
     throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
   }

@@ -1,6 +1,6 @@
 /** Writes a study's tables and report, and prints its result. */
 import { join } from 'node:path';
-import { studyFiles, type Verdict } from '@skep/contract';
+import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { analyse, type PlannedRun } from '@skep/experiments';
 import { type StudyFolder, writeFailure } from '@skep/experiments/node';
 import { exitCodes } from '../exit-codes.ts';
@@ -21,6 +21,7 @@ export function concludeStudy(output: Output, folder: StudyFolder, runs: readonl
   const ownVerdict: Verdict = by.failed ? 'failed' : hasGaps ? 'inconclusive' : 'passed';
   const verdict = isWhole ? summary.verdict : ownVerdict;
   const report = join(path, studyFiles.report);
+  const logged = [...(by.failed ?? []), ...(by.inconclusive ?? [])].find((run) => folder.recordOf(run)?.logs);
   const lines = [
     ...studySummaryLines(summary),
     ...(['failed', 'inconclusive', 'missing'] as const).flatMap((kind) => listRuns(kind, by[kind] ?? [])),
@@ -31,6 +32,7 @@ export function concludeStudy(output: Output, folder: StudyFolder, runs: readonl
     isWhole ? verdict : `This part, ${runs.length} of ${study.runs.length} runs: ${verdict}`,
     `  table         ${join(path, studyFiles.table)}`,
     `  report        ${report}`,
+    ...(logged ? [`  log           ${join(folder.bundleOf(logged), MERGED_LOG)}`] : []),
   ];
   for (const line of lines) output.line(line);
   const missing = (by.missing ?? []).map(({ number, variant, seed }) => ({

@@ -1,6 +1,6 @@
 /** Performs a single run in this process, and shows its events as they happen. */
 import { join } from 'node:path';
-import { studyFiles } from '@skep/contract';
+import { MERGED_LOG, studyFiles } from '@skep/contract';
 import { BundleWriter, LineFile } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -15,7 +15,7 @@ import { saving } from './conclusion.ts';
 /** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
 export async function runSingle(
   context: Context,
-  { runs, runner, path, flags }: Assignment,
+  { study, runs, runner, path, flags }: Assignment,
 ): Promise<number> {
   const { host, output } = context;
   const { seed, variant } = runs[0]!;
@@ -26,11 +26,11 @@ export async function runSingle(
   const bundle = new BundleWriter(path, scenario);
   let trace: LineFile | undefined;
   const listener: RunListener = {
+    ...bundle.collector,
     onEvent: (event) => {
       bundle.event(event);
       board.event(event);
     },
-    onSample: (sample) => bundle.sample(sample),
     onProgress: (progress, virtualMs) => board.progress(progress, virtualMs),
     ...(flags.trace && { onTrace: (entry) => saving(() => trace?.add(JSON.stringify(entry))) }),
   };
@@ -38,23 +38,29 @@ export async function runSingle(
     if (bundle.failure !== undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure);
     trace = saving(() => (flags.trace === undefined ? undefined : new LineFile(flags.trace)));
     const note = (text: string) => terminal.print(text);
-    const measured = await runner.run(context, plan, {
-      seed,
-      scenario,
-      flags,
-      listener,
-      note,
-      bundle: bundle.draft,
-    });
+    const options = { seed, scenario, flags, listener, note, bundle: bundle.draft };
+    const advice: string[] = [];
+    const measured = flags.keep
+      ? await (await import('../run/kept-run.ts')).runKeeping(context, plan, options, (lines) =>
+          advice.push(...lines),
+        )
+      : await runner.run(context, plan, options);
     const { record, path: place } = bundle.finish(measured);
     board.settle();
     for (const line of summaryLines(record)) output.line(line);
     if (place !== undefined) {
       output.line(`  bundle        ${place}`);
       output.line(`  report        ${join(place, studyFiles.report)}`);
+      if (record.logs) output.line(`  log           ${join(place, MERGED_LOG)}`);
     }
+    for (const line of advice) output.note(line);
     output.result({ ...record, bundle: place });
     return record.verdict === 'passed' ? exitCodes.ok : exitCodes[record.verdict];
+  } catch (error) {
+    const place = context.interrupts.signal.aborted && bundle.interrupt(study, runs[0]!);
+    board.settle();
+    if (place) output.note(`The logs of the interrupted run are in ${join(place, MERGED_LOG)}`);
+    throw error;
   } finally {
     board.settle();
     bundle.discard();

@@ -1,5 +1,7 @@
 /** Performs the runs that a study's folder still lacks. */
 import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import { MERGED_LOG } from '@skep/contract';
 import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
 import { type SavedRun, StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
@@ -116,8 +118,7 @@ async function performRun(
   const { plan, scenario } = run.variant;
   const bundle = folder.begin(run);
   const listener: RunListener = {
-    onEvent: (event) => bundle.event(event),
-    onSample: (sample) => bundle.sample(sample),
+    ...bundle.collector,
     onProgress: (progress) => onProgress(run, progress),
   };
   try {
@@ -133,6 +134,8 @@ async function performRun(
       }),
     );
   } catch (error) {
+    const place = context.interrupts.signal.aborted && bundle.interrupt(folder.study, run);
+    if (place) note(`The logs of the interrupted run are in ${join(place, MERGED_LOG)}`);
     context.interrupts.signal.throwIfAborted();
     const problem = error instanceof Error ? error.message : String(error);
     return bundle.finish(inconclusiveRecord(folder.study, run, problem));

@@ -13,7 +13,7 @@ import {
   TorrentView,
 } from '../cluster/cluster.ts';
 import { ClusterName, ClusterUid, InfoHash, SlotName } from '../cluster/identity.ts';
-import { ProgramChange } from '../cluster/programs.ts';
+import { MAX_LOG_BYTES, ProgramChange } from '../cluster/programs.ts';
 import { RedeploymentId, RedeploymentView } from '../cluster/redeployment.ts';
 import { ReputationView } from '../cluster/reputation.ts';
 import { Script } from '../cluster/script.ts';
@@ -142,7 +142,7 @@ export const endpoints = {
     params: clusterSlot,
     query: z.object({
       generation: z.coerce.number().int().min(1).optional(),
-      tailBytes: z.coerce.number().int().min(1).max(4_194_304).default(65_536),
+      tailBytes: z.coerce.number().int().min(1).max(MAX_LOG_BYTES).default(65_536),
     }),
     status: 200,
     response: 'text/plain',

@@ -1,6 +1,6 @@
 /** The REST API for studies and runs. A single run is a study with one run. */
 import * as z from 'zod';
-import { ClusterName } from '../cluster/identity.ts';
+import { ClusterName, SlotName } from '../cluster/identity.ts';
 import { MAX_REPEATS, VaryParameters } from '../scenario/vary.ts';
 import { RunEvent, RunRecord, RunSample, Verdict } from '../study/bundle.ts';
 import { RunnerName } from '../study/runner-name.ts';
@@ -211,6 +211,13 @@ export const studyEndpoints = {
     params: run,
     query: PageQuery,
     response: pageOf(RunSample),
+  }),
+  getRunLog: endpoint({
+    ...read,
+    path: '/v1/runs/{run}/logs/{slot}',
+    summary: 'Returns the log of a node in a finished run. Each line begins with its time in seconds.',
+    params: run.extend({ slot: SlotName }),
+    response: 'text/plain',
   }),
   getRunReport: endpoint({
     ...read,

@@ -28,6 +28,7 @@ import { SelfTestId, SelfTestReport } from './self-test.ts';
 import { StrategyConfig, StrategyStatus, Watches } from './strategy.ts';
 import { MAX_DETAILED_TORRENTS, TorrentDetail } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
+import { NodeTraffic } from './traffic.ts';
 
 /**
  * The configuration file that a launcher writes for an agent. `SKEP_CONFIG` holds its path. The same cluster
@@ -151,6 +152,7 @@ export const Report = z
     index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
     kernel: KernelFacts.optional(),
+    traffic: NodeTraffic.optional(),
     instance: InstanceCounters.optional(),
     ring: z
       .strictObject({

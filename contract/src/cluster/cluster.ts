@@ -12,6 +12,7 @@ import { ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { TorrentHolding } from './torrent-holding.ts';
+import { NodeTraffic } from './traffic.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
 
@@ -236,6 +237,7 @@ export const NodeView = z
     index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
     kernel: KernelFacts.optional(),
+    traffic: NodeTraffic.optional(),
     instance: InstanceCounters.optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),

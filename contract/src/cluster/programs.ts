@@ -1,4 +1,5 @@
 /** Programs: commands and images of the user's that run as nodes. See docs/reference/programs.md. */
+
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { Address, SlotName } from './identity.ts';
@@ -7,6 +8,12 @@ import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 
 /** How long a program may take to end after SIGTERM. */
 export const PROGRAM_STOP_MS = 10_000;
+
+/** The longest end of a node's log that the control API returns. */
+export const MAX_LOG_BYTES = 32 * 2 ** 20;
+
+/** In a node's data directory. It runs its arguments, or a shell, with the variables and the folder of the program. */
+export const EXEC_SCRIPT = 'exec.sh';
 
 /** HdrHistogram counts integers, so it counts an observation as this many times its value. */
 export const OBSERVATION_SCALE = 1e6;
@@ -155,13 +162,4 @@ export type ProgramStatus = z.infer<typeof ProgramStatus>;
 /** Whether a program has processes, so that a fault can kill or pause it. */
 export function hasProcesses({ state }: ProgramStatus): boolean {
   return state === 'starting' || state === 'ready' || state === 'paused';
-}
-
-/** The current values of a node's program or strategy. A program that is down or paused has none. */
-export function ownMetricsOf(node: {
-  program?: ProgramStatus | undefined;
-  strategy?: Pick<ProgramStatus, 'metrics'> | undefined;
-}) {
-  if (node.program === undefined) return node.strategy?.metrics;
-  return ['starting', 'ready', 'exited'].includes(node.program.state) ? node.program.metrics : undefined;
 }

@@ -1,8 +1,10 @@
 /** The abilities of each runner, and how it shapes a cluster's network. See also scenario/support.ts. */
+
 import type { ScenarioPlan } from '../scenario/scenario.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
 import { hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
+import { isTrafficMetric } from './node-figures.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -51,9 +53,23 @@ export const isNetworkFault = (kind: unknown) => kind === 'partition' || kind ==
 /** Whether some peers run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
 
-/** The scenario's cluster. It asks for kernel shaping if only that can carry out the timeline's faults. */
-export function plannedCluster({ cluster, network, timeline, sources }: ScenarioPlan) {
-  const needsKernel = hasForeignCode(cluster) && timeline.some(({ fault }) => isNetworkFault(fault?.kind));
+/** Whether a scenario names a metric that only the kernel counts. */
+export function countsTraffic({ measure = [], expect, timeline }: ScenarioPlan): boolean {
+  const uses = [
+    ...(expect.metrics ?? []),
+    ...(expect.variants ?? []),
+    ...timeline.flatMap(({ when }) => when ?? []),
+  ];
+  return [...measure, ...uses.map(({ metric }) => metric)].some((name) =>
+    isTrafficMetric(name.split('.')[1] ?? ''),
+  );
+}
+
+/** The scenario's cluster. It asks for kernel shaping if only that can carry out its faults or count its traffic. */
+export function plannedCluster(plan: ScenarioPlan) {
+  const { cluster, network, timeline, sources } = plan;
+  const hasNetworkFaults = timeline.some(({ fault }) => isNetworkFault(fault?.kind));
+  const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
   return {
     ...cluster,
     ...(network && { network }),

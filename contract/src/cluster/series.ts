@@ -1,18 +1,18 @@
 /** Prometheus selectors. See https://prometheus.io/docs/prometheus/latest/querying/basics/. */
 
-const TEXT = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/.source;
-const MATCHER = new RegExp(
-  `\\s*(?!__name__\\b)([a-zA-Z_]\\w*)\\s*(=~|!~|!=|=)\\s*(${TEXT})\\s*(?:,\\s*|$)`,
+const quotedText = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/.source;
+const matcherPattern = new RegExp(
+  `\\s*(?!__name__\\b)([a-zA-Z_]\\w*)\\s*(=~|!~|!=|=)\\s*(${quotedText})\\s*(?:,\\s*|$)`,
   'gy',
 );
-const LABEL = /(\w+|"[^"]*")\s*=\s*"((?:\\.|[^"\\])*)"/g;
+const labelPattern = /(\w+|"[^"]*")\s*=\s*"((?:\\.|[^"\\])*)"/g;
 const escapes: Record<string, string> = { n: '\n', r: '\r', t: '\t', '\\': '\\', '"': '"', "'": "'" };
 
 /** Reads the part between the braces. Throws if it has anything but matchers. */
 function matchersIn(list: string) {
-  if (list.replace(MATCHER, '').trim() !== '')
+  if (list.replace(matcherPattern, '').trim() !== '')
     throw new Error('Write each label as in {code="500"}, with =, !=, =~ or !~ and a value in quotes.');
-  return [...list.matchAll(MATCHER)].map(([, label, operator, quoted]) => {
+  return [...list.matchAll(matcherPattern)].map(([, label, operator, quoted]) => {
     const value = quoted!
       .slice(1, -1)
       .replace(/\\(x[0-7][\da-fA-F]|u[\da-fA-F]{4}|.)/g, (all, code: string) => {
@@ -33,7 +33,7 @@ export function parseSelector(text: string): { name: string; matches(labels: str
     // Compile the value alone first, or `a)|(b` would escape the anchors.
     const pattern = operator.endsWith('~') && new RegExp(`^(?:${new RegExp(value, 'u').source})$`, 'su');
     return (labels: string) => {
-      const own = [...labels.matchAll(LABEL)].find(([, each]) => each === label)?.[2] ?? '';
+      const own = [...labels.matchAll(labelPattern)].find(([, each]) => each === label)?.[2] ?? '';
       const actual = own.replace(/\\(.)/g, (all, code: string) => escapes[code] ?? all);
       return (pattern ? pattern.test(actual) : actual === value) !== operator.startsWith('!');
     };

@@ -183,5 +183,6 @@ export const examples: Examples = {
   listRunSamples: {
     response: { items: [{ atMs: 1_000, ...machine, state: 'serving', torrents: [] }], next: 1 },
   },
+  getRunLog: { response: '   1.250 Ready to accept connections\n' },
   getRunReport: { response: REPORT },
 };

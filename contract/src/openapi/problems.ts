@@ -95,6 +95,7 @@ export const ownProblems: Record<EndpointName, readonly ProblemCode[]> = {
   cancelRun: study,
   listRunEvents: results,
   listRunSamples: results,
+  getRunLog: results,
   getRunReport: results,
 };
 

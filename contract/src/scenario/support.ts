@@ -12,6 +12,7 @@ import {
 import {
   type Abilities,
   chooseShaping,
+  countsTraffic,
   hasForeignCode,
   isNetworkFault,
   kernelNeed,
@@ -87,7 +88,11 @@ const MAX_ATTACKED_PEERS = 1_000;
  */
 // biome-ignore format: One rule per line keeps the table readable.
 export const supportTable: readonly (readonly [object: string, fields: string, ...rules: Rule[]])[] = [
-  ['', 'name question description setup measure vary byRunner repeats runners cluster network timeline expect'],
+  ['', 'name question description setup vary byRunner repeats runners cluster network'],
+  ['', 'measure expect timeline', refuse(({ spec, runner, owner }) => 'expect' in owner &&
+    countsTraffic(owner as unknown as ScenarioPlan) &&
+    (spec.shaping !== 'kernel' || (runner && (!runner.runsPrograms || runner.kernelProblem?.()))),
+    'sentBytes and receivedBytes need kernel shaping. Use the process or docker runner, and see `skep doctor`.')],
   ['', 'forMs limitMs sampleIntervalMs sources sim'],
   ['vary', 'name set'],
   ['sim', 'boot launchFailureRate'],

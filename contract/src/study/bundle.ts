@@ -23,14 +23,17 @@ export const bundleFiles = {
   scenario: 'scenario.yaml',
   /** One RunRecord. */
   run: 'run.json',
-  /** One RunEvent per line, in time order. */
+  /** One RunEvent per line, in the order in which the run learned of them. */
   events: 'events.ndjson',
   /** One RunSample per line, in time order. */
   samples: 'samples.ndjson',
 } as const;
 
-/** In a run with commands or images of the user's, this folder has the end of each node's log. */
 export const BUNDLE_LOGS = 'logs';
+/** The path of a node's log in a bundle. See `RunRecord.logs`. */
+export const bundleLog = (slot: string): string => `${BUNDLE_LOGS}/${slot}.log`;
+/** The logs, the faults and the failures of a run, in order of time. */
+export const MERGED_LOG = 'merged.log';
 
 export const BUNDLE_FORMAT = 1;
 
@@ -73,6 +76,8 @@ export const RunSample = z
     indexRows: z.int().optional(),
     /** The latest values that the node's program or strategy has recorded. */
     metrics: z.record(z.string(), OwnValue).optional(),
+    /** With kernel shaping: the bytes per second that arrive from the busiest senders, by slot. */
+    from: z.record(z.string(), z.number()).optional(),
     torrents: z.array(
       z.strictObject({
         infoHash: InfoHash,
@@ -224,6 +229,8 @@ export const RunRecord = z
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),
+    /** The nodes whose logs are in the bundle. */
+    logs: z.array(SlotName).optional(),
     /** On AWS: how far the counters of each machine rose during the run, by a name such as `peer-2@1`. */
     instances: z.record(z.string(), InstanceCounters).optional(),
     faults: z.array(FaultRecord),

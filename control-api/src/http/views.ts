@@ -65,6 +65,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report === undefined || runsProgram(slot.slot) ? {} : { dhtNodes: report.dhtNodes }),
     ...(report?.index && slot.role === 'index' && { index: report.index }),
     ...(report?.kernel && { kernel: report.kernel }),
+    ...(report?.traffic && { traffic: report.traffic }),
     ...(report?.instance && { instance: report.instance }),
     ...(report?.appliedFaults && { appliedFaults: report.appliedFaults }),
     ...(report?.ring === undefined || slot.role !== 'bootstrap'

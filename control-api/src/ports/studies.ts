@@ -34,6 +34,7 @@ export interface Studies {
   cancelRun(id: string): Promise<RunView>;
   studyFile(id: string, file: 'report' | 'table'): Promise<string>;
   runReport(id: string): Promise<string>;
+  log(run: string, slot: string): Promise<string>;
   events(run: string, page: PageQuery): Promise<Page<RunEvent>>;
   samples(run: string, page: PageQuery): Promise<Page<RunSample>>;
 }

@@ -1,12 +1,12 @@
 /** The right column: where the healing time went, the active faults, and the events in words. */
 
 import { type Healing, type Step, stepNames } from '@skep/contract/events/story';
+import { countWhile } from '@skep/contract/study/readings';
 import { useMemo, useState } from 'preact/hooks';
 import { formatClock, formatDuration } from '../model/format.ts';
 import { fateOf } from '../model/headline.ts';
 import { faultLabel } from '../model/lines.ts';
 import { isOpen } from '../model/moment.ts';
-import { countWhile } from '../model/series.ts';
 import { Action } from '../shell/dialog.tsx';
 import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';

@@ -109,16 +109,19 @@ const cutOff = (player: Player) => askFault(player, 'partition', targets(player)
 
 function Toolbar({ player }: { player: Player }) {
   const { name: cluster, hasRing } = player.recording;
-  if (!player.allowsActions) return <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>;
+  const diagram = hasRing ? <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action> : null;
+  if (!player.allowsActions) return diagram;
   const more = (
     <Dialog title={`Cluster ${cluster}`}>
       <p>Select a node to see the actions for that node.</p>
       <div class="menu">
-        <Action onClick={() => addNode(player, 'peer')}>Add a peer</Action>
+        <Action onClick={() => addNode(player, 'peer')}>Add a {hasRing ? 'peer' : 'node'}</Action>
         {hasRing && <Action onClick={() => addNode(player, 'bootstrap')}>Add a bootstrap node</Action>}
         {hasRing && <Action onClick={() => addNode(player, 'index')}>Add an index node</Action>}
-        <Action onClick={() => askTests(cluster)}>Test the nodes</Action>
-        <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
+        <Action onClick={() => askTests(cluster, hasRing)}>
+          {hasRing ? 'Test the nodes' : 'Run a script'}
+        </Action>
+        {diagram}
         {!player.isSimulated && (
           <Action kind="harm" onClick={() => deleteCluster(cluster)}>
             Delete the cluster
@@ -135,16 +138,18 @@ function Toolbar({ player }: { player: Player }) {
         </Action>
       )}
       <Action kind="harm" onClick={() => askFault(player, 'crash', targets(player, 'peer'))}>
-        Kill a peer
+        Kill a {hasRing ? 'peer' : 'node'}
       </Action>
-      <Action
-        kind="harm"
-        shortcut="C"
-        refusal={refusalOf(player, 'partition')}
-        onClick={() => cutOff(player)}
-      >
-        Cut a node off
-      </Action>
+      {(hasRing || !refusalOf(player, 'partition')) && (
+        <Action
+          kind="harm"
+          shortcut="C"
+          refusal={refusalOf(player, 'partition')}
+          onClick={() => cutOff(player)}
+        >
+          Cut a node off
+        </Action>
+      )}
       <Action onClick={() => show(more)}>More…</Action>
     </>
   );

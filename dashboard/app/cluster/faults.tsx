@@ -101,8 +101,12 @@ export const faultActions = Object.entries(forms).map(
 );
 
 /** Why this cluster cannot take a fault, or undefined if it can. */
-export function refusalOf({ recording: { spec } }: Player, kind: Kind): string | undefined {
+export function refusalOf({ recording: { spec, hasRing } }: Player, kind: Kind): string | undefined {
   if (kind === 'crash' || kind === 'restart' || kind === 'pause') return undefined;
+  if (!hasRing)
+    return spec?.shaping === 'kernel' && (kind === 'partition' || kind === 'degrade')
+      ? undefined
+      : 'This fault would not reach the programs.';
   const isMix = Object.values(spec?.groups ?? {}).some(({ client }) => client);
   return isMix ? 'A cluster with other BitTorrent clients cannot take this fault.' : undefined;
 }

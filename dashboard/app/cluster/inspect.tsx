@@ -90,7 +90,7 @@ function Diagram(params: { cluster: string }) {
   );
 }
 
-export function askTests(cluster: string): void {
+export function askTests(cluster: string, hasRing: boolean): void {
   async function start({ file }: Values) {
     const script = file('script');
     const run = await (script.name === ''
@@ -104,12 +104,13 @@ export function askTests(cluster: string): void {
   show(
     <Dialog title="Test the nodes" confirm="Run the tests" onConfirm={start}>
       <p>
-        Each node checks its ring, DHT, transfers, disk and clock. If you choose a script, each node runs that
-        instead.
+        {hasRing
+          ? 'Each node checks its ring, DHT, transfers, disk and clock. If you choose a script, each node runs that instead.'
+          : 'Each node runs the script beside its program.'}
       </p>
       <label class="field">
-        Script (optional)
-        <input type="file" name="script" accept=".sh,.py,.ts" />
+        Script{hasRing && ' (optional)'}
+        <input type="file" name="script" accept=".sh,.py,.ts" required={!hasRing} />
       </label>
     </Dialog>,
   );

@@ -49,7 +49,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
       {current && (
         <p>
           {[
-            current.address && `${current.address.host}:${current.address.port}`,
+            current.address && current.address.host + (runsProgram(slot) ? '' : `:${current.address.port}`),
             current.machine,
             current.placement?.zone,
           ]
@@ -83,7 +83,10 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
         <div class="row">
           {player.allowsActions &&
             faultActions
-              .filter(([kind]) => !runsProgram(slot) || (kind !== 'clock' && kind !== 'disk'))
+              .filter(
+                ([kind]) =>
+                  !runsProgram(slot) || (kind !== 'clock' && kind !== 'disk' && !refusalOf(player, kind)),
+              )
               .map(([kind, label]) => (
                 <Action
                   key={kind}
@@ -98,7 +101,9 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
             <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>
           )}
           {player.allowsActions && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
-          <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
+          {recording.hasRing && (
+            <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
+          )}
           {isTorrentPeer(slot) && (
             <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>
           )}

@@ -1,8 +1,9 @@
 /** The picture of the cluster at the playhead. */
+
+import { countWhile } from '@skep/contract/study/readings';
 import { useMemo } from 'preact/hooks';
 import { isOpen, type Moment, type NodeMoment, states } from '../model/moment.ts';
 import { numberOf, type Recording } from '../model/recording.ts';
-import { countWhile } from '../model/series.ts';
 import { useSize } from '../shell/hooks.ts';
 import { SignPath } from '../shell/sign.tsx';
 import {
@@ -49,7 +50,7 @@ export function Picture({ player }: { player: Player }) {
         <svg
           {...{ width, height }}
           role="group"
-          aria-label={`${moment.hasRing ? 'Bootstrap nodes in a ring, around a' : 'A'} honeycomb of peers`}
+          aria-label="Bootstrap nodes in a ring, around a honeycomb of peers"
         >
           <Rope {...{ members, layout, moment }} />
           {isDetailed && <Cells {...{ peers, layout }} />}

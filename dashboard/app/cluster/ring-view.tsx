@@ -21,10 +21,8 @@ export const ringView: View = {
   Picture,
   headlineOf: (player) => headlineOf(player.moment.value),
   Card: ({ player }) =>
-    !player.moment.value.hasRing ||
     player.moment.value.nodes.some(({ slot }) => slot === selected.value) ? null : (
       <HealingCard {...{ player }} />
     ),
-  legendOf: ({ moment: { value } }) =>
-    value.torrent ? [...legend, ...dataLegend] : legend.slice(value.hasRing ? 0 : 2),
+  legendOf: ({ moment: { value } }) => (value.torrent ? [...legend, ...dataLegend] : legend),
 };

@@ -1,7 +1,9 @@
 /** Fills a `Recording` from a live cluster or from a finished run. */
+
 import { signal } from '@preact/signals';
 import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
 import { EventStreamParser } from '@skep/contract/api/server-sent-events';
+import { ownMetricsOf, sendersAmong } from '@skep/contract/cluster/node-figures';
 import { unpackDetail } from '@skep/contract/study/recorded-detail';
 import { Recording } from '../model/recording.ts';
 import { pause } from '../shell/hooks.ts';
@@ -139,8 +141,9 @@ export class LiveSource implements Source {
     if (isFirst) recording.nodes.clear();
     recording.setNodes(changed, removed);
     for (const slot of removed) recording.readings.add(slot, nowMs);
+    const sendersOf = sendersAmong(recording.nodes.values());
     for (const node of changed)
-      recording.addReadings({ ...node, atMs: nowMs, metrics: (node.program ?? node.strategy)?.metrics });
+      recording.addReadings({ ...node, atMs: nowMs, metrics: ownMetricsOf(node), from: sendersOf(node) });
     // The message with the least delay gives the best estimate. `performance.now` may stop while a laptop sleeps.
     this.#offsetMs = Math.max(isFirst ? -Infinity : this.#offsetMs!, nowMs - performance.now());
     if (lease.untilMs !== undefined && lease.untilMs !== recording.leases.at(-1)?.untilMs)
@@ -180,9 +183,11 @@ export async function loadRun(run: string): Promise<Source> {
     name: [record.scenario, variant === record.scenario ? '' : variant, `seed ${seed}`]
       .filter(Boolean)
       .join(', '),
+    run,
     startMs: 0,
     endMs: Math.max(1_000, record.durationMs ?? 0),
   });
+  recording.outcomes.push(...record.expectations);
   for (const { infoHash, content, lengthBytes } of record.downloads)
     recording.setTorrent({ infoHash, name: content, lengthBytes });
   for await (const event of pagesOf((query) => api.listRunEvents({ params, query })))

@@ -1,11 +1,11 @@
 /** The timeline at the bottom: the playhead, the faults, and either the downloads or a metric of each node. */
+
+import { countWhile, type Reading, roundStep } from '@skep/contract/study/readings';
 import { useMemo, useState } from 'preact/hooks';
-import { countOf, formatClock, formatRate, formatReading, roundStep } from '../model/format.ts';
+import { countOf, formatClock, formatRate, formatReading } from '../model/format.ts';
 import { faultLabel } from '../model/lines.ts';
 import { RATE_WINDOW_MS } from '../model/moment.ts';
-import type { Reading } from '../model/readings.ts';
 import type { RecordedTorrent, Recording } from '../model/recording.ts';
-import { countWhile } from '../model/series.ts';
 import { Action } from '../shell/dialog.tsx';
 import { useSize } from '../shell/hooks.ts';
 import { amend } from '../shell/route.ts';

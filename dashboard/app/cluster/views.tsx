@@ -1,6 +1,8 @@
 /** The tabs above the picture. Each view but the ring is a folder of `../pictures/`, and loads when it opens. */
+
 import { computed, signal, useComputed } from '@preact/signals';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
+import { runsProgram } from '@skep/contract/cluster/slot-names';
 import type { ComponentChild, FunctionComponent } from 'preact';
 import type { Words } from '../model/headline.ts';
 import { amend, route } from '../shell/route.ts';
@@ -22,12 +24,16 @@ export interface View {
 /** By the name of the folder. */
 const tabs: Record<string, readonly [label: string, isOffered: (player: Player) => boolean]> = {
   ring: ['Ring', () => true],
+  programs: ['Programs', (player) => hasPrograms(player)],
   swarm: ['Swarm', ({ recording }) => recording.hasFiles],
   pieces: ['Pieces', ({ recording }) => recording.hasFiles],
   dht: ['DHT', ({ isSimulated }) => isSimulated],
 };
 
-const pictureName = computed(() => Object.keys(tabs).find((name) => name === route.value.picture) ?? 'ring');
+const pictureName = computed(() => Object.keys(tabs).find((name) => name === route.value.picture));
+const hasPrograms = ({ recording }: Player) => runsProgram(recording.slots.at(-1) ?? 'peer-1');
+const openTab = (player: Player) =>
+  (player.recording.hasRing && pictureName.value) || (hasPrograms(player) ? 'programs' : 'ring');
 const views = signal<Record<string, View>>({ ring: ringView });
 const requested = new Set(['ring']);
 
@@ -63,12 +69,11 @@ function load(name: string): void {
 
 /** Returns the view of the open tab, or one that says why it is missing. */
 export function useView(player: Player): View {
-  const name = pictureName.value;
-  const isTooLarge = useComputed(
-    () =>
-      pictureName.value !== 'ring' &&
-      player.moment.value.nodes.filter(({ role }) => role === 'peer').length > MAX_PICTURED_PEERS,
-  ).value;
+  const name = useComputed(() => player.moment.value && openTab(player)).value;
+  const isTooLarge =
+    useComputed(
+      () => player.moment.value.nodes.filter(({ role }) => role === 'peer').length > MAX_PICTURED_PEERS,
+    ).value && !['ring', 'programs'].includes(name);
   if (isTooLarge) return tooLarge;
   if (!requested.has(name)) load(name);
   return views.value[name] ?? loading;
@@ -81,11 +86,11 @@ export function Tabs({ player }: { player: Player }) {
       {Object.entries(tabs).map(
         ([name, [label, isOffered]]) =>
           player.recording.hasRing &&
-          (name === pictureName.value || isOffered(player)) && (
+          (name === openTab(player) || isOffered(player)) && (
             <button
               type="button"
               key={name}
-              aria-current={name === pictureName.value}
+              aria-current={name === openTab(player)}
               onClick={() => amend({ picture: name })}
             >
               {label}

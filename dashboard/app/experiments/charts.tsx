@@ -1,7 +1,9 @@
 /** The charts of a study: completion curves with bands, and one dot per run. */
+
 import type { RunMetricName, StudyAnswer } from '@skep/contract';
 import { formatMetric, metricNamed } from '@skep/contract/study/metrics';
-import { formatDuration, roundStep } from '../model/format.ts';
+import { roundStep } from '@skep/contract/study/readings';
+import { formatDuration } from '../model/format.ts';
 import { useSize } from '../shell/hooks.ts';
 import { linkTo } from '../shell/route.ts';
 

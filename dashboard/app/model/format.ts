@@ -29,9 +29,3 @@ export function formatClock(ms: number): string {
 /** `1 node`, `1,000 nodes`. */
 export const countOf = (count: number, one: string, many = `${one}s`) =>
   `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${count === 1 ? one : many}`;
-
-/** Returns a round step that divides `span` into at most `count` parts. */
-export function roundStep(span: number, count: number): number {
-  const power = 10 ** Math.floor(Math.log10(span / count));
-  return power * ([1, 2, 5].find((factor) => factor * power * count >= span) ?? 10);
-}

@@ -20,8 +20,8 @@ export function fateOf({ cause, steps }: Healing): string {
   return steps.suspected === undefined ? 'died' : 'fell silent';
 }
 
-const leaderWords = ({ leader, hasRing }: Moment) =>
-  !hasRing ? '' : `${leader === 'watchdog' ? 'The control API' : (leader ?? 'Nobody')} leads.`;
+const leaderWords = ({ leader }: Moment) =>
+  `${leader === 'watchdog' ? 'The control API' : (leader ?? 'Nobody')} leads.`;
 
 function mainWords(moment: Moment): Words {
   const { nodes, healings, timeMs } = moment;
@@ -40,13 +40,13 @@ function mainWords(moment: Moment): Words {
   if (troubled.length > 1 && troubled.every(({ state }) => state === 'cut'))
     return [`${troubled.length} nodes are cut off.`, leaderWords(moment)];
   if (odd) return troubleWords(odd, troubled.length);
-  const isNew = moment.hasRing && moment.term === 0;
+  const isNew = moment.term === 0;
   if (isNew || troubled.length > 1) {
     const serving = `${nodes.length - troubled.length} of ${countOf(nodes.length, 'node')} serve.`;
     return [isNew ? 'The cluster is starting.' : `${troubled.length} nodes are starting.`, serving];
   }
   if (troubled[0]) return [`${troubled[0].slot} is starting.`, leaderWords(moment)];
-  if (moment.hasRing && moment.leader === undefined) return ['Nobody leads. The ring must elect a leader.'];
+  if (moment.leader === undefined) return ['Nobody leads. The ring must elect a leader.'];
   const [fault] = moment.faults;
   if (fault) {
     const subject = fault.slots.length > 1 ? `${fault.slots.length} nodes were` : `${fault.slots[0]} was`;

@@ -1,5 +1,7 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
+
 import type { NodeView } from '@skep/contract';
+import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
 import { roleOf } from '@skep/contract/cluster/slot-names';
 import type { Change, FaultSpan, Healing, Life } from '@skep/contract/events/story';
 import { formatReading } from './format.ts';
@@ -105,7 +107,9 @@ export function momentOf(
   });
   const torrent = torrents.find((each) => each.infoHash === infoHash) ?? torrents.at(-1);
   const bySlot = recording.series.get(torrent?.infoHash ?? '');
-  const metrics = [...recording.readings.lines.keys()];
+  const metrics = [...recording.readings.lines.keys()].sort(
+    (a, b) => +isTrafficMetric(a) - +isTrafficMetric(b),
+  );
   const metric =
     metrics.find((name) => name === wantedMetric) ?? (recording.torrents.size > 0 ? undefined : metrics[0]);
   const isPresent = recording.isLive && timeMs >= nowMs;

@@ -1,11 +1,20 @@
 /** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
-import type { ClusterSpec, Link, NodePieces, NodeView, RunSample, Sample, TorrentView } from '@skep/contract';
+import type {
+  ClusterSpec,
+  ExpectationOutcome,
+  Link,
+  NodePieces,
+  NodeView,
+  RunSample,
+  Sample,
+  TorrentView,
+} from '@skep/contract';
 import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
 import { prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
 import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
+import { countWhile, Readings } from '@skep/contract/study/readings';
 import { type Line, linesOf } from './lines.ts';
-import { Readings } from './readings.ts';
-import { countWhile, Series } from './series.ts';
+import { Series } from './series.ts';
 
 export type RecordedTorrent = Pick<TorrentView, 'infoHash' | 'name' | 'lengthBytes'> & Partial<TorrentView>;
 
@@ -44,6 +53,11 @@ export class Recording {
   /** By infohash, then by slot. */
   readonly series = new Map<string, Map<string, Series>>();
   readonly readings = new Readings();
+  /** Bytes per second. The name of each line is the sender, and its slot is the receiver. */
+  readonly traffic = new Readings();
+  /** The id of a recorded run, and the outcomes of its expectations. */
+  readonly run: string | undefined;
+  readonly outcomes: ExpectationOutcome[] = [];
   /** The group of each peer, if the cluster has groups. */
   readonly groups = new Map<string, string>();
   /** The changes of each node's program, oldest first. Its machine outlives them. */
@@ -57,7 +71,8 @@ export class Recording {
   #pointCount = 0;
   #derived: { story: Story; lines: Line[]; slots: string[] } | undefined;
 
-  constructor(about: { name: string; startMs: number; endMs?: number; spec?: ClusterSpec }) {
+  constructor(about: { name: string; startMs: number; endMs?: number; spec?: ClusterSpec; run?: string }) {
+    this.run = about.run;
     this.name = about.name;
     this.startMs = about.startMs;
     this.endMs = about.endMs ?? Infinity;
@@ -81,6 +96,11 @@ export class Recording {
   /** The newest reports are still on their way, so rates are known only up to this long before the present. */
   get lagMs(): number {
     return this.spec === undefined ? 0 : peerReportIntervalMs(this.spec, this.nodes.size) + 500;
+  }
+
+  /** Oldest first. */
+  get events(): readonly StoryEvent[] {
+    return this.#events;
   }
 
   get story(): Story {
@@ -139,10 +159,11 @@ export class Recording {
     }
   }
 
-  /** Notes the group and the metrics of a node. The metrics of a node that does not serve are out of date. */
-  addReadings({ slot, group, state, metrics, atMs }: Omit<RunSample, 'torrents'>): void {
+  /** Notes the group, the senders and the metrics of a node. The metrics of a node that does not serve are out of date. */
+  addReadings({ slot, group, state, metrics, from, atMs }: Omit<RunSample, 'torrents'>): void {
     if (group !== undefined) this.groups.set(slot, group);
     this.readings.add(slot, atMs, state === 'serving' ? metrics : {});
+    this.traffic.add(slot, atMs, from);
   }
 
   addSample(sample: Sample): void {

@@ -1,5 +1,7 @@
 /** The counters of one torrent on one node, over time. */
+
 import type { Sample } from '@skep/contract';
+import { countWhile } from '@skep/contract/study/readings';
 
 export interface Counters {
   readonly haveBytes: number;
@@ -11,17 +13,6 @@ export interface Counters {
 type Point = Counters & Pick<Sample, 'sinceMs' | 'atMs'>;
 
 const nothing: Counters = { haveBytes: 0, downloadedBytes: 0, uploadedBytes: 0 };
-
-/** Returns the number of items at the start of a sorted list for which `isEarlier` holds. */
-export function countWhile<T>(items: readonly T[], isEarlier: (item: T) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (isEarlier(items[middle]!)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
 
 export class Series {
   points: Point[] = [];

@@ -1,11 +1,22 @@
 /** Writes a run's bundle to a temporary folder and then renames it, so readers never see half a bundle. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundleFiles, type RunEvent, type RunRecord, type RunSample, studyFiles } from '@skep/contract';
+import {
+  BUNDLE_LOGS,
+  bundleFiles,
+  bundleLog,
+  type RunEvent,
+  type RunRecord,
+  type RunSample,
+  studyFiles,
+} from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
+import type { Collector } from '../observe/observer.ts';
 import { renderReport } from '../report/page.ts';
-import { resultsOfRun } from '../study/results.ts';
-import { draftOf, jsonText, LineFile, moveIfFree, numbered, readSamples, remove } from './files.ts';
+import type { PlannedRun, StudyPlan } from '../study/plan.ts';
+import { inconclusiveRecord, resultsOfRun } from '../study/results.ts';
+import { finishLogs } from './bundle-logs.ts';
+import { draftOf, jsonText, LineFile, moveIfFree, numbered, readData, remove } from './files.ts';
 
 export interface SavedRun {
   /** Inconclusive if any result could not be written. */
@@ -31,6 +42,7 @@ export class BundleWriter {
   #events: LineFile | undefined;
   #samples: LineFile | undefined;
   #failure: string | undefined;
+  readonly #logged = new Set<string>();
 
   /** `directory` is the path of the finished bundle. */
   constructor(directory: string, scenario: string, destination?: Destination) {
@@ -58,7 +70,32 @@ export class BundleWriter {
     this.#attempt(() => this.#samples?.add(JSON.stringify(sample)));
   }
 
-  finish(record: RunRecord): SavedRun {
+  /** Appends lines to the log of a node. */
+  log(slot: string, text: string): void {
+    this.#logged.add(slot);
+    this.#attempt(() => {
+      if (this.#logged.size === 1) mkdirSync(join(this.draft, BUNDLE_LOGS), { recursive: true });
+      appendFileSync(join(this.draft, bundleLog(slot)), text);
+    });
+  }
+
+  /** Writes the data of a run into this bundle. */
+  get collector(): Required<Collector> {
+    return {
+      onEvent: (event) => this.event(event),
+      onSample: (sample) => this.sample(sample),
+      onLog: (slot, text) => this.log(slot, text),
+    };
+  }
+
+  /** Keeps an interrupted run for the sake of its logs, if it has any. Returns the path of the bundle. */
+  interrupt(study: StudyPlan, run: PlannedRun): string | undefined {
+    if (this.#logged.size === 0) return undefined;
+    return this.finish(inconclusiveRecord(study, run, 'The run was interrupted.')).path;
+  }
+
+  finish(measured: RunRecord): SavedRun {
+    const record = { ...measured, ...(this.#logged.size > 0 && { logs: [...this.#logged].sort() }) };
     const path = this.#attempt(() => {
       this.#events?.close();
       this.#samples?.close();
@@ -66,7 +103,8 @@ export class BundleWriter {
       for (const file of [bundleFiles.events, bundleFiles.samples]) {
         appendFileSync(join(this.draft, file), '', { flush: true });
       }
-      const results = resultsOfRun(this.#scenario, record, () => readSamples(this.draft));
+      finishLogs(this.draft, record);
+      const results = resultsOfRun(this.#scenario, record, () => readData(this.draft));
       this.#write(studyFiles.report, renderReport(results));
       this.#write(bundleFiles.run, jsonText(record));
       return this.#destination.place(this.draft);

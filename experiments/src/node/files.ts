@@ -1,4 +1,5 @@
 /** File operations that stay safe after a crash, and when several computers share the folder. */
+
 import { randomBytes } from 'node:crypto';
 import {
   appendFileSync,
@@ -12,8 +13,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { bundleFiles, type RunSample } from '@skep/contract';
+import { bundleFiles } from '@skep/contract';
 import type * as z from 'zod';
+import type { RunData } from '../study/results.ts';
 
 /** Results are missing or damaged, or belong to another study. */
 export class ResultsError extends Error {
@@ -83,9 +85,13 @@ export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
   }
 }
 
-/** Reads a bundle's samples in parts, because a long run has more than fit in memory. Skips damaged lines. */
-export function* readSamples(bundle: string): Generator<RunSample> {
-  const path = join(bundle, bundleFiles.samples);
+export const readData = (bundle: string): RunData => ({
+  samples: () => readJsonLines(join(bundle, bundleFiles.samples)),
+  events: () => readJsonLines(join(bundle, bundleFiles.events)),
+});
+
+/** Reads in parts, because a long run has more samples than fit in memory. Skips damaged lines. */
+function* readJsonLines<T>(path: string): Generator<T> {
   if (!existsSync(path)) return;
   const file = openSync(path, 'r');
   try {
@@ -96,9 +102,9 @@ export function* readSamples(bundle: string): Generator<RunSample> {
       rest = lines.pop()!;
       for (const line of lines) {
         try {
-          yield JSON.parse(line);
+          yield JSON.parse(Buffer.from(line, 'latin1').toString());
         } catch {
-          // The other samples still make a plot.
+          // The other lines still make a plot.
         }
       }
     }

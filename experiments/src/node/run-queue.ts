@@ -3,8 +3,9 @@
  * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
  * crash, it therefore knows every cluster that it must delete.
  */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
+import { type ApiClient, BUNDLE_LOGS, hasEnded, type RunRecord, type RunView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/p2p-core/host';
 import { SerialQueue, sleep } from '@skep/p2p-core/timing';
@@ -146,6 +147,8 @@ export class RunQueue {
     const isLast = job.runs.every((other) => other === run || hasEnded(other));
     if (isLast || job.runner !== 'sim') job.verdict = analyse(folder.publish()).verdict;
     await this.#insist(`archive run ${run.id}`, async () => {
+      const logs = join(folder.bundleOf(planned), BUNDLE_LOGS);
+      if (existsSync(logs)) await store.archive(logs);
       await store.archive(folder.bundleOf(planned));
       await store.archive(folder.path);
     });
@@ -162,8 +165,7 @@ export class RunQueue {
     });
     const bundle = folder.begin(planned);
     const listener: ExperimentListener = {
-      onEvent: (event) => bundle.event(event),
-      onSample: (sample) => bundle.sample(sample),
+      ...bundle.collector,
       onProgress: (progress) => {
         turn.progress = progress;
       },
@@ -179,6 +181,9 @@ export class RunQueue {
         attempts < MAX_ATTEMPTS ? await measure() : inconclusiveRecord(folder.study, planned, problem);
       if (bundle.finish(record).path === undefined) throw new Error(bundle.failure);
       return record;
+    } catch (error) {
+      if (turn.cancel.signal.aborted) bundle.interrupt(folder.study, planned);
+      throw error;
     } finally {
       bundle.discard();
     }

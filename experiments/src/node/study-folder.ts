@@ -18,8 +18,8 @@ import {
   moveIfFree,
   numbered,
   ResultsError,
+  readData,
   readJson,
-  readSamples,
   remove,
   replaceFile,
   takeAndRemove,
@@ -98,7 +98,7 @@ export class StudyFolder {
   }
 
   results(finished = this.finished()): StudyResults {
-    return resultsOfStudy(this.study, finished, (run) => readSamples(this.bundleOf(run)));
+    return resultsOfStudy(this.study, finished, (run) => readData(this.bundleOf(run)));
   }
 
   /** Starts the bundle of a run. */
@@ -187,7 +187,7 @@ export class StudyFolder {
 export function readResults(path: string): StudyResults {
   if (existsSync(join(path, studyFiles.manifest))) return StudyFolder.read(path).results();
   const { scenario, record } = readBundle(path);
-  return resultsOfRun(scenario, record, () => readSamples(path));
+  return resultsOfRun(scenario, record, () => readData(path));
 }
 
 /** Throws `ResultsError` if the folder is not a bundle. */

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
   bundleFiles,
+  bundleLog,
   hasEnded,
   type NewRun,
   type NewStudy,
@@ -114,7 +115,7 @@ export class StudyService {
 
   async run(id: string): Promise<RunView> {
     const run = this.#run(id);
-    if (run.state !== 'finished') return { ...run, progress: this.#queue.progressOf(run) };
+    if (!hasEnded(run)) return { ...run, progress: this.#queue.progressOf(run) };
     const folder = await this.#store.folder(run.study);
     return { ...run, record: folder.recordOf(folder.study.runs[run.number - 1]!) };
   }
@@ -146,6 +147,10 @@ export class StudyService {
 
   async runReport(id: string): Promise<string> {
     return readFile(await this.#bundleFile(id, studyFiles.report), 'utf8');
+  }
+
+  async log(id: string, slot: string): Promise<string> {
+    return readFile(await this.#bundleFile(id, bundleLog(slot)), 'utf8');
   }
 
   async events(id: string, page: PageQuery): Promise<Page<RunEvent>> {

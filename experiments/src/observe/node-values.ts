@@ -5,6 +5,8 @@ import {
   isOwnMetric,
   isProcessFault,
   isProgram,
+  isTrafficMetric,
+  lastMetricsOf,
   type NodeView,
   type OwnMetric,
   parseOwnMetric,
@@ -57,11 +59,11 @@ export class NodeValues {
     for (const node of nodes) {
       const { slot, group = '', generation, program, heardAgoMs } = node;
       const settings = this.#groups?.[group];
-      if (settings === undefined || !(settings.strategy || isProgram(settings))) continue;
+      if (settings === undefined || !(settings.strategy || isProgram(settings) || node.traffic)) continue;
       const atMs = Math.round(nowMs - (heardAgoMs ?? 0));
       const outage = this.#outages.get(slot);
       const isOut = !isRunning(node) || (outage?.generation === generation && atMs < outage.untilMs);
-      const life = settings.strategy
+      const life = !isProgram(settings)
         ? isOut
           ? 'down'
           : 'running'
@@ -73,7 +75,7 @@ export class NodeValues {
         ...{ slot, group, life, start, atMs },
         isSilent: life === 'running' && heardAgoMs !== undefined && this.#audit.isSilent(node),
         // The control API forgets the last report of a machine that has ended.
-        values: (program ?? node.strategy)?.metrics ?? (before?.start === start ? before.values : {}),
+        values: lastMetricsOf(node) ?? (before?.start === start ? before.values : {}),
         observed: program?.observed ?? before?.observed,
         ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
       });
@@ -99,7 +101,10 @@ export class NodeValues {
     const [recorded, observed] = [new Set<OwnMetric>(), new Set<OwnMetric>()];
     for (const [group, readings] of Map.groupBy(this.#readings.values(), (reading) => reading.group)) {
       const names = (list: string[]) => [...new Set(list)].slice(0, strategyLimits.metrics);
-      const values = readings.flatMap((reading) => Object.entries(reading.values));
+      // The figures of traffic would crowd each summary, so a scenario must name them.
+      const values = readings
+        .flatMap((reading) => Object.entries(reading.values))
+        .filter(([name]) => !isTrafficMetric(name));
       for (const name of names(
         values.map(([name, value]) => (typeof value === 'string' ? `${name}.distinct` : name)),
       ))

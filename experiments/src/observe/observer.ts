@@ -15,6 +15,7 @@ import {
   type RunRecord,
   type RunSample,
   reporterOf,
+  runsProgram,
   type ScenarioPlan,
 } from '@skep/contract';
 import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/events/story';
@@ -41,6 +42,8 @@ import { Traffic } from './traffic.ts';
 export interface Collector {
   onEvent(event: RunEvent): void;
   onSample(sample: RunSample): void;
+  /** Receives the next lines of a node's log, as `formatLogLine` writes them. */
+  onLog?(slot: string, text: string): void;
 }
 
 interface ObserverParts {
@@ -80,7 +83,8 @@ export class Observer {
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly #parts: ObserverParts;
   readonly #zeroMs: number;
-  readonly #zeroWallMs: number;
+  /** The Unix time at which the cluster became ready. */
+  readonly zeroWallMs: number;
   /** The events of the control API and the ring. `atMs` is the time at which an event happened. */
   readonly #events: StoryEvent[] = [];
   #view: ClusterView;
@@ -95,7 +99,7 @@ export class Observer {
     this.#parts = parts;
     this.#view = view;
     this.#zeroMs = parts.clock.now();
-    this.#zeroWallMs = parts.clock.wallTime();
+    this.zeroWallMs = parts.clock.wallTime();
     this.healing = new HealingWatch(plan.cluster);
     this.audit = new Audit(plan);
     this.nodeValues = new NodeValues(plan, this.audit);
@@ -170,8 +174,10 @@ export class Observer {
         happenedAtMs,
         ...event
       } = entry;
-      const runTimeOf = (wallMs: number) => Math.round(wallMs - this.#zeroWallMs);
-      this.#store((collector) => collector.onEvent({ atMs: runTimeOf(atMs), ...event, source: 'cluster' }));
+      const runTimeOf = (wallMs: number) => Math.round(wallMs - this.zeroWallMs);
+      // A program's event must stand beside its lines in the log, however late the report was.
+      const timeMs = runTimeOf((runsProgram(event.slot ?? '') && happenedAtMs) || atMs);
+      this.#store((collector) => collector.onEvent({ atMs: timeMs, ...event, source: 'cluster' }));
       if (event.kind === 'events-lost')
         this.audit.flag(`${event.slot} lost ${event.data.count} events before it could report them.`);
       // A peer can leave or die before a poll shows the failure.

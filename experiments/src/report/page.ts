@@ -7,6 +7,7 @@ import type { StudySummary } from '../statistics/summary.ts';
 import type { StudyResults } from '../study/results.ts';
 import { FigureView, FoldedTable } from './figure-view.ts';
 import { figuresOf } from './figures/index.ts';
+import { NodeTimelines } from './node-timeline.ts';
 import { PAGE_STYLES } from './styles.ts';
 import { metricsTable, runsTable } from './tables.ts';
 
@@ -68,6 +69,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
       { class: 'warnings' },
       warnings.map((warning) => h('li', null, warning)),
     ),
+    h(NodeTimelines, results),
     h(
       'div',
       { class: summary.overview ? 'stacked' : 'top' },

@@ -81,7 +81,10 @@ test('a long run of many programs gets a small plot that keeps a spike, a gap an
     }
   }
   const made = madeUpStudy({ a: [run] }, programFields);
-  const html = renderReport({ ...made, variants: [{ ...made.variants[0]!, example: { run, samples } }] });
+  const html = renderReport({
+    ...made,
+    variants: [{ ...made.variants[0]!, example: { run, samples, events: () => [] } }],
+  });
   const [figure] = /<section id="over-time-score".*?<\/section>/.exec(html)!;
   const [, first] = /class="curve trace" d="(.*?)"/.exec(figure)!;
   expect(first).toContain(' 50.1 0.0 ');

@@ -1,6 +1,7 @@
 import {
   BUNDLE_FORMAT,
   isOwnMetric,
+  type RunEvent,
   type RunRecord,
   type RunSample,
   type ScenarioPlan,
@@ -28,25 +29,32 @@ export interface VariantResults extends Variant {
   readonly plan: ScenarioPlan;
   /** The finished runs, ordered by seed. */
   readonly runs: readonly RunRecord[];
-  /** The run whose recorded metrics the report plots over time: the first conclusive one, if there is one. */
-  readonly example?: { readonly run: RunRecord; readonly samples: () => Iterable<RunSample> };
+  /** The run that the report plots over time: the first one that failed, or else that passed. */
+  readonly example?: { readonly run: RunRecord } & RunData;
 }
 
-type SampleReader = (run: PlannedRun) => Iterable<RunSample>;
+export interface RunData {
+  samples(): Iterable<RunSample>;
+  events(): Iterable<RunEvent>;
+}
+type DataReader = (run: PlannedRun) => RunData;
 
 /** Groups the finished runs by variant. */
 export function resultsOfStudy(
   { variants, manifest }: StudyPlan,
   finished: readonly FinishedRun[],
-  readSamples?: SampleReader,
+  readData?: DataReader,
 ): StudyResults {
   const byVariant = Map.groupBy(finished, ({ run }) => run.variant.name);
   return {
     variants: variants.map(({ scenario: _, ...variant }) => {
       const own = byVariant.get(variant.name) ?? [];
-      const recorded = own.filter(({ record }) => Object.keys(record.metrics).some(isOwnMetric));
-      const first = recorded.find(({ record }) => record.verdict !== 'inconclusive') ?? recorded[0];
-      const example = first && readSamples && { run: first.record, samples: () => readSamples(first.run) };
+      const recorded = own.filter(
+        ({ record }) => record.logs || Object.keys(record.metrics).some(isOwnMetric),
+      );
+      const firstThat = (verdict: string) => recorded.find(({ record }) => record.verdict === verdict);
+      const first = firstThat('failed') ?? firstThat('passed') ?? recorded[0];
+      const example = first && readData && { run: first.record, ...readData(first.run) };
       return { ...variant, runs: own.map(({ record }) => record), ...(example && { example }) };
     }),
     repeats: manifest.repeats,
@@ -55,10 +63,10 @@ export function resultsOfStudy(
 }
 
 /** The results of one run. `scenario` is the text in its bundle. Throws `ScenarioError`. */
-export function resultsOfRun(scenario: string, record: RunRecord, readSamples?: SampleReader): StudyResults {
+export function resultsOfRun(scenario: string, record: RunRecord, readData?: DataReader): StudyResults {
   const { seed, runner, image, versions } = record;
   const study = planStudy(scenario, { seed, runner, ...(image && { image }), version: versions.skep });
-  return resultsOfStudy(study, [{ run: study.runs[0]!, record }], readSamples);
+  return resultsOfStudy(study, [{ run: study.runs[0]!, record }], readData);
 }
 
 /** The record of a run that ended without any result, for example because its process crashed. */

@@ -34,6 +34,8 @@ export interface RunParts {
   readonly content: ContentPort;
   readonly draw: Draw;
   readonly onFault: ((fault: Fault) => void) | undefined;
+  /** Call this before a node is removed, because its log goes with it. */
+  readonly saveLog: (slot: string) => Promise<void>;
 }
 
 export interface ActionContext extends RunParts {

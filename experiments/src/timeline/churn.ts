@@ -45,12 +45,13 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
 export async function depart(slot: string, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
   observer.trackDeparture(slot);
-  if (!runsProgram(slot)) return subject.removePeer(slot);
+  if (!runsProgram(slot)) return run.saveLog(slot).then(() => subject.removePeer(slot));
   run.background(async () => {
     const id = await subject.inject({ kind: 'stop', nodes: [slot] });
     const isStopping = (node: NodeView) =>
       node.slot === slot && node.state === 'serving' && !node.program?.appliedFaults.includes(id);
     while (observer.view.nodes.some(isStopping)) await run.sleep(run.plan.sampleIntervalMs / 4);
+    await run.saveLog(slot);
     await subject.removePeer(slot);
   });
 }

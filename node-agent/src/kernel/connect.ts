@@ -60,7 +60,9 @@ function helperAt(socket: Socket): NetworkHelper {
       socket.write(`${JSON.stringify(request)}\n`);
       const { done, value } = await answers.next();
       if (done) throw ended;
-      if (value !== '') throw new Error(value);
+      const answer = JSON.parse(value);
+      if (answer.error !== undefined) throw new Error(answer.error);
+      return answer;
     },
   };
 }

@@ -1,14 +1,26 @@
 /** Applies network conditions to every program in the node's network namespace. */
 import type { Conditions, KernelFacts, LinkConditions, NatKind, PathConditions } from '@skep/contract';
-import type { KernelTarget } from '../services/network-conditions.ts';
-import { detour, type Lane, natRules, netemLane, pathRules, queueRule, rateLimit } from './rules.ts';
+import type { Counters, KernelTarget } from '../services/network-conditions.ts';
+import {
+  counterRules,
+  detour,
+  type Lane,
+  natRules,
+  netemLane,
+  pathRules,
+  queueRule,
+  rateLimit,
+} from './rules.ts';
 
 /** The program that has NET_ADMIN. See `control-api/src/launchers/network-helper.ts`. */
 export interface NetworkHelper {
-  /** Rejects with the tool's message. Only one request may be open. */
+  /** Rejects with the tool's message. Only one request may be open. The request `counters` is the only one with a result. */
   ask(
-    request: { tool: 'ip' | 'tc' | 'nft' | 'iptables-restore'; input: string } | { lanes: readonly Lane[] },
-  ): Promise<void>;
+    request:
+      | { tool: 'ip' | 'tc' | 'nft' | 'iptables-restore'; input: string }
+      | { lanes: readonly Lane[] }
+      | { counters: true },
+  ): Promise<Counters>;
   /** Resolves when the helper has ended. */
   readonly lost: Promise<Error>;
 }
@@ -28,6 +40,7 @@ export async function openKernelNetwork(
   options: KernelOptions,
 ): Promise<KernelTarget> {
   if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.device, options.nat)}\n` });
+  await helper.ask({ tool: 'nft', input: `${counterRules(options.device, options.apiHosts)}\n` });
   const hasNetem = await helper
     .ask({ tool: 'tc', input: 'qdisc add dev lo root netem\nqdisc del dev lo root\n' })
     .then(
@@ -65,6 +78,13 @@ class KernelNetwork implements KernelTarget {
       await this.#setPaths(paths);
     });
     return this.#work;
+  }
+
+  counters(): Promise<Counters> {
+    const counters = this.#work.then(() => this.#helper.ask({ counters: true }));
+    this.#work = counters.then(() => undefined);
+    this.#work.catch(() => undefined);
+    return counters;
   }
 
   async #setLink(link: LinkConditions): Promise<void> {
@@ -115,7 +135,7 @@ class KernelNetwork implements KernelTarget {
     await this.#run('tc', detour(this.#device, direction));
   }
 
-  #run(tool: 'ip' | 'tc' | 'nft' | 'iptables-restore', input: string): Promise<void> {
+  #run(tool: 'ip' | 'tc' | 'nft' | 'iptables-restore', input: string): Promise<unknown> {
     return this.#helper.ask({ tool, input: `${input}\n` });
   }
 }

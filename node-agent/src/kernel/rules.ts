@@ -78,6 +78,20 @@ export function pathRules(
   }`;
 }
 
+/** Counts bytes by address. An incoming packet counts only if no fault and no NAT has dropped it. */
+export function counterRules(link: string, skipped: readonly string[]): string {
+  const count = (set: string, hook: string, device: string, field: string) =>
+    `set ${set} { type ipv4_addr; flags dynamic; size 65535; }
+    ${chain(set, [
+      `type filter hook ${hook} priority 300`,
+      `${device} "${link}" ip ${field} != { ${skipped.join()} } update @${set} { ip ${field} counter }`,
+    ])}`;
+  return `table ip skep_traffic {
+    ${count('sent', 'output', 'oifname', 'daddr')}
+    ${count('received', 'input', 'iifname', 'saddr')}
+  }`;
+}
+
 export const queueRule = (link: string): string =>
   `*raw\n-A PREROUTING -i ${link} -m mark ! --mark 0 -j NFQUEUE --queue-num 1\nCOMMIT`;
 

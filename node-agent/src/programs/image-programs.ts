@@ -6,11 +6,10 @@
 import { spawn } from 'node:child_process';
 import { guardedPrograms } from './node-programs.ts';
 import type { Programs } from './programs.ts';
+import { exportsOf, quote } from './user-command.ts';
 
 /** Both containers have this folder. The Dockerfile fills it. */
 const TOOLS = '/.skep';
-
-const quote = (word: string) => `'${word.replaceAll("'", `'\\''`)}'`;
 
 export function imagePrograms(): Programs {
   // The image may run as any user, and must be able to write into the agent's folders and pipes.
@@ -19,10 +18,7 @@ export function imagePrograms(): Programs {
     isLocal: false,
     run(script, mark, { command, args = [], env = {} } = {}) {
       const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
-      const lines = [
-        ...Object.entries(env).map(([name, value]) => `export ${quote(`${name}=${value}`)}`),
-        `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
-      ];
+      const lines = [...exportsOf(env), `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`];
       const options = { env: { SCRIPT: lines.join('\n') }, detached: true };
       return spawn(`${TOOLS}/busybox`, ['sh', `${TOOLS}/proxy.sh`], options);
     },

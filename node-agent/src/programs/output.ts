@@ -1,4 +1,6 @@
 /** Reads what a user's program prints: its log, and the JSON lines with its metrics and events. */
+
+import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
 import { OBSERVATION_SCALE } from '@skep/contract/cluster/programs';
 import { parseSelector } from '@skep/contract/cluster/series';
 import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
@@ -9,7 +11,7 @@ import { TokenBucket } from '@skep/p2p-core/timing';
 /** All output goes to the node's log, so these limits protect the disk and the other nodes. */
 const outputLimit = { perSecond: 100 * 1_024, burst: 8 * 2 ** 20 };
 /** The log adds about this many bytes to each line. */
-const LINE_OVERHEAD = 80;
+const LINE_OVERHEAD = 95;
 /** The burst fits into one report, so the event of a failure never waits behind it. */
 const eventLimit = { perSecond: 5, burst: 80 };
 const MAX_LINE_LENGTH = 16_384;
@@ -96,6 +98,7 @@ export class ProgramOutput {
         'Name a metric with letters, digits and underscores, and start in lower case, such as delayMs',
       );
     for (const [name, value] of values) {
+      if (isTrafficMetric(name)) return junk(`Skep counts ${name} itself. Choose another name`);
       if (value === null) this.metrics.delete(name);
       else if (OwnValue.safeParse(value).success) this.metrics.set(name, value);
       else

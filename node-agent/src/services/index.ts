@@ -1,4 +1,5 @@
 /** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
+
 import { createAnnouncerService } from './announcer.ts';
 import { ClientService } from './client.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
@@ -14,6 +15,7 @@ import { ScriptService } from './self-test-scripts.ts';
 import type { MachineContext, Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 import { createTrackerService } from './tracker.ts';
+import { createTrafficService } from './traffic.ts';
 
 export interface Services {
   /** In the order in which they apply commands. */
@@ -21,10 +23,18 @@ export interface Services {
   readonly closeOrder: readonly Service[];
 }
 
+const trafficOf = (context: MachineContext) =>
+  context.kernel ? [createTrafficService(context, context.kernel)] : [];
+
 /** The services of a node that runs a program of the user's. It has no BitTorrent node. */
 export function createProgramServices(context: MachineContext): Services {
   const program = new ProgramService(context);
-  const all = [createNetworkConditionsService(context), program, new ScriptService(context, program)];
+  const all = [
+    createNetworkConditionsService(context),
+    program,
+    new ScriptService(context, program),
+    ...trafficOf(context),
+  ];
   return { all, closeOrder: all };
 }
 
@@ -52,6 +62,7 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
     selfTest,
     new ScriptService(context),
     createIndexNodeService(context),
+    ...trafficOf(context),
   ];
   // `dht` and `conditions` close first, so that their timers do not fire while the other services close.
   // The self-test uses the ring, so it closes before the ring. The rest close in list order.

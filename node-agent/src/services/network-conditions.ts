@@ -20,7 +20,11 @@ export interface KernelTarget {
   /** Resolves if the rules stop working. */
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
+  counters(): Promise<Counters>;
 }
+
+/** The bytes since the machine started, by the address of the other end. */
+export type Counters = Record<'sent' | 'received', Record<string, number>>;
 
 interface Fault {
   readonly id: string;

@@ -3,7 +3,7 @@
  * node keeps its address, its data and its log. docs/reference/programs.md describes what the program can rely on.
  */
 import type { Command, ProgramFault, ProgramState, RunProgram } from '@skep/contract';
-import { OBSERVATION_SCALE, PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
+import { EXEC_SCRIPT, OBSERVATION_SCALE, PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
 import { strategyLimits } from '@skep/contract/cluster/strategy';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -14,7 +14,7 @@ import { type MetricWatch, watchMetrics } from '../metric-watch.ts';
 import { Assertions } from '../programs/assertions.ts';
 import { ProgramStart } from '../programs/program-start.ts';
 import type { ProgramSpec } from '../programs/programs.ts';
-import { userCommand } from '../programs/user-command.ts';
+import { execScript, userCommand } from '../programs/user-command.ts';
 import type { MachineContext, Service } from './service.ts';
 
 const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
@@ -200,6 +200,9 @@ export class ProgramService implements Service {
       onObservation: (name, value) => this.#observe(name, value),
       onState: (state, message) => this.#onState(state, message),
     });
+    const { host, config } = this.#context;
+    const script = execScript(this.specOf(undefined), config.image !== undefined);
+    await host.files.writeAtomic(`${config.dataDirectory}/${EXEC_SCRIPT}`, new TextEncoder().encode(script));
     this.#isDown = false;
     await this.#current.launch();
   }

@@ -495,6 +495,16 @@ NodeState: TypeAlias = Literal[
 ]
 
 
+NodeTraffic = TypedDict(
+    'NodeTraffic',
+    {
+        'sentBytes': float,
+        'receivedBytes': float,
+        'from': dict[str, float],
+    },
+)
+
+
 PlacementInstanceType: TypeAlias = str
 
 
@@ -1143,6 +1153,7 @@ class Node(TypedDict):
     index: NotRequired[IndexStatus]
     appliedFaults: NotRequired[list[NodeAppliedFault]]
     kernel: NotRequired[KernelFacts]
+    traffic: NotRequired[NodeTraffic]
     instance: NotRequired[InstanceCounters]
     ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
     term: NotRequired[int]
@@ -1252,6 +1263,7 @@ class RunRecord(TypedDict):
     downloadCounts: NotRequired[RunRecordDownloadCounts]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
+    logs: NotRequired[list[SlotName]]
     instances: NotRequired[dict[str, InstanceCounters]]
     faults: list[RunRecordFault]
     redeployments: list[RunRecordRedeployment]
@@ -1261,18 +1273,23 @@ class RunRecord(TypedDict):
     traceHash: NotRequired[str]
 
 
-class RunSample(TypedDict):
-    atMs: float
-    slot: SlotName
-    generation: int
-    state: str
-    group: NotRequired[str]
-    ringRole: NotRequired[str]
-    term: NotRequired[int]
-    dhtNodes: NotRequired[int]
-    indexRows: NotRequired[int]
-    metrics: NotRequired[dict[str, float | str]]
-    torrents: list[RunSampleTorrent]
+RunSample = TypedDict(
+    'RunSample',
+    {
+        'atMs': float,
+        'slot': SlotName,
+        'generation': int,
+        'state': str,
+        'group': NotRequired[str],
+        'ringRole': NotRequired[str],
+        'term': NotRequired[int],
+        'dhtNodes': NotRequired[int],
+        'indexRows': NotRequired[int],
+        'metrics': NotRequired[dict[str, float | str]],
+        'from': NotRequired[dict[str, float]],
+        'torrents': list[RunSampleTorrent],
+    },
+)
 
 
 class SearchAnswer(TypedDict):

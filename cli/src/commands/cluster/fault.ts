@@ -1,4 +1,5 @@
 /** `skep fault` injects a fault. Its subcommands list and cancel faults. */
+
 import { CONTROL_API_NODE, type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
 import { needsLeader, resolveFault } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
@@ -6,11 +7,11 @@ import { parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { readInputFile } from '../../input-file.ts';
-import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
+import { formatDuration, formatTable } from '../../terminal/format.ts';
+import { describeFault, timeLeft } from './live-state.ts';
 import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;
-const MAX_SHOWN_NODES = 4;
 
 const FAULT_HELP = `
 <fault> is inline YAML or JSON in braces, or a file name. Write it as in a scenario. Examples:
@@ -49,7 +50,7 @@ export function faultCommand(perform: Perform): Command {
           view.state === 'active'
             ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`skep fault cancel ${view.id}\`.`
             : 'Watch the effects with `skep events -f`.';
-        context.output.line(`Injected fault ${view.id} (${describe(view)}). ${end}`);
+        context.output.line(`Injected fault ${view.id} (${describeFault(view)}). ${end}`);
       }),
     );
 }
@@ -91,15 +92,13 @@ function cancelCommand(perform: Perform): Command {
 const header = ['ID', 'FAULT', 'STATE', 'INJECTED'];
 
 function rowOf(view: FaultView, nowMs: number): string[] {
-  const leftMs = Math.max(0, view.untilMs - nowMs);
-  const state = view.state === 'active' ? `active, ${formatDuration(leftMs)} left` : view.state;
-  return [view.id, describe(view), state, `${formatDuration(Math.max(0, nowMs - view.injectedAtMs))} ago`];
-}
-
-/** Formats a fault, for example `pause of peer-1, peer-2`. */
-function describe({ fault: { kind, nodes } }: FaultView): string {
-  const more = nodes.length > MAX_SHOWN_NODES ? ` and ${nodes.length - MAX_SHOWN_NODES} more` : '';
-  return printable(`${kind} of ${nodes.slice(0, MAX_SHOWN_NODES).join(', ')}${more}`);
+  const state = view.state === 'active' ? `active, ${timeLeft(view, nowMs)}` : view.state;
+  return [
+    view.id,
+    describeFault(view),
+    state,
+    `${formatDuration(Math.max(0, nowMs - view.injectedAtMs))} ago`,
+  ];
 }
 
 async function readFault({ host }: Context, text: string): Promise<FaultPlan> {

@@ -1,4 +1,8 @@
+import { stripVTControlCharacters } from 'node:util';
+import { MAX_LOG_BYTES } from '@skep/contract';
+import { LogFollower } from '@skep/experiments/logs';
 import { resolveNodes } from '@skep/experiments/selectors';
+import { sleep } from '@skep/p2p-core/timing';
 import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
@@ -9,37 +13,58 @@ import { nodeNamed, readSwarm } from './selection.ts';
 interface LogsFlags extends ClusterFlags {
   readonly tail: number;
   readonly generation?: number;
+  readonly follow?: boolean;
+  readonly timestamps?: boolean;
 }
 
-const MAX_TAIL_BYTES = 4_194_304;
+const FOLLOW_MS = 500;
 
 export function logsCommand(perform: Perform): Command {
   return clusterCommand('logs')
-    .description("Show the end of a node's log")
-    .argument('<node>', 'node name, such as peer-1, or a group or role for each of its nodes')
+    .description('Show the logs of nodes, merged by time')
+    .argument('[nodes]', 'a node such as peer-1, a group or a role (default: all nodes)')
+    .option('-f, --follow', 'keep printing new lines until Ctrl-C')
+    .option('-t, --timestamps', 'show when the agent read each line')
     .addOption(
-      new Option('--tail <bytes>', 'number of bytes to show')
-        .argParser((text) => parseInteger(1, MAX_TAIL_BYTES)(String(parseSize(text))))
+      new Option('--tail <bytes>', 'how much of the end of each log to read')
+        .argParser((text) => parseInteger(1, MAX_LOG_BYTES)(String(parseSize(text))))
         .default(65_536, '64K'),
     )
-    .option(
-      '--generation <n>',
-      'show the log of an earlier generation of this node',
-      parseInteger(1, 1_000_000_000),
+    .addOption(
+      new Option('--generation <n>', 'show the log of an earlier machine of this node')
+        .argParser(parseInteger(1, 1_000_000_000))
+        .conflicts('follow'),
     )
-    .action((name: string, flags: LogsFlags) =>
+    .action((name: string | undefined, flags: LogsFlags) =>
       perform(flags, async (context) => {
-        const { output } = context;
+        const { output, host, interrupts } = context;
         const { api, cluster } = await connectToCluster(context, flags);
-        const { swarm, draw } = await readSwarm(context, { api, cluster }, false);
-        const slots = resolveNodes(name, swarm, draw, 'logs');
-        for (const { slot } of slots.map((each) => nodeNamed(swarm, each))) {
-          const query = { tailBytes: flags.tail, generation: flags.generation };
-          const log = await (await api.nodeLogs({ params: { cluster, slot }, query })).text();
-          output.result({ node: slot, log });
-          if (slot !== name) output.line(`==> ${slot} <==`);
-          for (const line of log.replace(/\n$/, '').split('\n')) output.line(printable(line));
+        const { swarm, draw } = await readSwarm(context, { api, cluster }, name === 'leader');
+        const slots =
+          name && resolveNodes(name, swarm, draw, 'logs').map((each) => nodeNamed(swarm, each).slot);
+        const follower = new LogFollower({ api, clock: host.clock }, cluster);
+        for (let all = swarm.nodes; ; all = await api.listNodes({ params: { cluster } })) {
+          const nodes = all.filter(({ slot }) => !slots || slots.includes(slot));
+          const logs = await Promise.all(
+            nodes.map(async ({ slot, generation }) => {
+              const lines = await follower
+                .read({ slot, generation: flags.generation ?? generation }, flags.tail)
+                // A node may leave at any time.
+                .catch((error) => (flags.follow && error.status === 404 ? [] : Promise.reject(error)));
+              return lines.map(({ atMs, text }) => ({ node: slot, atMs, text }));
+            }),
+          );
+          const width = Math.max(...nodes.map(({ slot }) => slot.length));
+          for (const line of logs.flat().sort((one, other) => one.atMs - other.atMs)) {
+            const time = flags.timestamps ? `${new Date(line.atMs).toISOString()} ` : '';
+            output.result(line);
+            output.line(`${time}${line.node.padEnd(width)} | ${plain(line.text)}`);
+          }
+          if (!flags.follow) return;
+          await sleep(host.clock, FOLLOW_MS, interrupts.signal);
         }
       }),
     );
 }
+
+const plain = (text: string) => printable(stripVTControlCharacters(text).replaceAll('\t', '  '));

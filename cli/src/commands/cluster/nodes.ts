@@ -1,16 +1,10 @@
-import {
-  formatMetric,
-  groupFigure,
-  hasPrograms,
-  type NodeView,
-  ownMetricsOf,
-  runsProgram,
-} from '@skep/contract';
+import { hasPrograms, type NodeView, runsProgram } from '@skep/contract';
 import { formatAddress } from '@skep/p2p-core/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
 import { type ClusterFlags, chooseCluster, clusterCommand, connect } from '../../daemon/connect.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../terminal/format.ts';
+import { activeFaults, describeMetrics, timeLeft } from './live-state.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
@@ -30,10 +24,16 @@ export function nodesCommand(perform: Perform): Command {
       .addCommand(testCommand(perform))
       .action((flags: ClusterFlags) =>
         perform(flags, async (context) => {
-          const cluster = await chooseCluster(await connect(context, flags), flags.cluster);
+          const connection = await connect(context, flags);
+          const cluster = await chooseCluster(connection, flags.cluster);
           context.output.result(cluster.nodes);
-          const rows = cluster.nodes.map(rowOf);
-          const optional = ['GROUP', 'PROGRAM', 'STARTS', 'METRICS'];
+          const faults = await activeFaults(connection.api, cluster.name);
+          const faultsOf = ({ slot }: NodeView) =>
+            faults
+              .filter(({ fault }) => fault.nodes.includes(slot))
+              .map((each) => `${each.fault.kind} (${timeLeft(each, context.host.clock.wallTime())})`);
+          const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
+          const optional = ['GROUP', 'PROGRAM', 'STARTS', 'FAULTS', 'METRICS'];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           const isShown = (_: string, column: number) =>
             !optional.includes(header[column]!) || rows.some((row) => row[column] !== '-');
@@ -60,20 +60,17 @@ const header = [
   'GROUP',
   'PROGRAM',
   'STARTS',
+  'FAULTS',
   'METRICS',
 ];
 
-function rowOf(node: NodeView): string[] {
+function rowOf(node: NodeView, faults: readonly string[]): string[] {
   const ring = node.ringRole === undefined ? '-' : `${node.ringRole} ${node.term ?? 0}`;
   const torrents = node.torrents.map(({ name, infoHash, state, haveBytes, lengthBytes }) => {
     const done = lengthBytes > 0 ? ` ${formatPercent(haveBytes / lengthBytes)}` : '';
     return `${printable(name ?? infoHash.slice(0, 8))} ${state}${done}`;
   });
   if (node.index) torrents.push(`${node.index.rows} indexed${node.index.isCaughtUp ? '' : ' (catching up)'}`);
-  const metrics = Object.entries(ownMetricsOf(node) ?? {}).map(
-    ([name, value]) =>
-      `${name} ${typeof value === 'string' ? printable(value) : formatMetric(value, groupFigure(`.${name}`).unit)}`,
-  );
   return [
     node.slot,
     String(node.generation),
@@ -87,7 +84,8 @@ function rowOf(node: NodeView): string[] {
     node.group ?? '-',
     node.program?.state ?? '-',
     String(node.program?.starts ?? '-'),
-    metrics.join(', ') || '-',
+    faults.join(', ') || '-',
+    describeMetrics(node) || '-',
   ];
 }
 

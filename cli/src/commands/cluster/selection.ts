@@ -51,7 +51,7 @@ export async function readSwarm(
 }
 
 /** Throws `CliError` if the cluster has no such node. */
-export function nodeNamed({ nodes, spec }: Swarm, slot: string) {
+export function nodeNamed({ nodes, spec }: Pick<Swarm, 'nodes' | 'spec'>, slot: string) {
   const node = nodes.find((each) => each.slot === slot);
   if (node !== undefined) return node;
   const message = `${spec.name} has no slot ${slot}: ${nodeHint(spec)}. See \`skep nodes\`.`;

@@ -12,12 +12,14 @@ import {
 import { EXIT_CODE_HELP } from '../../exit-codes.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { countOf, formatBytes } from '../../terminal/format.ts';
+import { activeFaults, describeFault, describeMetrics, timeLeft } from './live-state.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;
+const MAX_NODES_WITH_METRICS = 12;
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
-    .description('Show the leader and the node states of each cluster')
+    .description('Show the nodes, the leader, the faults and the metrics of each cluster')
     .argument('[name]', 'show only this cluster')
     .addHelpText('after', EXIT_CODE_HELP)
     .action((name: string | undefined, flags: ApiFlags) =>
@@ -32,13 +34,22 @@ export function statusCommand(perform: Perform): Command {
         const healing = await Promise.all(
           clusters.map((cluster) => api.listRedeployments({ params: { cluster: cluster.name } })),
         );
+        const faults = await Promise.all(clusters.map((cluster) => activeFaults(api, cluster.name)));
         const page = await pageAddress(connection, clusters[0]?.name);
-        context.output.result({ api: url, page: readOnlyAddress(page), clusters });
+        context.output.result({
+          api: url,
+          page: readOnlyAddress(page),
+          clusters: clusters.map((each, index) => ({ ...each, faults: faults[index] })),
+        });
         context.output.line(`control API  ${url}`);
         context.output.line(`dashboard    ${page}`);
         if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
+          for (const fault of faults[index]!)
+            context.output.line(
+              `  fault   ${describeFault(fault)}, ${timeLeft(fault, context.host.clock.wallTime())}`,
+            );
         }
       }),
     );
@@ -66,6 +77,7 @@ function describeCluster(
     `  nodes   ${byState(nodes)}`,
     ...(spec.bootstrap === 0 ? [] : [`  leader  ${leader}, term ${lease.term}`]),
     ...describeIndex(nodes),
+    ...describeValues(nodes),
     ...redeployments
       .filter((each) => each.state !== 'complete' && each.state !== 'cancelled')
       .map(
@@ -76,6 +88,14 @@ function describeCluster(
       .filter((node) => node.held)
       .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
   ];
+}
+
+function describeValues(nodes: readonly NodeView[]): string[] {
+  const lines = nodes
+    .filter(describeMetrics)
+    .map((node) => `  metrics ${node.slot}: ${describeMetrics(node)}`);
+  const rest = lines.splice(MAX_NODES_WITH_METRICS);
+  return rest.length === 0 ? lines : [...lines, `  metrics of ${rest.length} more: see \`skep nodes\``];
 }
 
 function describeIndex(nodes: readonly NodeView[]): string[] {

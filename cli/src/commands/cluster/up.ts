@@ -14,23 +14,20 @@ import { absolutePath, collected, parseInteger, parseRate } from '../../argument
 import type { Context, Perform } from '../../context.ts';
 import {
   type ApiFlags,
-  apiClient,
   type Connection,
-  connect,
   pageAddress,
   readOnlyAddress,
   withApiOptions,
 } from '../../daemon/connect.ts';
-import { ensureDaemon, stopDaemon } from '../../daemon/daemon.ts';
-import { deleteCluster, hasRemoteStudies } from '../../daemon/delete-cluster.ts';
+import { deleteCluster } from '../../daemon/delete-cluster.ts';
 import { refusalCheck } from '../../daemon/refusals.ts';
+import { connectOrStart, type Target } from '../../daemon/start.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import { CliError } from '../../failure.ts';
 import { runSetup } from '../../run/setup.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../run/spec-file.ts';
 import type { RunnerFlags } from '../../runners/choice.ts';
-import { chosenRunner, hasKubernetesFlags, withRunnerOptions } from '../../runners/registry.ts';
-import { stateDirectory } from '../../state-directory.ts';
+import { withRunnerOptions } from '../../runners/registry.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 import { until } from '../../timing.ts';
@@ -94,14 +91,6 @@ export function upCommand(perform: Perform): Command {
         context.output.line(`dashboard    ${page}`);
       }),
     );
-}
-
-interface Target {
-  readonly connection: Connection;
-  /** Client for cleanup after Ctrl-C. Only a second Ctrl-C aborts its requests. */
-  readonly cleanupApi: ApiClient;
-  /** Stops the local control API if it has no clusters. */
-  abandon(): Promise<void>;
 }
 
 /**
@@ -172,45 +161,6 @@ async function restartDeadNodes(
   output.note(`Cluster ${name} already exists. Starting the nodes that are not running.`);
   const dead = nodes.filter(({ state, moving }) => state === 'dead' && moving !== 'leaving');
   await Promise.all(dead.map(({ slot }) => api.redeployNode({ params: { cluster: name, slot } })));
-}
-
-async function connectOrStart(context: Context, flags: UpFlags): Promise<Target> {
-  const { host, interrupts, env } = context;
-  if (flags.api !== undefined || flags.tokenFile !== undefined) {
-    if ((flags.runner ?? flags.image ?? flags.content) !== undefined || hasKubernetesFlags(flags)) {
-      throw usageError(
-        '--runner and its options cannot be used with --api, because that control API is already configured.',
-      );
-    }
-    const connection = await connect(context, flags);
-    const cleanupApi = apiClient(host, connection.url, connection.token, interrupts.hurry);
-    return { connection, cleanupApi, abandon: async () => undefined };
-  }
-  const directory = stateDirectory(env);
-  const { runner, content = [] } = flags;
-  const chosen = chosenRunner('up', flags);
-  if (content.length > 0 && chosen.name !== 'docker') {
-    throw usageError(
-      '--content mounts a path in containers, so it requires --runner docker. To put a file into a cluster, run `skep up` and then `skep share PATH`.',
-    );
-  }
-  const requested = runner === undefined ? undefined : await chosen.up(context, flags, content);
-  const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
-    if (requested?.kubernetes === undefined) return;
-    const { ensureRelease } = await import('../../kubernetes/release.ts');
-    await ensureRelease(context, requested.kubernetes, flags, (text) => context.output.note(text));
-  });
-  const { url, token } = daemon;
-  const cleanupApi = apiClient(host, url, token, interrupts.hurry, directory);
-  return {
-    connection: { api: apiClient(host, url, token, interrupts.signal, directory), url, token },
-    cleanupApi,
-    async abandon() {
-      const clusters = await cleanupApi.listClusters({}).catch(() => undefined);
-      if (clusters?.length === 0 && !(await hasRemoteStudies(cleanupApi, directory)))
-        await stopDaemon(directory, daemon, host.clock, interrupts.hurry);
-    },
-  };
 }
 
 /** Maps flags to spec fields. A field is undefined if its flag is not set. */

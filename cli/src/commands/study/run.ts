@@ -46,6 +46,7 @@ export function runCommand(perform: Perform): Command {
     )
     .option('--jobs <n>', 'simulated runs at a time (default: one per core)', parseInteger(1, 1_024))
     .option('--fresh', 'start the study in a new folder, without reusing finished runs')
+    .option('--keep', 'leave the cluster running if the run does not pass')
     .option('--dry-run', 'print the plan with its time, memory, disk space and cost, and run nothing')
     .option(
       '--trace <file>',

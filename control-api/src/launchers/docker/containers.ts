@@ -1,5 +1,5 @@
 /** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
-import type { AgentConfig } from '@skep/contract';
+import { type AgentConfig, EXEC_SCRIPT } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/p2p-core/memory-budget';
 import type { ContainerCreateOptions, HostConfig, MountSettings } from 'dockerode';
 import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/launcher.ts';
@@ -202,6 +202,11 @@ export function composeConfig(
     memoryBytes: memoryBytes || undefined,
     dataDirectory: `${DISK_DIRECTORY}/${disk}`,
   };
+}
+
+/** The start of a command line that runs a command in the container of a program. A pod has the same folders. */
+export function execInContainer(hasImage: boolean): string[] {
+  return [...(hasImage ? [`${TOOLS_DIRECTORY}/busybox`] : []), 'sh', `${DATA_DIRECTORY}/${EXEC_SCRIPT}`];
 }
 
 /** Describes why a container exited. */

@@ -8,7 +8,7 @@
  */
 
 import { spawn } from 'node:child_process';
-import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ import { WatchedMachines } from '../watched-machines.ts';
 import { fixedAddresses, ProcessAddresses } from './addresses.ts';
 import { type MachineName, ProcessDirectories } from './directories.ts';
 import { isStartedWith } from './environments.ts';
-import { rotateLog } from './logs.ts';
+import { rotateLog, tailOfLog } from './logs.ts';
 import { Namespaces, namespaceProblem } from './namespaces.ts';
 import { signalDescendants } from './tree.ts';
 
@@ -172,20 +172,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
-    let file: number;
-    try {
-      file = openSync(this.#directories.log(machine), 'r');
-    } catch {
-      return '';
-    }
-    try {
-      const { size } = fstatSync(file);
-      const tail = new Uint8Array(Math.min(size, tailBytes));
-      const length = readSync(file, tail, 0, tail.length, size - tail.length);
-      return new TextDecoder().decode(tail.subarray(0, length));
-    } finally {
-      closeSync(file);
-    }
+    return tailOfLog(this.#directories.log(machine), tailBytes);
   }
 
   async forget(clusterUid: string): Promise<void> {

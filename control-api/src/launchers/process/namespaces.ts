@@ -6,10 +6,12 @@
  * The router's process reads a FIFO, which the launcher and each machine's network helper hold open. So it
  * ends with the last of them, however they end, and the kernel then removes all devices and rules.
  */
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { EXEC_SCRIPT } from '@skep/contract';
 import {
   identifyProcess,
   isAlive,
@@ -68,6 +70,19 @@ export function privateNetwork(): { prefix: string[]; host: string; others: stri
   const prefix = [...UNSHARE.split(' '), ...script, 'run_alone', ...userIds()];
   if (spawnSync(prefix[0]!, [...prefix.slice(1), 'true']).status !== 0) return undefined;
   return { prefix, host: ROUTER, others: `${NAMESPACE_NETWORK}.1` };
+}
+
+/** Returns the start of a command line that runs a command beside the program of the agent with this process ID. */
+export function execInProcess(pid: string): string[] {
+  // The agent works in its machine's directory. See directories.ts.
+  const read = (path: string) => JSON.parse(readFileSync(`/proc/${pid}/cwd/${path}`, 'utf8'));
+  const { shapesInKernel, dataDirectory } = read('agent.json');
+  const run = ['sh', join(dataDirectory, EXEC_SCRIPT)];
+  if (!shapesInKernel) return run;
+  // The router's user namespace owns the others, so only it gives the right to enter them.
+  const router = `--user=/proc/${read('../../network/router.json').pid}/ns/user`;
+  const enter = ['nsenter', `--target=${pid}`, '--preserve-credentials'];
+  return [...enter, router, '--net', '--uts', '--mount', ...enter, '--user', ...run];
 }
 
 interface Router {

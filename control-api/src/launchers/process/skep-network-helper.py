@@ -1,35 +1,39 @@
 """The only program of a node that has NET_ADMIN.
 
-It sets the rules that the agent sends, and delays packets on kernels without netem. It is written in Python,
+It sets the agent's rules, reads their counters, and delays packets on kernels without netem. It is written in Python,
 because Node has no netlink sockets.
 
 It accepts one connection, which the agent makes before it starts any program, and exits when that closes.
-Each request is a line of JSON. The answer is a line with the error message, which is empty on success.
+Each request and each answer is a line of JSON. An answer has the field `error` if the request failed.
 """
 import heapq, json, os, random, select, socket, struct, subprocess, threading, time  # noqa: I001
 
 TOOLS = {'ip': ['-batch', '-'], 'tc': ['-batch', '-'], 'nft': ['-f', '-'], 'iptables-restore': ['--noflush']}
 NETFILTER, SO_RCVBUFFORCE, SOL_NETLINK, NO_ENOBUFS = 12, 33, 270, 5
 PACKET, VERDICT, CONFIG = 0x300, 0x301, 0x302
+GET_SET_ELEMENTS, DUMP, ERROR, DONE = 0xa0d, 0x301, 2, 3
 ACCEPT, BIND, COPY_META, GSO, HEADER, MARK = 1, 1, 1, 4, 1, 3
 word = struct.Struct('>I').pack
 # An abstract socket belongs to the network namespace. connect.ts has the same name.
 SOCKET = '\0skep-network'
 lanes = {}
 
-def message(kind, *attributes):
-    body = struct.pack('>BBH', 0, 0, 1)
+def message(kind, *attributes, family=0, flags=1):
+    body = struct.pack('>BBH', family, 0, 1)
     for number, value in attributes:
         body += struct.pack('=HH', 4 + len(value), number) + value + bytes(-len(value) % 4)
-    return struct.pack('=IHHII', 16 + len(body), kind, 1, 0, 0) + body
+    return struct.pack('=IHHII', 16 + len(body), kind, flags, 0, 0) + body
 
-def attributes(data):
-    found, at = {}, 20
+def attributes(data, at=0):
     while at < len(data):
         length, number = struct.unpack_from('=HH', data, at)
-        found[number] = data[at + 4:at + 8]
+        yield number & 0x3fff, data[at + 4:at + length]
         at += length + 3 & ~3
-    return found
+
+def nested(data, *numbers):
+    for number in numbers:
+        data = dict(attributes(data)).get(number, b'')
+    return data
 
 def open_queue():
     link = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER)
@@ -54,24 +58,44 @@ def delay(link):
                 except BlockingIOError:
                     break
                 if struct.unpack_from('=H', data, 4)[0] == PACKET:
-                    found = attributes(data)
+                    found = dict(attributes(data, 20))
                     lane = found[MARK]
                     fixed, jitter = lanes[lane]
                     # Packets with the same mark keep their order, or TCP would take jitter for loss.
                     last[lane] = max(last.get(lane, 0), time.monotonic() + (fixed + random.random() * jitter) / 1000)
-                    heapq.heappush(held, (last[lane], found[HEADER]))
+                    heapq.heappush(held, (last[lane], found[HEADER][:4]))
         while held and held[0][0] <= time.monotonic():
             link.send(message(VERDICT, (2, word(ACCEPT) + heapq.heappop(held)[1])))
 
+# Starting `nft` for this would cost each node several milliseconds per second.
+def counters(name):
+    found = {}
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER) as link:
+        link.send(message(GET_SET_ELEMENTS, (1, b'skep_traffic\0'), (2, name + b'\0'), family=socket.AF_INET, flags=DUMP))
+        data = b''
+        while True:
+            data = data or link.recv(1 << 16)
+            length, kind = struct.unpack_from('=IH', data)
+            if kind == DONE:
+                return found
+            if kind == ERROR:
+                raise OSError('The kernel has no traffic counters.')
+            # The numbers are those of nf_tables.h: the elements, and the key and the counter of each.
+            for _, element in attributes(nested(data[20:length], 3)):
+                found[socket.inet_ntoa(nested(element, 1, 1))] = int.from_bytes(nested(element, 7, 2, 1), 'big')
+            data = data[length:]
+
 def handle(request):
+    if 'counters' in request:
+        return {'sent': counters(b'sent'), 'received': counters(b'received')}
     if 'lanes' in request:
         if not lanes:
             open_queue()
         lanes.update((word(at + 1), lane) for at, lane in enumerate(request['lanes']))
-        return ''
+        return {}
     tool = request['tool']
     done = subprocess.run([tool, *TOOLS[tool]], input=request['input'], text=True, capture_output=True, check=False)
-    return f'{tool}: {done.stderr}' if done.returncode else ''
+    return {'error': ' '.join([f'{tool}:', *done.stderr.split()])} if done.returncode else {}
 
 # Without the delay thread, the kernel would drop packets unnoticed.
 threading.excepthook = lambda failure: (print(repr(failure.exc_value), flush=True), os._exit(1))
@@ -83,7 +107,7 @@ with socket.socket(socket.AF_UNIX) as server:
     agent = server.accept()[0]
 for line in agent.makefile():
     try:
-        problem = handle(json.loads(line))
+        answer = handle(json.loads(line))
     except OSError as error:
-        problem = str(error)
-    agent.sendall(' '.join(problem.split()).encode() + bytes([10]))
+        answer = {'error': str(error)}
+    agent.sendall(json.dumps(answer).encode() + bytes([10]))

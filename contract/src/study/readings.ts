@@ -1,13 +1,23 @@
 /** The metrics that programs and strategies record, over time. */
-import { numbersIn } from '@skep/contract/study/metrics';
-import { countWhile } from './series.ts';
+import { numbersIn } from './metrics.ts';
 
 /** A value holds until the next point. It is undefined while the node has none. */
 export type Reading = readonly [atMs: number, value: number | undefined];
 
-/** Keeps the page's memory small, however long it watches. */
+/** Keeps the memory small, however long a cluster runs. */
 const MAX_POINTS = 200_000;
-const MAX_METRICS = 100;
+const MAX_METRICS = 500;
+
+/** Returns the number of items at the start of a sorted list for which `isEarlier` holds. */
+export function countWhile<T>(items: readonly T[], isEarlier: (item: T) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isEarlier(items[middle]!)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
 
 export class Readings {
   /** By the name of the metric, then by slot. */
@@ -40,4 +50,10 @@ export class Readings {
     const points = this.lines.get(name)?.get(slot);
     return points?.[countWhile(points, ([atMs]) => atMs <= timeMs) - 1]?.[1];
   }
+}
+
+/** Returns a round step that divides `span` into at most `count` parts. */
+export function roundStep(span: number, count: number): number {
+  const power = 10 ** Math.floor(Math.log10(span / count));
+  return power * ([1, 2, 5].find((factor) => factor * power * count >= span) ?? 10);
 }

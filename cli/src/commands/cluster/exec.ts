@@ -1,0 +1,68 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import { memberOf, runsProgram } from '@skep/contract';
+import { Command } from 'commander';
+import type { Context, Perform } from '../../context.ts';
+import { chooseCluster, connect } from '../../daemon/connect.ts';
+import { readDaemonRecord, readRunner } from '../../daemon/daemon.ts';
+import { exitCodes } from '../../exit-codes.ts';
+import { CliError, usageError } from '../../failure.ts';
+import { chosenRunner } from '../../runners/registry.ts';
+import { stateDirectory } from '../../state-directory.ts';
+import { nodeNamed } from './selection.ts';
+
+const HELP = `
+The command gets the network, the variables and the files of the node's program. Faults of processes do not reach it.
+Exits with the exit code of the command.
+
+  skep exec redis-1 redis-cli role
+  skep exec redis-1 sh -c 'ls $SKEP_DATA'`;
+
+export function execCommand(perform: Perform): Command {
+  return new Command('exec')
+    .description('Run a command or a shell where the program of a node runs')
+    .argument('<node>', 'node name, such as redis-1')
+    .argument('[command...]', 'a program and its arguments (default: a shell)')
+    .option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster')
+    .passThroughOptions()
+    .addHelpText('after', HELP)
+    .action((slot: string, words: string[], flags: { cluster?: string }) =>
+      perform({}, (context) =>
+        exec(context, slot, words[0] === '--' ? words.slice(1) : words, flags.cluster),
+      ),
+    );
+}
+
+async function exec(context: Context, slot: string, words: string[], name: string | undefined) {
+  const connection = await connect(context, {});
+  const cluster = await chooseCluster(connection, name);
+  const node = nodeNamed(cluster, slot);
+  const directory = stateDirectory(context.env);
+  const choice = readDaemonRecord(directory)?.url === connection.url ? readRunner(directory) : undefined;
+  if (node.machine?.startsWith('i-')) {
+    context.output.note(`${slot} runs on AWS. Open a shell on its instance with this command:`);
+    context.output.line(`aws ssm start-session --target ${node.machine}`);
+    // A script must not take this for the success of its command.
+    return words.length === 0 ? exitCodes.ok : exitCodes.refused;
+  }
+  if (choice === undefined || !runsProgram(slot))
+    throw usageError(`${slot} runs no program of yours. To run a script on it, use \`skep nodes test\`.`);
+  if (!node.program?.starts || node.machine === undefined || node.state === 'dead')
+    throw new CliError(
+      'not-running',
+      exitCodes.refused,
+      `${slot} has not started its program. See \`skep nodes\`.`,
+    );
+  const isTerminal = Boolean(process.stdin.isTTY && process.stdout.isTTY);
+  const hasImage = memberOf(cluster.spec, slot)?.image !== undefined;
+  const target = { ...node, machine: node.machine, clusterUid: cluster.uid, hasImage, isTerminal };
+  const { line, env } = await chosenRunner('exec', { runner: choice.name }).exec(target, choice);
+  const child = spawn(line[0]!, [...line.slice(1), ...words], { env, stdio: 'inherit' });
+  const { signal: interrupt } = context.interrupts;
+  interrupt.addEventListener('abort', () => child.kill(interrupt.reason.signalName));
+  const [code, signal] = await once(child, 'exit').catch(() => {
+    throw new CliError('missing-program', exitCodes.machine, `${line[0]} is not on the PATH. Install it.`);
+  });
+  return code ?? 128 + constants.signals[signal as NodeJS.Signals];
+}

@@ -1,0 +1,36 @@
+/** Puts the faults and the metrics of a running cluster into words. */
+import {
+  type ApiClient,
+  type FaultView,
+  formatMetric,
+  groupFigure,
+  type NodeView,
+  ownMetricsOf,
+} from '@skep/contract';
+import { formatDuration, printable } from '../../terminal/format.ts';
+
+const MAX_SHOWN_NODES = 4;
+
+/** Formats a fault, for example `pause of peer-1, peer-2`. */
+export function describeFault({ fault: { kind, nodes } }: FaultView): string {
+  const more = nodes.length > MAX_SHOWN_NODES ? ` and ${nodes.length - MAX_SHOWN_NODES} more` : '';
+  return printable(`${kind} of ${nodes.slice(0, MAX_SHOWN_NODES).join(', ')}${more}`);
+}
+
+/** Oldest first. */
+export async function activeFaults(api: ApiClient, cluster: string): Promise<FaultView[]> {
+  return (await api.listFaults({ params: { cluster } })).filter(({ state }) => state === 'active').reverse();
+}
+
+export const timeLeft = ({ untilMs }: FaultView, nowMs: number): string =>
+  `${formatDuration(Math.max(0, untilMs - nowMs))} left`;
+
+/** For example `height 12, delayMs 30 ms`. */
+export function describeMetrics(node: NodeView): string {
+  return Object.entries(ownMetricsOf(node) ?? {})
+    .map(
+      ([name, value]) =>
+        `${name} ${typeof value === 'string' ? printable(value) : formatMetric(value, groupFigure(`.${name}`).unit)}`,
+    )
+    .join(', ');
+}

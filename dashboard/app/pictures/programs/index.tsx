@@ -1,0 +1,222 @@
+/** The view of a cluster of programs: who talks to whom, a timeline with one row per node, and a node's log. */
+import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
+import { prefixOf, runsProgram } from '@skep/contract/cluster/slot-names';
+import {
+  AXIS_HEIGHT,
+  drawRows,
+  failuresOf,
+  heightOfRows,
+  NAME_WIDTH,
+  outageColours,
+  ROW_HEIGHT,
+} from '@skep/contract/events/node-rows';
+import { countWhile } from '@skep/contract/study/readings';
+import { type ComponentChild, h } from 'preact';
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { buttonProps, selected } from '../../cluster/node-button.ts';
+import type { Player } from '../../cluster/player.ts';
+import type { View } from '../../cluster/views.tsx';
+import { formatClock, formatRate } from '../../model/format.ts';
+import { Problem } from '../../shell/dialog.tsx';
+import { usePoll, useSize } from '../../shell/hooks.ts';
+import { amend } from '../../shell/route.ts';
+import { api } from '../../shell/session.ts';
+import { Icon } from '../parts.tsx';
+import { MAX_LINKS } from '../swarm/draw.ts';
+import { lookOf } from '../swarm/layout.ts';
+import { linksAt, outagesAt, programsOf, rowsOf, wordsOf } from './model.ts';
+import './styles.css';
+
+const MAX_LIVE_SPAN_MS = 600_000;
+const MAX_NAMED_NODES = 40;
+const [LOG_TAIL_BYTES, SHOWN_LINES] = [262_144, 200];
+
+const groupsOf = ({ recording }: Player) => [...new Set(recording.slots.filter(runsProgram).map(prefixOf))];
+const cornersOf = (look: number, radius: number) =>
+  lookOf({ kind: 'group', look })
+    .corners.map(({ x, y }) => `${radius * x},${radius * y}`)
+    .join(' ');
+/** Red stays free for nodes that are down. */
+const colourOf = (look: number) => ['v4', 'v5', 'honeytext', 'doubt', 'soft'][look % 5]!;
+
+export const headlineOf: View['headlineOf'] = ({ moment, recording }) => wordsOf(moment.value, recording);
+
+export const Picture: View['Picture'] = ({ player }) => (
+  <div class="picture programs">
+    <Overlay {...{ player }} />
+    <Rows {...{ player }} />
+  </div>
+);
+
+/** The nodes stand on an ellipse, so that no link passes through a node. A gap separates the groups. */
+function Overlay({ player }: { player: Player }) {
+  const { ref, width, height } = useSize<HTMLDivElement>();
+  const [moment, groups, slot] = [player.moment.value, groupsOf(player), selected.value];
+  const nodes = programsOf(moment);
+  const outages = outagesAt(moment, player.recording);
+  const steps = nodes.length + (groups.length > 1 ? groups.length / 2 : 0);
+  const [across, down] = [Math.min(width / 2 - 70, 2.6 * height), height / 2 - 36];
+  const radius = Math.max(2, Math.min(13, (1.1 * (across + down)) / steps / 2));
+  const places = new Map(
+    nodes.map((node, place) => {
+      const look = groups.indexOf(prefixOf(node.slot));
+      const angle = (2 * Math.PI * (place + look / 2)) / steps;
+      const [dx, dy] = [-Math.cos(angle), -Math.sin(angle)];
+      return [node.slot, { x: width / 2 + across * dx, y: height / 2 + down * dy, dx, dy, look }];
+    }),
+  );
+  const links = linksAt(moment, player.recording).filter(({ ends }) => ends.every((end) => places.has(end)));
+  const drawn = links.filter(({ bytesPerSecond }, place) => place < MAX_LINKS || bytesPerSecond === 0);
+  return (
+    <div ref={ref} class="overlay">
+      <svg {...{ width, height }} role="group" aria-label="The nodes and the traffic between them">
+        {drawn.map(({ ends, bytesPerSecond }) => {
+          const [a, b] = [places.get(ends[0])!, places.get(ends[1])!];
+          const weight = Math.sqrt(bytesPerSecond / (links[0]!.bytesPerSecond || 1));
+          // The curve bends to the centre, so that a link between neighbours does not hide behind them.
+          const bend = `${(a.x + b.x) * 0.4 + width * 0.1} ${(a.y + b.y) * 0.4 + height * 0.1}`;
+          const look = weight > 0 && {
+            'stroke-width': 0.5 + 3.5 * weight,
+            opacity: (0.15 + 0.65 * weight) * (slot === undefined || ends.includes(slot) ? 1 : 0.3),
+          };
+          return (
+            <path
+              key={ends.join()}
+              class={look ? 'link' : 'link cut'}
+              d={`M${a.x} ${a.y}Q${bend} ${b.x} ${b.y}`}
+              {...look}
+            >
+              <title>{`${ends.join(' and ')}: ${formatRate(bytesPerSecond)}`}</title>
+            </path>
+          );
+        })}
+        {nodes.map((node) => {
+          const { x, y, dx, dy, look } = places.get(node.slot)!;
+          const outage = outages.get(node.slot);
+          const isBeside = Math.abs(dx) > 0.93;
+          const word = [outage, node.reading && `${moment.metric} ${node.reading}`]
+            .filter(Boolean)
+            .join(', ');
+          const colour = `var(--${outage ? outageColours[outage] : colourOf(look)})`;
+          return (
+            <g key={node.slot} transform={`translate(${x} ${y})`}>
+              <polygon
+                {...buttonProps(node)}
+                points={cornersOf(look, radius)}
+                style={{ stroke: colour, fill: outage ? undefined : colour }}
+              />
+              {(nodes.length <= MAX_NAMED_NODES || outage || node.slot === slot) && (
+                <text
+                  aria-hidden="true"
+                  transform={
+                    isBeside
+                      ? `translate(${Math.sign(dx) * (radius + 5)} -2)`
+                      : `translate(0 ${dy < 0 ? -radius - 16 : radius + 13})`
+                  }
+                  text-anchor={isBeside ? (dx < 0 ? 'end' : 'start') : 'middle'}
+                >
+                  {node.slot}
+                  <tspan x="0" dy="12">
+                    {width < 480 || nodes.length > 12 ? (outage ?? node.reading) : word}
+                  </tspan>
+                </text>
+              )}
+            </g>
+          );
+        })}
+      </svg>
+    </div>
+  );
+}
+
+function Rows({ player }: { player: Player }) {
+  const { ref, width } = useSize<HTMLDivElement>();
+  const { recording } = player;
+  const { readings, startMs: zeroMs, endMs, outcomes } = recording;
+  const { timeMs } = player.moment.value;
+  const rows = rowsOf(recording);
+  const toMs = Math.min(endMs, 1_000 * Math.ceil(player.nowMs.value / 1_000) + 1);
+  const fromMs = recording.isLive ? Math.max(zeroMs, toMs - MAX_LIVE_SPAN_MS) : zeroMs;
+  const picture = useMemo(() => {
+    const [failure] = failuresOf(outcomes, endMs);
+    return drawRows<ComponentChild>(h, { rows, readings, failure, zeroMs, fromMs, toMs, width });
+  }, [rows, toMs, width]);
+  const x = (width * (timeMs - fromMs)) / (toMs - fromMs);
+  const chosen = rows.findIndex(({ slot }) => slot === selected.value);
+
+  function select({ clientX, clientY }: MouseEvent) {
+    const { left, top } = ref.current!.getBoundingClientRect();
+    if (clientX > left) player.stopAt(fromMs + ((clientX - left) / width) * (toMs - fromMs));
+    amend({ node: rows[Math.floor((clientY - top - AXIS_HEIGHT) / ROW_HEIGHT)]?.slot });
+  }
+
+  return (
+    // biome-ignore lint/a11y/useKeyWithClickEvents: The list of nodes and the slider offer the same to keyboards.
+    <section class="rows" tabIndex={0} aria-label="Timeline of each node" onClick={select}>
+      <div ref={ref} style={{ marginLeft: `${NAME_WIDTH}px` }}>
+        <svg
+          width="100%"
+          height={heightOfRows(rows)}
+          role="img"
+          aria-label="Outages, events and metrics that are 0 or 1"
+        >
+          {picture}
+          {chosen >= 0 && (
+            <rect class="chosen" y={AXIS_HEIGHT + chosen * ROW_HEIGHT} width="100%" height={ROW_HEIGHT} />
+          )}
+          <path class="playhead" d={`M${x} ${AXIS_HEIGHT}v${rows.length * ROW_HEIGHT}`} />
+        </svg>
+      </div>
+    </section>
+  );
+}
+
+export const legendOf: View['legendOf'] = (player) => {
+  const links = linksAt(player.moment.value, player.recording);
+  const icon = (colour: string, shape: ComponentChild) => <Icon {...{ colour }}>{shape}</Icon>;
+  const fastest = links[0]?.bytesPerSecond;
+  const entries = [
+    ...groupsOf(player).map(
+      (name, look) => [icon(colourOf(look), <polygon points={cornersOf(look, 6)} />), name] as const,
+    ),
+    fastest &&
+      ([icon('soft', <path d="M-8-1.5H8v3H-8Z" />), `traffic, up to ${formatRate(fastest)}`] as const),
+    links.at(-1)?.bytesPerSecond === 0 &&
+      ([icon('dead', <path d="M-8-1h6v2h-6ZM2-1h6v2H2Z" />), 'cut link'] as const),
+    [icon('honey', <path d="M-8-5H8V5H-8Z" />), 'a metric is 1'] as const,
+    [icon('ink', <path d="M-1-7h2V7h-2Z" />), 'event'] as const,
+  ];
+  return entries.filter((entry) => typeof entry === 'object');
+};
+
+export const Card: View['Card'] = ({ player }) => {
+  const node = player.moment.value.nodes.find(({ slot }) => slot === selected.value);
+  return node ? <Log {...{ player }} slot={node.slot} generation={node.generation} /> : null;
+};
+
+/** The lines up to the playhead. A live cluster offers only the end of a log. */
+function Log({ player, slot, generation }: { player: Player; slot: string; generation: number }) {
+  const { run, name: cluster, startMs } = player.recording;
+  async function load() {
+    if (run !== undefined)
+      return bundleLinesOf(await (await api.getRunLog({ params: { run, slot } })).text());
+    const query = { generation, tailBytes: LOG_TAIL_BYTES };
+    const log = await (await api.nodeLogs({ params: { cluster, slot }, query })).text();
+    return agentLinesOf(log.slice(log.indexOf('{"time"')), startMs);
+  }
+  const { value, error } = usePoll(`${slot}@${generation}`, load, 1_000, () => run !== undefined);
+  const end = countWhile(value ?? [], ({ atMs }) => atMs <= player.timeMs.value);
+  const lines = value?.slice(Math.max(0, end - SHOWN_LINES), end);
+  const ref = useRef<HTMLPreElement>(null);
+  useLayoutEffect(() => ref.current!.scrollTo(0, ref.current!.scrollHeight), [slot, lines?.at(-1)?.atMs]);
+  return (
+    <section class="card" aria-label="Log">
+      <h2>Log of {slot}</h2>
+      <pre ref={ref} class="log at-playhead" tabIndex={0}>
+        {lines?.map(({ atMs, text }) => `${formatClock(atMs - startMs)} ${text}\n`).join('') ?? 'Loading…'}
+        {lines?.length === 0 && 'The page has no lines for this time.'}
+      </pre>
+      <Problem text={error} />
+    </section>
+  );
+}

@@ -1,0 +1,87 @@
+/** A cluster of programs at one moment: the state of each node, the traffic between them, and a headline. */
+import { runsProgram } from '@skep/contract/cluster/slot-names';
+import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
+import type { Story } from '@skep/contract/events/story';
+import { countOf, formatDuration } from '../../model/format.ts';
+import type { Words } from '../../model/headline.ts';
+import type { Moment } from '../../model/moment.ts';
+import type { Recording } from '../../model/recording.ts';
+import { cached } from '../shared.ts';
+
+export interface Link {
+  readonly ends: readonly [string, string];
+  /** The sum of both directions. It is 0 for a link that a partition has cut. */
+  readonly bytesPerSecond: number;
+}
+
+const rowsOfStory = cached((_: Story, recording: Recording) => nodeRowsOf(recording.events));
+export const rowsOf = (recording: Recording) => rowsOfStory(recording.story, recording);
+
+export const programsOf = ({ nodes }: Moment) => nodes.filter(({ slot }) => runsProgram(slot));
+
+export const outagesAt = cached(
+  ({ timeMs }: Moment, recording: Recording) =>
+    new Map(rowsOf(recording).map((row) => [row.slot, outageAt(row, timeMs)])),
+);
+
+function trafficAt({ traffic }: Recording, timeMs: number): Map<string, number> {
+  const rates = new Map<string, number>();
+  for (const [from, bySlot] of traffic.lines)
+    for (const to of bySlot.keys()) {
+      const [key, rate] = [[from, to].sort().join(), traffic.at(from, to, timeMs)];
+      if (rate) rates.set(key, (rates.get(key) ?? 0) + rate);
+    }
+  return rates;
+}
+
+/** The busiest link comes first. A link is cut if it carried data until a partition separated its ends. */
+export const linksAt = cached(({ timeMs, faults }: Moment, recording: Recording): Link[] => {
+  const rates = trafficAt(recording, timeMs);
+  for (const { slots, fromMs } of faults.filter(({ kind }) => kind === 'partition'))
+    for (const key of trafficAt(recording, fromMs).keys())
+      if (!rates.has(key) && key.split(',').filter((slot) => slots.includes(slot)).length === 1)
+        rates.set(key, 0);
+  return [...rates]
+    .map(([key, bytesPerSecond]) => ({ ends: key.split(',') as [string, string], bytesPerSecond }))
+    .sort((one, other) => other.bytesPerSecond - one.bytesPerSecond);
+});
+
+function listOf(slots: readonly string[]): string {
+  return slots.length > 3 ? `${slots.length} nodes` : new Intl.ListFormat('en').format(slots);
+}
+
+export function wordsOf(moment: Moment, recording: Recording): Words {
+  const { timeMs, faults, isDeleting } = moment;
+  const nodes = programsOf(moment);
+  if (isDeleting) return ['The cluster is shutting down.'];
+  const outages = outagesAt(moment, recording);
+  const sentence = (outage: Outage) => {
+    const slots = nodes.map(({ slot }) => slot).filter((slot) => outages.get(slot) === outage);
+    const verb = outage === 'finished' ? ['has', 'have'] : ['is', 'are'];
+    return slots.length === 0 ? [] : `${listOf(slots)} ${verb[Number(slots.length > 1)]} ${outage}.`;
+  };
+  const troubles = (['down', 'cut off', 'paused', 'slowed down', 'starting', 'finished'] as const).flatMap(
+    sentence,
+  );
+  const state =
+    troubles.join(' ') ||
+    `${nodes.length === 1 ? 'The program runs' : `All ${countOf(nodes.length, 'program')} run`}.`;
+  const flags = flagsOf(recording.readings).flatMap((name) => {
+    const slots = nodes
+      .map(({ slot }) => slot)
+      .filter((slot) => recording.readings.at(name, slot, timeMs) === 1);
+    return slots.length === 0 ? [] : `${name} is 1 on ${listOf(slots)}.`;
+  });
+  const ends = faults
+    .slice(-2)
+    .map(({ kind, untilMs }) => `The ${kind} fault ends in ${formatDuration(untilMs - timeMs)}.`);
+  const background = [...ends, ...flags.slice(0, 3)];
+  const [failure] = failuresOf(recording.outcomes, recording.endMs).filter(({ atMs }) => atMs <= timeMs);
+  if (failure === undefined) return [state, ...background];
+  return [
+    `The expectation “${failure.expectation}” is broken.`,
+    `${failure.detail.split('\n')[0]!.replace(/\.$/, '')}.`,
+    state,
+    ...background,
+  ];
+}

@@ -1,0 +1,49 @@
+/** Reports how much the node sends and receives, and from whom. The kernel counts, so this works for any program. */
+import type { Command, NodeTraffic } from '@skep/contract';
+import { MAX_SENDERS } from '@skep/contract/cluster/traffic';
+import { sleep } from '@skep/p2p-core/timing';
+import type { Counters, KernelTarget } from './network-conditions.ts';
+import type { MachineContext, Service } from './service.ts';
+
+/** A rate covers this time, or two reports if that is longer. So slow heartbeats and missed reports leave no gaps. */
+const MIN_RATE_WINDOW_MS = 2_000;
+
+export function createTrafficService(context: MachineContext, kernel: KernelTarget): Service {
+  const { clock } = context.host;
+  const closed = new AbortController();
+  const readings: (Counters & { atMs: number })[] = [];
+  /** A program's traffic counts only with these, because an EC2 instance has traffic of its own at the same address. */
+  const nodes = new Set<string>();
+  const counted = (bytes: Record<string, number>) =>
+    Object.entries(bytes).filter(([host]) => context.config.programGroup === undefined || nodes.has(host));
+  const sumOf = (bytes: Record<string, number>) => counted(bytes).reduce((sum, [, each]) => sum + each, 0);
+
+  async function read(): Promise<never> {
+    for (;;) {
+      readings.push({ ...(await kernel.counters()), atMs: clock.now() });
+      const fromMs = clock.now() - Math.max(MIN_RATE_WINDOW_MS, 2 * context.reportIntervalMs());
+      while ((readings[1]?.atMs ?? Infinity) <= fromMs) readings.shift();
+      await sleep(clock, context.reportIntervalMs() / 2, closed.signal);
+    }
+  }
+  read().catch((error) => closed.signal.aborted || context.onFailed(`cannot count the traffic: ${error}`));
+
+  return {
+    apply(commands: readonly Command[]) {
+      for (const { address } of commands.find((each) => each.kind === 'run-program')?.nodes ?? [])
+        nodes.add(address);
+    },
+    report(): { traffic?: NodeTraffic } {
+      const [first, last] = [readings[0], readings.at(-1)];
+      if (first === undefined || last === undefined) return {};
+      const seconds = (last.atMs - first.atMs) / 1_000;
+      const rates = counted(last.received)
+        .map(([host, bytes]) => [host, Math.ceil((bytes - (first.received[host] ?? 0)) / seconds)] as const)
+        .filter(([, rate]) => rate > 0)
+        .sort(([, one], [, other]) => other - one);
+      const from = Object.fromEntries(rates.slice(0, MAX_SENDERS));
+      return { traffic: { sentBytes: sumOf(last.sent), receivedBytes: sumOf(last.received), from } };
+    },
+    close: () => closed.abort(),
+  };
+}
