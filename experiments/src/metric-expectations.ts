@@ -96,11 +96,13 @@ function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expecta
   const take = follow(plan, history);
   let last: { readings: Reading[]; atMs: number } | undefined;
   let reached: Judgement | undefined;
+  let isLost = false;
   return {
     name: plan.metric,
     sample(atMs, sources) {
       const isInWindow = atMs >= fromMs && atMs <= untilMs;
       const readings = take(atMs, sources, isInWindow && holds !== 'atEnd');
+      if (reached) isLost = judgeMoment(plan, readings, atMs).outcome === 'failed';
       if (!isInWindow) return;
       last = { readings, atMs };
       const moment = withinMs === undefined || reached ? undefined : judgeMoment(plan, readings, atMs);
@@ -108,7 +110,8 @@ function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expecta
         reached = { ...moment, text: `${moment.text} at ${formatMetric(atMs, 'ms')}` };
     },
     evaluate({ nowMs, isSettled }) {
-      if (reached) return findingOf(plan, reached);
+      const warning = isLost ? ', but no longer at the end (`within` needs only one moment)' : '';
+      if (reached) return findingOf(plan, { ...reached, text: reached.text + warning });
       const knownUntilMs = holds === 'atEnd' ? nowMs : history.reportedUntilMs;
       if (!(untilMs === Infinity ? isSettled && knownUntilMs >= fromMs : knownUntilMs >= untilMs)) {
         const { text = 'the time window is still open', violation } =
@@ -159,10 +162,12 @@ function recovery(plan: MetricExpectation, history: MetricHistory | undefined): 
       const dueMs = Math.round(lastEndMs + plan.withinMs!);
       if (goodSinceMs === undefined) {
         const violation = { ...now.violation, atMs: dueMs };
-        return nowMs <= dueMs ? open(now.text) : findingOf(plan, { ...now, violation, recovery: {} });
+        return (history?.reportedUntilMs ?? nowMs) <= dueMs
+          ? open(now.text)
+          : findingOf(plan, { ...now, violation, recovery: {} });
       }
       const spike = [...(history?.breaches(Math.max(goodSinceMs, lastEndMs), Infinity) ?? [])].at(-1);
-      const sinceMs = Math.max(lastEndMs, goodSinceMs, spike?.violation?.atMs ?? 0);
+      const sinceMs = Math.max(lastEndMs, history?.lastReturnMs ?? goodSinceMs, spike?.violation?.atMs ?? 0);
       const tookMs = Math.round(sinceMs - lastEndMs);
       const text = `${spike ? `${spike.text}, so it ` : ''}recovered after ${formatMetric(tookMs, 'ms')}`;
       if (sinceMs > dueMs)

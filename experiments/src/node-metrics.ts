@@ -29,6 +29,8 @@ export interface Reading {
   readonly isSilent: boolean;
   /** The last values of this start. */
   readonly values: Readonly<Record<string, OwnValue>>;
+  /** See `ProgramStatus.overdueMs`. */
+  readonly overdueMs?: number | undefined;
   /** See `ProgramStatus.observed`. */
   readonly observed?: Readonly<Record<string, string>> | undefined;
 }
@@ -58,6 +60,7 @@ interface Subject {
 }
 
 const MAX_NAMED = 5;
+const MAX_OVERDUE_MS = 5_000;
 /** An agent reports a skipped crossing within this time. */
 const SKIP_MS = 2_000;
 
@@ -130,8 +133,21 @@ function named(slots: readonly string[]): string {
 
 const slotsOf = (nodes: readonly { slot: string }[]) => nodes.map(({ slot }) => slot);
 const isPresent = ({ life }: Reading) => life === 'running' || life === 'finished';
-const withSkipped = (judgement: Judgement, slots: readonly string[]): Judgement =>
-  slots.length === 0 ? judgement : { ...judgement, text: `${judgement.text} (skipped ${named(slots)})` };
+
+/** Rule 3: names the nodes that were left out, and those whose values are from a program that has finished. */
+function withSkipped(
+  judgement: Judgement,
+  slots: readonly string[],
+  readings: readonly Reading[],
+): Judgement {
+  const skipped = slots.filter((slot) => slot !== judgement.violation?.slot);
+  const finished = slotsOf(readings.filter(({ life }) => life === 'finished'));
+  const notes = [
+    skipped.length > 0 ? ` (skipped ${named(skipped)})` : '',
+    finished.length > 0 ? ` (with the last values of ${named(finished)}, which exited)` : '',
+  ];
+  return { ...judgement, text: judgement.text + notes.join('') };
+}
 
 /** Rule 3: the nodes that count at the end. Observations are past events, so they count even for a node that is down. */
 function countedAtEnd(metric: OwnMetric, readings: readonly Reading[]): Reading[] {
@@ -163,6 +179,15 @@ function silenceIn(readings: readonly Reading[], atMs: number): Judgement | unde
   return silent.length === 0 ? undefined : { outcome: 'not-judged', text };
 }
 
+/** Rule 2: a program that hangs keeps its last values. They are no evidence if it alone has stopped printing. */
+function hangIn({ missing }: Plan, readings: readonly Reading[]): Judgement | undefined {
+  const regular = readings.filter(({ life, overdueMs }) => life === 'running' && overdueMs !== undefined);
+  const leastMs = Math.min(...regular.map(({ overdueMs }) => overdueMs!));
+  const quiet = slotsOf(regular.filter(({ overdueMs }) => overdueMs! > leastMs + MAX_OVERDUE_MS));
+  const text = `${named(quiet)} stopped printing values, unlike the others, and may hang (if that is normal, set missing: ignore)`;
+  return quiet.length === 0 || missing === 'ignore' ? undefined : { outcome: 'not-judged', text };
+}
+
 /** Judges one moment by rules 1 to 3, for `atEnd`, `within` and recoveries. */
 export function judgeMoment(plan: Plan, readings: readonly Reading[], atMs: number): Judgement {
   const counted = countedAtEnd(plan.metric, readings);
@@ -172,11 +197,12 @@ export function judgeMoment(plan: Plan, readings: readonly Reading[], atMs: numb
   const isLacking = nodes.length === 0 || (lacking.length > 0 && plan.missing !== 'ignore');
   const problem =
     silenceIn(counted, atMs) ??
-    (isLacking ? lackOf(plan, lacking, readings, atMs) : breachAmong(plan, subjects, atMs));
+    (isLacking ? lackOf(plan, lacking, readings, atMs) : breachAmong(plan, subjects, atMs)) ??
+    hangIn(plan, counted);
   const skipped = readings.filter(
     (each) => !counted.includes(each) || (!isLacking && lacking.includes(each)),
   );
-  return withSkipped(problem ?? success(plan, subjects), slotsOf(skipped));
+  return withSkipped(problem ?? success(plan, subjects), slotsOf(skipped), counted);
 }
 
 function success(plan: Plan, subjects: readonly Subject[]): Judgement {
@@ -190,7 +216,9 @@ function success(plan: Plan, subjects: readonly Subject[]): Judgement {
 /** Whether the condition of `when` holds. A combination takes the values that exist. */
 export function holdsNow(plan: Plan, readings: readonly Reading[]): boolean {
   const missing = parseOwnMetric(plan.metric).combination && 'ignore';
-  const present = readings.filter((each) => isPresent(each) && !(missing && each.isSilent));
+  const present = readings
+    .filter((each) => isPresent(each) && !(missing && each.isSilent))
+    .map((each) => ({ ...each, overdueMs: undefined }));
   return judgeMoment({ ...plan, missing }, present, 0).outcome === 'passed';
 }
 
@@ -327,6 +355,18 @@ export class MetricHistory {
     }
   }
 
+  /** The last time at which a node came inside the bounds. Undefined if only the samples can tell. */
+  get lastReturnMs(): number | undefined {
+    if (!this.#seesEveryValue || parseOwnMetric(this.#plan.metric).combination) return undefined;
+    const inside = new Set<string>();
+    let lastMs = -Infinity;
+    for (const { slot, value, atMs } of this.#changes.sort((one, other) => one.atMs - other.atMs)) {
+      if (typeof value !== 'number' || !isMet(this.#plan, value)) inside.delete(slot);
+      else if (inside.size < inside.add(slot).size) lastMs = atMs;
+    }
+    return lastMs;
+  }
+
   /** The first failure so far. A run that waits longer cannot undo it. */
   firstFailure(fromMs: number, untilMs: number): Judgement | undefined {
     const found = [this.breaches(fromMs, untilMs).next().value, this.#problem].filter(
@@ -352,6 +392,7 @@ export class MetricHistory {
       this.#problem ??
       silenceIn(readings, atMs) ??
       (isLacking ? lackOf(plan, lacking, readings, atMs) : undefined) ??
+      hangIn(plan, readings) ??
       (hasSkipped && this.#seesEveryValue ? ({ outcome: 'not-judged', text } as const) : undefined) ??
       (plan.holds === 'onAverage'
         ? (breachAmong(plan, averages, atMs) ?? success(plan, averages))
@@ -359,6 +400,6 @@ export class MetricHistory {
             outcome: 'passed',
             text: `true for every ${this.#seesEveryValue ? 'value' : 'sample'}`,
           } as const));
-    return withSkipped(judgement, [...this.#skipped]);
+    return withSkipped(judgement, [...this.#skipped], readings);
   }
 }

@@ -148,3 +148,38 @@ it('applies the same rules to strategies in the simulator', async () => {
   expect(lines[0]).toMatch(/^failed: no value on peer-1 /);
   expect(lines[1]).toMatch(/^failed: 1 on peer-2 /);
 });
+
+it('does not pass a node that hangs, and names one that has exited', async () => {
+  const program = `for tick in range(200):
+  say(up=1, early=int(tick < 20)); time.sleep(0.2)
+  if number == 2 and tick == 10: time.sleep(99)
+  if number == 3 and tick == 10: sys.exit()`;
+  const metrics = [
+    { metric: 'app.up', atLeast: 1, holds: 'always' },
+    { metric: 'app.up.sum', atLeast: 3 },
+    { metric: 'app.up.sum', atLeast: 3, missing: 'ignore' },
+    { metric: 'app.early', atLeast: 1, within: '10s', missing: 'ignore' },
+  ];
+  const { verdict, lines } = await runProgram('hang', program, { for: '14s', expect: { metrics } });
+  expect(verdict).toBe('inconclusive');
+  for (const line of lines.slice(0, 2)) expect(line).toMatch(/^not-judged: app-2 stopped printing/);
+  expect(lines[2]).toMatch(/^passed: 3 .*app-3, which exited/);
+  expect(lines[3]).toMatch(/^passed: .*no longer at the end/);
+}, 90_000);
+
+it('dates a recovery by the line of the program, not by the next sample', async () => {
+  const { metrics, lines } = await runProgram(
+    'quick',
+    'say(up=1)',
+    {
+      ...{
+        sampleInterval: '8s',
+        timeline: [{ at: '0s', fault: { kind: 'crash', nodes: 'app-1', for: '1s' } }],
+      },
+      expect: { metrics: [{ metric: 'app.up', atLeast: 1, within: '5s', from: 'lastFault' }] },
+    },
+    2,
+  );
+  expect(lines[0]).toMatch(/^passed/);
+  expect(metrics.recoveryTime).toBeGreaterThan(0);
+}, 90_000);

@@ -76,6 +76,7 @@ export class NodeValues {
         isSilent: life === 'running' && heardAgoMs !== undefined && this.#audit.isSilent(node),
         // The control API forgets the last report of a machine that has ended.
         values: lastMetricsOf(node) ?? (before?.start === start ? before.values : {}),
+        overdueMs: program?.overdueMs,
         observed: program?.observed ?? before?.observed,
         ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
       });

@@ -37,6 +37,7 @@ it.each(
   [
     ['{"metrics":{"a":NaN}}', 'not valid JSON'],
     ["{'metrics': {'a': 1}}", 'not valid JSON'],
+    ['{"metric": {"lost": 3}}', 'Use only the fields'],
     ['{"metrics":{"a":true}}', 'must be a number'],
     ['{"metrics":{"a":1},"at":5}', 'only the fields'],
     ['{"observe":{"a":-1}}', 'from 0 to'],

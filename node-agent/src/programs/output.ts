@@ -80,7 +80,7 @@ export class ProgramOutput {
   /** Returns the line's problem, if it has one. */
   #interpret(line: string): string | undefined {
     // A line that only looks like Skep's, such as a dictionary of Python, must not pass as an ordinary line of the log.
-    const isMeant = /^\s*\{\s*["']?(metrics|observe)\b/.test(line);
+    const isMeant = /^\s*\{\s*["']?((metrics|observe)\b|(metric|observ)\w*["']?\s*:\s*\{)/i.test(line);
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
     const record = line.trimStart().startsWith('{') ? jsonOf(line) : undefined;
     const keys = Object.keys(record ?? {});

@@ -14,6 +14,7 @@ import type { Program, ProgramSpec } from './programs.ts';
 const DEFAULT_READY_MS = 1_000;
 /** A command costs more than the other checks, so it runs less often. */
 const [READY_POLL_MS, COMMAND_POLL_MS] = [100, 250];
+const [REGULAR_PRINTS, BURST_MS] = [5, 50];
 const ASSERTION_POLL_MS = 250;
 const PROBE_TIMEOUT_MS = 2_000;
 const COMMAND_TIMEOUT_MS = 10_000;
@@ -44,6 +45,8 @@ export class ProgramStart {
   #pausedAtMs: number | undefined;
   /** The time in pauses, which does not count as time to become ready. */
   #pausedMs = 0;
+  /** The times at which the program printed values. A burst counts once. */
+  readonly #prints = { count: 0, lastMs: 0, longestGapMs: 0 };
 
   constructor(context: MachineContext, options: StartOptions) {
     this.#context = context;
@@ -53,8 +56,14 @@ export class ProgramStart {
       onPrinted: (line) => {
         if (readyText !== undefined && line.includes(readyText)) this.#hasPrintedReady = true;
       },
-      onMetrics: options.onMetrics,
-      onObservation: options.onObservation,
+      onMetrics: () => {
+        this.#notePrint();
+        options.onMetrics();
+      },
+      onObservation: (name, value) => {
+        this.#notePrint();
+        return options.onObservation(name, value);
+      },
       onLine: (line) => context.log.info('output', { line }),
       onEvent: (message) => context.emit({ kind: 'program-event', data: { message } }),
       onProblem: (problem) => this.#fail(problem),
@@ -64,6 +73,26 @@ export class ProgramStart {
   get metrics(): Record<string, OwnValue> {
     const metrics = Object.entries({ ...this.#scraped, ...Object.fromEntries(this.#output.metrics) });
     return Object.fromEntries(metrics.slice(0, strategyLimits.metrics));
+  }
+
+  /** See `ProgramStatus.overdueMs`. */
+  get overdueMs(): number | undefined {
+    const { count, lastMs, longestGapMs } = this.#prints;
+    return count < REGULAR_PRINTS
+      ? undefined
+      : Math.max(0, Math.round(this.#awakeMs() - lastMs - 3 * longestGapMs));
+  }
+
+  /** A clock that stands still during a pause. */
+  #awakeMs(): number {
+    return (this.#pausedAtMs ?? this.#context.host.clock.now()) - this.#pausedMs;
+  }
+
+  #notePrint(): void {
+    const [prints, nowMs] = [this.#prints, this.#awakeMs()];
+    if (prints.count > 0 && nowMs - prints.lastMs < BURST_MS) return;
+    if (prints.count++ > 0) prints.longestGapMs = Math.max(prints.longestGapMs, nowMs - prints.lastMs);
+    prints.lastMs = nowMs;
   }
 
   /** False once the program has exited, has failed or was told to stop. */
@@ -124,8 +153,8 @@ export class ProgramStart {
     const { ready, scrape } = this.#options.command;
     const { signal } = this.#end;
     const { withinMs = 60_000 } = ready ?? {};
-    const startMs = host.clock.now();
-    const runningMs = () => (this.#pausedAtMs ?? host.clock.now()) - startMs - this.#pausedMs;
+    const startMs = this.#awakeMs();
+    const runningMs = () => this.#awakeMs() - startMs;
     while (!this.#isReady) {
       const isDue = !this.isPaused && (ready !== undefined || runningMs() >= DEFAULT_READY_MS);
       const missing = isDue && (await this.#missingSign());

@@ -79,7 +79,7 @@ export class ProgramService implements Service {
   }
 
   report() {
-    const { isPaused, metrics = {} } = this.#current ?? {};
+    const { isPaused, metrics = {}, overdueMs } = this.#current ?? {};
     const state: ProgramState = isPaused ? 'paused' : this.#state;
     const encoded = [...this.#observed].map(([name, each]) => [
       name,
@@ -88,7 +88,14 @@ export class ProgramService implements Service {
     const observed = encoded.length === 0 ? undefined : Object.fromEntries(encoded);
     this.#watchMetrics();
     return {
-      program: { state, starts: this.#starts, appliedFaults: this.#appliedFaults, metrics, observed },
+      program: {
+        state,
+        starts: this.#starts,
+        appliedFaults: this.#appliedFaults,
+        metrics,
+        overdueMs,
+        observed,
+      },
     };
   }
 
@@ -148,7 +155,12 @@ export class ProgramService implements Service {
   #step(work: () => Promise<void>): void {
     const { reportNow, onFailed } = this.#context;
     const report = () =>
-      JSON.stringify({ ...this.report().program, metrics: undefined, observed: undefined });
+      JSON.stringify({
+        ...this.report().program,
+        metrics: undefined,
+        overdueMs: undefined,
+        observed: undefined,
+      });
     const step = async () => {
       const before = report();
       if (!this.#isClosed) await work();

@@ -544,6 +544,10 @@ class ProgramStatus(TypedDict):
     """
     The last value of each metric since that start.
     """
+    overdueMs: NotRequired[float]
+    """
+    Set if the program has printed values regularly. How long it has printed none, beyond three times its longest gap.
+    """
     observed: NotRequired[dict[str, str]]
     """
     The observations of all starts, in millionths. Each is a compressed HdrHistogram.
