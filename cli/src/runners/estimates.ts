@@ -1,7 +1,9 @@
 /** Predicts the cost of one run on each runner. docs/reference/study.md has the measurements behind it. */
+
 import type { Workload } from '@skep/experiments';
 import type { RegionFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
+import { usageError } from '../failure.ts';
 
 export interface RunEstimate {
   /** Real time, including startup. */
@@ -60,6 +62,8 @@ export async function priceOnAws(
   const { priceTable } = await import('../aws/cost/price-table.ts');
   const spec = { ...plan.cluster, name: plan.name, ephemeral: false, peers };
   const region = priceRegion(context, flags);
+  const stray = flags.region && spec.placement?.zones?.find((zone) => !zone.startsWith(region));
+  if (stray) throw usageError(`The zone ${stray} is not in ${region}. Change placement.zones or --region.`);
   const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes });
   // The deployment has already paid its one-time costs, such as the image build.
   const paid = costOf(priceTable, { ...size, hours: 0, contentBytes: 0 });

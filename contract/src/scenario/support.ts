@@ -120,7 +120,11 @@ export const supportTable: readonly (readonly [object: string, fields: string, .
     withOnlyPrograms('A program does not seed. Remove this field.')],
   ['cluster', 'seed restart', withoutPrograms('Only programs use `seed` and `restart`. Remove this field.')],
   ['cluster', 'placement', needs('placesMachines', 'This runner has no instance types or zones for `placement`.')],
-  ['cluster.placement', 'instanceTypes zones'],
+  ['cluster.placement', 'zones'],
+  // In the name of a type, a g after the generation stands for Graviton.
+  ['cluster.placement', 'instanceTypes', refuse(({ spec }) =>
+    new Set(spec.placement!.instanceTypes!.map((type) => /^(a1|[a-z]+\d+g)/.test(type))).size > 1,
+    'These types mix arm64 and x86_64, but a deployment has one image. Use types of its architecture.')],
 
   ['cluster.groups', 'count params env after ready scrape metrics identities subnets'],
   ['cluster.groups.ready', 'tcp http log command withinMs'],

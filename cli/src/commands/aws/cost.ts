@@ -21,7 +21,7 @@ interface CostFlags extends RegionFlags {
 export function costCommand(perform: Perform): Command {
   return withRegionOption(new Command('cost'))
     .description('Estimate the hourly, daily and total cost of a cluster on AWS')
-    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
+    .argument('[spec]', 'cluster spec, or a scenario whose cluster to use (YAML file)', absolutePath)
     .option('--ttl <time>', 'time to live, such as 30m, 8h or 2d (default: 8h)', parseTimeToLive)
     .option('--control-instance-type <type>', 'EC2 instance type of the control API')
     .option(
@@ -37,7 +37,7 @@ export function costCommand(perform: Perform): Command {
     )
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {
-        const { spec } = await readSpec(context, specPath);
+        const { spec } = await readSpec(context, specPath, {}, 'aws');
         const { hasCluster, ...settings } = costSettings(flags.context ?? {});
         const size = deploymentSize(spec, {
           ...settings,
