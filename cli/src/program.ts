@@ -18,7 +18,6 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     status: async () => (await import('./commands/cluster/status.ts')).statusCommand,
     nodes: async () => (await import('./commands/cluster/nodes.ts')).nodesCommand,
     search: async () => (await import('./commands/cluster/search.ts')).searchCommand,
-    block: async () => (await import('./commands/cluster/block.ts')).blockCommand,
     kill: async () => (await import('./commands/cluster/kill.ts')).killCommand,
     fault: async () => (await import('./commands/cluster/fault.ts')).faultCommand,
     logs: async () => (await import('./commands/cluster/logs.ts')).logsCommand,

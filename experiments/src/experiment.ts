@@ -141,8 +141,10 @@ class Experiment {
       return this.#record(undefined);
     } catch (error) {
       // The runner deletes the cluster.
-      if (!this.#options.signal.aborted || this.#hasUserCode) await this.#saveLogs();
-      this.#options.signal.throwIfAborted();
+      const { signal } = this.#options;
+      if (!signal.aborted || this.#hasUserCode) await this.#saveLogs();
+      if (signal.aborted) this.#parts.listener.onInterrupt?.(this.#record('The run was interrupted.'));
+      signal.throwIfAborted();
       return this.#record(
         error instanceof InconclusiveRun || error instanceof SelectorError
           ? error.message

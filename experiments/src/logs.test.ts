@@ -8,6 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { LogFollower } from './logs.ts';
 import { BundleWriter } from './node/bundle-writer.ts';
 import { planStudy } from './study/plan.ts';
+import { inconclusiveRecord } from './study/results.ts';
 
 /** The log of each machine, of which the runner keeps only the last `keptBytes`. */
 function world(keptBytes = Infinity) {
@@ -22,8 +23,8 @@ function world(keptBytes = Infinity) {
       while (count-- > 0)
         log.push(`${JSON.stringify({ time, message: 'output', line, number: log.length + 1 })}\n`);
     },
-    read: async (generation = 1) =>
-      (await follower.read({ slot: 'app-1', generation })).map(({ text }) => text),
+    read: async (generation = 1, tailBytes?: number) =>
+      (await follower.read({ slot: 'app-1', generation }, tailBytes)).map(({ text }) => text),
   };
 }
 
@@ -36,6 +37,14 @@ it('returns each line once, even if all lines are alike, and across machines', a
   print(1, 'old');
   print(1, 'new', 2);
   expect(await read(2)).toEqual(['old', 'new']);
+});
+
+it('follows from the end, even if the first tail has no whole line', async () => {
+  const { print, read } = world();
+  print(5, 'old');
+  expect(await read(1, 30)).toEqual([]);
+  print(1, 'new');
+  expect(await read(1, 30)).toEqual(['new']);
 });
 
 it('says how many lines the runner has dropped', async () => {
@@ -55,7 +64,7 @@ it('keeps the beginning and the end of a log that is too long', () => {
   const bundle = new BundleWriter(join(folder, 'bundle'), scenario);
   for (let atMs = 1; atMs <= 30; atMs++)
     bundle.log('app-1', formatLogLine({ atMs, text: 'x'.repeat(2 ** 14 - 10) }).repeat(64));
-  const path = bundle.interrupt(study, study.runs[0]!)!;
+  const path = bundle.finish(inconclusiveRecord(study, study.runs[0]!, 'It crashed.')).path!;
   for (const name of ['logs/app-1.log', 'merged.log']) {
     const log = readFileSync(join(path, name), 'utf8');
     expect(log.length).toBeGreaterThan(20e6);

@@ -69,12 +69,12 @@ export class LogFollower {
       const from = endsAt >= 0 ? endsAt + end.length : isCut ? log.indexOf('\n') + 1 : 0;
       const to = log.lastIndexOf('\n') + 1;
       const lines = agentLinesOf(log.slice(from, to), this.#clock.wallTime());
-      if (lines.length === 0) return [];
+      if (to === 0) return [];
       const first = lines.find(({ number }) => number);
       const missing = (first?.number ?? 0) - position.number - 1;
       position.end = log.slice(Math.max(0, to - OVERLAP), to);
       position.number = lines.findLast(({ number }) => number)?.number ?? position.number;
-      if (missing <= 0 || onlyBytes !== undefined) return lines;
+      if (missing <= 0 || endsAt >= 0 || onlyBytes !== undefined) return lines;
       const text = `skep: ${missing} lines are missing here, because the runner did not keep them`;
       return [{ atMs: first!.atMs, text }, ...lines];
     }

@@ -134,17 +134,19 @@ function named(slots: readonly string[]): string {
 const slotsOf = (nodes: readonly { slot: string }[]) => nodes.map(({ slot }) => slot);
 const isPresent = ({ life }: Reading) => life === 'running' || life === 'finished';
 
-/** Rule 3: names the nodes that were left out, and those whose values are from a program that has finished. */
+/** Rule 3: names the nodes that were left out, and those whose values are from a program that has finished or left. */
 function withSkipped(
   judgement: Judgement,
   slots: readonly string[],
   readings: readonly Reading[],
 ): Judgement {
   const skipped = slots.filter((slot) => slot !== judgement.violation?.slot);
-  const finished = slotsOf(readings.filter(({ life }) => life === 'finished'));
+  const finished = slotsOf(
+    readings.filter(({ life, slot }) => ['finished', 'left'].includes(life) && !slots.includes(slot)),
+  );
   const notes = [
     skipped.length > 0 ? ` (skipped ${named(skipped)})` : '',
-    finished.length > 0 ? ` (with the last values of ${named(finished)}, which exited)` : '',
+    finished.length > 0 ? ` (with the last values of ${named(finished)}, which exited or left)` : '',
   ];
   return { ...judgement, text: judgement.text + notes.join('') };
 }
@@ -188,9 +190,15 @@ function hangIn({ missing }: Plan, readings: readonly Reading[]): Judgement | un
   return quiet.length === 0 || missing === 'ignore' ? undefined : { outcome: 'not-judged', text };
 }
 
-/** Judges one moment by rules 1 to 3, for `atEnd`, `within` and recoveries. */
-export function judgeMoment(plan: Plan, readings: readonly Reading[], atMs: number): Judgement {
-  const counted = countedAtEnd(plan.metric, readings);
+/** Judges one moment by rules 1 to 3. A node that has left counts only at the end, or with its observations. */
+export function judgeMoment(
+  plan: Plan,
+  readings: readonly Reading[],
+  atMs: number,
+  isEnd = false,
+): Judgement {
+  const keepsLeft = isEnd || parseOwnMetric(plan.metric).percent;
+  const counted = countedAtEnd(plan.metric, keepsLeft ? readings : readings.filter(isPresent));
   const nodes = withValues(plan.metric, counted);
   const lacking = counted.filter((each) => readingValue(plan.metric, each) === undefined);
   const subjects = subjectsOf(plan.metric, nodes);

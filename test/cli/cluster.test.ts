@@ -70,8 +70,8 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout: TIMEOUT },
     const onlyTheMagnet = ['--no-dht', '--no-lsd', '--timeout', '30'];
     expect(await run('get', magnet, '-o', join(directory, 'copy'), ...onlyTheMagnet)).toContain('verified');
     expect(await run('status')).toContain('2 of 2 nodes ready, 1 torrent');
-    expect(await run('block', magnet)).toContain('Searches now hide');
-    expect(await run('block')).toMatch(/^[0-9a-f]{40}\n$/);
+    expect(await run('torrent', 'block', magnet)).toContain('Searches now hide');
+    expect(await run('torrent', 'block')).toMatch(/^[0-9a-f]{40}\n$/);
     expect(await run('search', 'cont')).toBe('');
     demo.child.kill('SIGINT');
     const { code, stdout, stderr } = await demo.finished;

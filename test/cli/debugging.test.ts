@@ -34,12 +34,13 @@ it('keeps megabytes of a node that has left, and deletes the cluster of a run th
 }, 120_000);
 
 it('keeps the logs of an interrupted run of a study, and names them', async () => {
-  const command = 'echo first; sleep 1; echo waiting; touch "$SKEP_SLOT"; sleep 600';
+  const command = 'echo first; sleep 3; echo waiting; touch "$SKEP_SLOT"; sleep 600';
   const running = startCli(run('stuck', command, { for: '5m', limit: '10m', repeats: 2 }), state);
   await vi.waitUntil(() => globSync(join(folder, 'app-?')).length === 2, 60_000);
   running.child.kill('SIGINT');
   const { code, stderr } = await running.finished;
   expect(code).toBe(130);
+  expect(JSON.parse(read('stuck-*/*/*/run.json')).groups).toMatchObject([{ name: 'app' }]);
   expect(readFileSync(/\S+merged\.log/.exec(stderr)![0], 'utf8')).toMatch(/app-2 +\| waiting.*interrupted/s);
 }, 120_000);
 

@@ -94,12 +94,7 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
 
     it('runs a command with the variables, the files and the network of the program', async () => {
       const script = `echo "$SKEP_SLOT $WORD $(uname -n)"; cat >"$SKEP_DATA/note"; exit 7`;
-      const piped = startCli(['exec', 'web-1', 'sh', '-c', script], state(), {}, [
-        'sh',
-        '-c',
-        'echo hello | "$@"',
-        '-',
-      ]);
+      const piped = startCli(['exec', 'web-1', script], state(), {}, ['sh', '-c', 'echo hello | "$@"', '-']);
       expect(await piped.finished).toMatchObject({ code: 7, stdout: "web-1 it's web-1\n" });
       const shell = startCli(['exec', 'web-1'], state(), {}, [
         'sh',

@@ -79,12 +79,16 @@ if number == 2: time.sleep(2); say(isLeader=1)`;
     { metric: 'app.isLeader.sum', atLeast: 1, atMost: 1, within: '20s', from: 'lastFault' },
     { metric: 'app.isLeader.sum', atLeast: 1, within: '1s', from: 'lastFault' },
     { metric: 'app.saved.sum', atLeast: 7 },
+    { metric: 'app.saved.sum', atLeast: 7, from: '2s', within: '2s' },
   ];
   const { lines, metrics: measured } = await runProgram('leader', program, { timeline, expect: { metrics } });
-  expect(lines.slice(0, 3)).toEqual(
-    [/^passed: recovered after .*skipped app-1/, /^failed/, /^passed: 7 /].map((each) =>
-      expect.stringMatching(each),
-    ),
+  expect(lines.slice(0, 4)).toEqual(
+    [
+      /^passed: recovered after .*skipped app-1/,
+      /^failed/,
+      /^passed: 7 .*app-3, which exited or left/,
+      /^failed: 0 /,
+    ].map((each) => expect.stringMatching(each)),
   );
   expect(measured.recoveryTime).toBeGreaterThan(2_000);
 });

@@ -41,6 +41,7 @@ export async function runRemotely(
       onProgress: ({ progress = {} }) => listener.onProgress(progress),
       onFinish: async (run) => {
         record = await remote.download(run, listener);
+        if (run.state === 'cancelled') listener.onInterrupt(record);
       },
     });
     if (record !== undefined) return record;

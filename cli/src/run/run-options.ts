@@ -35,6 +35,7 @@ export interface RunListener {
   onEvent(event: RunEvent): void;
   onSample(sample: RunSample): void;
   onLog(slot: string, text: string): void;
+  onInterrupt(record: RunRecord): void;
   onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
   onTrace?(entry: object): void;
 }

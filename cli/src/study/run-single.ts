@@ -15,7 +15,7 @@ import { saving } from './conclusion.ts';
 /** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
 export async function runSingle(
   context: Context,
-  { study, runs, runner, path, flags }: Assignment,
+  { runs, runner, path, flags }: Assignment,
 ): Promise<number> {
   const { host, output } = context;
   const { seed, variant } = runs[0]!;
@@ -57,7 +57,7 @@ export async function runSingle(
     output.result({ ...record, bundle: place });
     return record.verdict === 'passed' ? exitCodes.ok : exitCodes[record.verdict];
   } catch (error) {
-    const place = context.interrupts.signal.aborted && bundle.interrupt(study, runs[0]!);
+    const place = bundle.interrupt();
     board.settle();
     if (place) output.note(`The logs of the interrupted run are in ${join(place, MERGED_LOG)}`);
     throw error;

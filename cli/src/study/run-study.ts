@@ -134,7 +134,7 @@ async function performRun(
       }),
     );
   } catch (error) {
-    const place = context.interrupts.signal.aborted && bundle.interrupt(folder.study, run);
+    const place = bundle.interrupt();
     if (place) note(`The logs of the interrupted run are in ${join(place, MERGED_LOG)}`);
     context.interrupts.signal.throwIfAborted();
     const problem = error instanceof Error ? error.message : String(error);

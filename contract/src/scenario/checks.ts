@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { groupNames, hasPrograms, memberOf, peerNames } from '../cluster/groups.ts';
 import { isTorrentPeer, roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
-import { isOwnMetric, isRunMetric, metricNamed, parseGroupMetric } from '../study/metrics.ts';
+import { isOwnMetric, isRunMetric, metricNamed, parseGroupMetric, parseOwnMetric } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation, windowFields } from './conditions.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import { type ContentPlan, ScenarioForm, type ScenarioPlan } from './scenario.ts';
@@ -314,6 +314,11 @@ function windowProblems(
       missing !== undefined && !isOwnMetric(metric),
       'missing',
       'only the metric of a program or a strategy has this: remove it',
+    ],
+    [
+      (isRecovery || fromMs > 0) && isOwnMetric(metric) && parseOwnMetric(metric).percent !== undefined,
+      'from',
+      'a percentile covers all observations since the start: remove this, or observe later ones under another name',
     ],
     [
       metric === 'recoveryTime',

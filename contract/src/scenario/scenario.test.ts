@@ -136,6 +136,16 @@ describe('a scenario', () => {
       'timeline[0].fault.nodes',
       /partition/,
     ],
+    [
+      'a percentile of a part of the run',
+      {
+        cluster: { groups: { app: { command: 'app' } } },
+        content: [],
+        expect: { metrics: [{ metric: 'app.delayMs.p99', atMost: '1s', from: '5s' }] },
+      },
+      'expect.metrics[0].from',
+      /all observations since the start/,
+    ],
     ['a missing bound', metric({ metric: 'leaders' }), 'expect.metrics[0]', /bound is missing/],
     ['a wrong unit', metric({ metric: 'downloadP99', atMost: '1 MB' }), 'expect.metrics[0].atMost', /a time/],
     ['a share above 1', metric({ metric: 'progress', atMost: 90 }), 'expect.metrics[0].atMost', /90%/],

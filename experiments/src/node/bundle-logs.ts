@@ -19,7 +19,8 @@ const MAX_NODE_BYTES = 24 * 2 ** 20;
 const MAX_MERGED_BYTES = 48 * 2 ** 20;
 
 /** Call this when the logs and the events of the bundle are complete. Throws if the disk fails. */
-export function finishLogs(bundle: string, { logs = [], expectations, problem, verdict }: RunRecord): void {
+export function finishLogs(bundle: string, record: RunRecord): void {
+  const { logs = [], expectations, problem, verdict, durationMs = 0 } = record;
   if (logs.length === 0) return;
   const nodeLines = logs.flatMap((slot) => {
     const path = join(bundle, bundleLog(slot));
@@ -33,7 +34,7 @@ export function finishLogs(bundle: string, { logs = [], expectations, problem, v
     text: [kind, slot ?? [], factsOf(data)].flat().join(' '),
   }));
   const lines = [...eventLines, ...nodeLines];
-  const endMs = lines.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
+  const endMs = lines.reduce((latest, { atMs }) => Math.max(latest, atMs), durationMs);
   for (const { expectation, detail, atMs } of failuresOf(expectations, endMs))
     lines.push({
       atMs,

@@ -13,8 +13,7 @@ import {
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Collector } from '../observe/observer.ts';
 import { renderReport } from '../report/page.ts';
-import type { PlannedRun, StudyPlan } from '../study/plan.ts';
-import { inconclusiveRecord, resultsOfRun } from '../study/results.ts';
+import { resultsOfRun } from '../study/results.ts';
 import { finishLogs } from './bundle-logs.ts';
 import { draftOf, jsonText, LineFile, moveIfFree, numbered, readData, remove } from './files.ts';
 
@@ -42,6 +41,7 @@ export class BundleWriter {
   #events: LineFile | undefined;
   #samples: LineFile | undefined;
   #failure: string | undefined;
+  #interrupted: RunRecord | undefined;
   readonly #logged = new Set<string>();
 
   /** `directory` is the path of the finished bundle. */
@@ -85,13 +85,15 @@ export class BundleWriter {
       onEvent: (event) => this.event(event),
       onSample: (sample) => this.sample(sample),
       onLog: (slot, text) => this.log(slot, text),
+      onInterrupt: (record) => {
+        this.#interrupted = record;
+      },
     };
   }
 
   /** Keeps an interrupted run for the sake of its logs, if it has any. Returns the path of the bundle. */
-  interrupt(study: StudyPlan, run: PlannedRun): string | undefined {
-    if (this.#logged.size === 0) return undefined;
-    return this.finish(inconclusiveRecord(study, run, 'The run was interrupted.')).path;
+  interrupt(): string | undefined {
+    return this.#interrupted && this.#logged.size > 0 ? this.finish(this.#interrupted).path : undefined;
   }
 
   finish(measured: RunRecord): SavedRun {

@@ -182,7 +182,7 @@ export class RunQueue {
       if (bundle.finish(record).path === undefined) throw new Error(bundle.failure);
       return record;
     } catch (error) {
-      if (turn.cancel.signal.aborted) bundle.interrupt(folder.study, planned);
+      if (turn.cancel.signal.aborted) bundle.interrupt();
       throw error;
     } finally {
       bundle.discard();

@@ -44,6 +44,8 @@ export interface Collector {
   onSample(sample: RunSample): void;
   /** Receives the next lines of a node's log, as `formatLogLine` writes them. */
   onLog?(slot: string, text: string): void;
+  /** Receives what an interrupted run has measured so far. */
+  onInterrupt?(record: RunRecord): void;
 }
 
 interface ObserverParts {

@@ -17,13 +17,13 @@ The command gets the network, the variables and the files of the node's program.
 Exits with the exit code of the command.
 
   skep exec redis-1 redis-cli role
-  skep exec redis-1 sh -c 'ls $SKEP_DATA'`;
+  skep exec redis-1 'ls $SKEP_DATA | wc -l'`;
 
 export function execCommand(perform: Perform): Command {
   return new Command('exec')
     .description('Run a command or a shell where the program of a node runs')
     .argument('<node>', 'node name, such as redis-1')
-    .argument('[command...]', 'a program and its arguments (default: a shell)')
+    .argument('[command...]', 'a program and its arguments, or one shell command (default: a shell)')
     .option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster')
     .passThroughOptions()
     .addHelpText('after', HELP)
@@ -37,6 +37,8 @@ export function execCommand(perform: Perform): Command {
 async function exec(context: Context, slot: string, words: string[], name: string | undefined) {
   const connection = await connect(context, {});
   const cluster = await chooseCluster(connection, name);
+  const member = cluster.nodes.find(({ group }) => group === slot);
+  if (member) throw usageError(`${slot} is a group. Name one of its nodes, such as ${member.slot}.`);
   const node = nodeNamed(cluster, slot);
   const directory = stateDirectory(context.env);
   const choice = readDaemonRecord(directory)?.url === connection.url ? readRunner(directory) : undefined;
@@ -58,7 +60,8 @@ async function exec(context: Context, slot: string, words: string[], name: strin
   const hasImage = memberOf(cluster.spec, slot)?.image !== undefined;
   const target = { ...node, machine: node.machine, clusterUid: cluster.uid, hasImage, isTerminal };
   const { line, env } = await chosenRunner('exec', { runner: choice.name }).exec(target, choice);
-  const child = spawn(line[0]!, [...line.slice(1), ...words], { env, stdio: 'inherit' });
+  const command = words.length === 1 && /\s/.test(words[0]!) ? ['sh', '-c', words[0]!] : words;
+  const child = spawn(line[0]!, [...line.slice(1), ...command], { env, stdio: 'inherit' });
   const { signal: interrupt } = context.interrupts;
   interrupt.addEventListener('abort', () => child.kill(interrupt.reason.signalName));
   const [code, signal] = await once(child, 'exit').catch(() => {

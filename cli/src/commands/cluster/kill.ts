@@ -1,4 +1,4 @@
-import { CONTROL_API_NODE, choicesOf, NodeSelector } from '@skep/contract';
+import { CONTROL_API_NODE, choicesOf, NodeSelector, wordOf } from '@skep/contract';
 import { isRunning, resolveNodes } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
@@ -23,6 +23,10 @@ export function killCommand(perform: Perform): Command {
       perform(flags, async (context) => {
         const selector = parseInFileForm(NodeSelector, text, 'selector');
         const choices = choicesOf(selector);
+        if (choices.some((choice) => /\s/.test(wordOf(choice))))
+          throw usageError(
+            'A selector is one word: seeder, leech, leader, a role, a group or a node. See --help.',
+          );
         if (choices.includes(CONTROL_API_NODE))
           throw usageError(
             'The control API cannot be killed. Cut it off with a partition: see `skep fault`.',

@@ -21,6 +21,7 @@ import { CliError, usageError } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { formatBytes, printable } from '../../terminal/format.ts';
 import type { Output } from '../../terminal/output.ts';
+import { blockCommand } from './block.ts';
 import { matcherOf } from './file-patterns.ts';
 import { watchDisk } from './slow-disk.ts';
 import { scrapeCommand } from './torrent-scrape.ts';
@@ -84,11 +85,12 @@ export function torrentCommand(perform: Perform): Command {
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Create and inspect .torrent files, or run a tracker')
+    .description('Create and inspect .torrent files, run a tracker, or hide a torrent from searches')
     .addCommand(create)
     .addCommand(show)
     .addCommand(scrapeCommand(perform))
-    .addCommand(trackerCommand(perform));
+    .addCommand(trackerCommand(perform))
+    .addCommand(blockCommand(perform));
 }
 
 const parseTier = (text: string): string[] => text.split(/,(?=\s*[a-z]+:\/\/)/i).map(parseTracker);

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { usageError } from '../../failure.ts';
-import { readTorrentSource } from '../torrent/torrent-source.ts';
+import { readTorrentSource } from './torrent-source.ts';
 
 interface BlockFlags extends ClusterFlags {
   readonly undo?: boolean;
@@ -11,7 +11,7 @@ interface BlockFlags extends ClusterFlags {
 
 export function blockCommand(perform: Perform): Command {
   return clusterCommand('block')
-    .description('Hide a torrent from searches, or list the hidden torrents')
+    .description('Hide a torrent from the searches of a cluster, or list the hidden torrents')
     .argument('[torrent]', 'infohash, magnet link or .torrent file')
     .option('--undo', 'let searches find the torrent again')
     .action((text: string | undefined, flags: BlockFlags) =>
