@@ -22,7 +22,8 @@ const withoutNode: esbuild.Plugin = {
 /** Modules that no cluster in the playground calls. Leaving them out keeps the page within its size limit. */
 const unused = [
   /\/(utp\/socket|port-mapping\/index|web-seed-source|tracker\/server|local\/index)\.ts$/,
-  /^(\.\/(program|prometheus)|\.\.\/clients\/(index|client-torrent))\.ts$/,
+  /^(\.\/(program|prometheus|series)|\.\.\/clients\/(index|client-torrent))\.ts$/,
+  /^\.\.\/(clients\/tracker|seedbox\/content)\.ts$/,
   /^(@skep\/contract\/openapi\/document|@noble\/ed25519)$/,
 ];
 
@@ -30,6 +31,10 @@ const withoutUnused: esbuild.Plugin = {
   name: 'without-unused',
   setup(build) {
     for (const filter of unused) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
+    // Only peers with another client or with kernel shaping have these services.
+    build.onResolve({ filter: /^\.\/(client|traffic)\.ts$/ }, ({ resolveDir }) =>
+      resolveDir.endsWith('services') ? { path: 'unused', namespace: 'unused' } : undefined,
+    );
     // Building a schema looks like a side effect, so esbuild would keep the unused schemas of scenarios and AWS.
     build.onResolve({ filter: /^\.\/(scenario|aws)\/.*\.ts$/ }, ({ path, resolveDir }) => ({
       path: join(resolveDir, path),
@@ -42,13 +47,27 @@ const withoutUnused: esbuild.Plugin = {
   },
 };
 
-const stringLiteral = /\s*(?:'[^'\\\n]*'|"[^"\\\n]*"|`[^`\\]*`),?\s*/.source;
+/** One string, or a sum of strings. */
+const stringLiteral = /(?:\s*(?:'[^'\\\n]*'|"[^"\\\n]*"|`[^`\\]*`)\s*\+?)+,?\s*/.source;
 /** Text that only serves to generate the OpenAPI document and JSON schemas, by the files that contain it. */
 const documentation: readonly (readonly [files: RegExp, text: RegExp])[] = [
+  // No page shows the worker's descriptions of metrics.
+  [/contract[\\/]src[\\/]study[\\/]metrics\.ts$/, /(?<=metric\(\s*'[^']*',\s*'\w+',\s*'\w+',\s*')[^'\n]*/g],
   [
-    /contract[\\/]src[\\/](api|cluster|events|faults)[\\/].*\.ts$/,
-    new RegExp(`\\.describe\\(${stringLiteral}\\)|^ +summary:${stringLiteral}$`, 'gm'),
+    /contract[\\/]src[\\/](api|cluster|events|faults|study)[\\/].*\.ts$/,
+    new RegExp(
+      [
+        `\\.describe\\(${stringLiteral}\\)`,
+        `^ +summary:${stringLiteral}$`,
+        `\\s*\\.meta\\(\\{\\s*id:${stringLiteral}(description:${stringLiteral})?\\}\\)`,
+        // The first argument of each event is its description. An empty string stays.
+        `(?<=: event\\(\\s*')[^'\\n]*`,
+      ].join('|'),
+      'gm',
+    ),
   ],
+  // A row without rules refuses nothing.
+  [/contract[\\/]src[\\/]scenario[\\/]support\.ts$/, /^ {2}\['[\w.]*', '[\w ]*'\],$/gm],
   [
     /zod[\\/]v4[\\/]classic[\\/]schemas\.js$/,
     /inst\._zod\.processJSONSchema = .*;$|\w+: createStandardJSONSchemaMethod.*|return createToJSONSchemaMethod.*/gm,

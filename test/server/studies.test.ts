@@ -154,10 +154,12 @@ it('does not read a script from its own disk', async () => {
 
 it('lets viewers only read, and refuses all other tokens', async () => {
   for (const { method, path } of Object.values(studyEndpoints)) {
-    const url = baseUrl + path.replace('{study}', 'a').replace('{run}', 'a-1');
+    const url = baseUrl + path.replace('{study}', 'a').replace('{run}', 'a-1').replace('{slot}', 'peer-1');
+    // A run that passes keeps no logs of Skep's own nodes.
+    const found = path.includes('/logs/') ? 404 : 200;
     const statusFor = async (token: string) =>
       (await fetch(url, { method, headers: { authorization: `Bearer ${token}` } })).status;
-    expect(await statusFor(tokenOf('viewer')), url).toBe(method === 'GET' ? 200 : 403);
+    expect(await statusFor(tokenOf('viewer')), url).toBe(method === 'GET' ? found : 403);
     expect(await statusFor('other'), url).toBe(401);
   }
 });

@@ -1,7 +1,7 @@
 /** Implements the control API's `Studies` port, which documents the methods. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
   bundleFiles,
@@ -150,7 +150,12 @@ export class StudyService {
   }
 
   async log(id: string, slot: string): Promise<string> {
-    return readFile(await this.#bundleFile(id, bundleLog(slot)), 'utf8');
+    const path = join(dirname(await this.#bundleFile(id, bundleFiles.run)), bundleLog(slot));
+    if (existsSync(path)) return readFile(path, 'utf8');
+    throw new StudyRefusal(
+      'not-found',
+      `Run ${id} has no log of ${slot}. Its record lists the logs that it has.`,
+    );
   }
 
   async events(id: string, page: PageQuery): Promise<Page<RunEvent>> {
