@@ -44,7 +44,11 @@ it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write',
   const { scenario, runWith } = await copyExample('redis-sentinel');
   const lostWith = async (MIN_REPLICAS: number) => {
     scenario.cluster.groups.redis.env = { MIN_REPLICAS };
-    const { metrics } = await runWith({ for: '1s', expect: { metrics: scenario.expect.metrics } });
+    // The run ends as soon as the client has moved, when Redis may still have two primaries.
+    const ofClient = scenario.expect.metrics.filter(({ metric }: { metric: string }) =>
+      metric.startsWith('client.'),
+    );
+    const { metrics } = await runWith({ for: '1s', expect: { metrics: ofClient } });
     return metrics['client.lost'];
   };
   expect(await lostWith(1)).toBeLessThan((await lostWith(0)) / 2);
