@@ -121,7 +121,7 @@ function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expecta
       const gap = gapBefore(untilMs, fromMs, last?.atMs);
       const judgement =
         holds === 'atEnd'
-          ? last && judgeMoment(plan, last.readings, last.atMs, untilMs === Infinity)
+          ? last && judgeMoment(plan, last.readings, last.atMs, withinMs === undefined)
           : history.judge(fromMs, untilMs);
       const isCertain = gap === undefined || (holds !== 'atEnd' && history.firstFailure(fromMs, untilMs));
       return findingOf(plan, isCertain ? judgement! : { outcome: 'not-judged', text: gap });

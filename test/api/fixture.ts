@@ -1,8 +1,10 @@
 /**
- * Two control APIs in the simulator: one with a cluster, and one with a seedbox. Their disks, network and
+ * Three control APIs in the simulator: with a cluster, with a seedbox, and with a cluster of programs.
+ * Their disks, network and
  * machines are simulated, so no request can touch a real path, host or process. They contain the resources
  * that the examples of the OpenAPI document name.
  */
+
 import { type ApiClient, createApiClient } from '@skep/contract';
 import { examples, parameterExamples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
@@ -20,6 +22,7 @@ import { Fleet, fleetPresets, type SimHost, SimLauncher, SimWorld } from '@skep/
 import { Gateway } from '../../control-api/src/seedbox/gateway.ts';
 import { Seedbox } from '../../control-api/src/seedbox/seedbox.ts';
 import { Uploads } from '../../control-api/src/seedbox/uploads.ts';
+import { MemoryLauncher } from '../../control-api/src/testing/memory-launcher.ts';
 
 export const ADMIN_TOKEN = 'admin-token-of-the-fuzzer';
 export const remote = { host: '127.0.0.1', port: 1 };
@@ -30,6 +33,8 @@ export interface Fixture {
   readonly world: SimWorld;
   readonly clusterApi: HttpHandler;
   readonly seedboxApi: HttpHandler;
+  /** The simulator runs no programs, so the machines of this one never start. */
+  readonly programApi: HttpHandler;
   /** The token and the join request of the leader. */
   readonly agent: { authorization: string; join: Record<string, string> };
   /** The real values for the examples that cannot be chosen. */
@@ -89,6 +94,13 @@ async function populate(
   const host = world.createHost({ address: '10.0.0.1' });
   const clusterApi = await start(host, { studies, gateway: new Gateway(host, '/gateway', onError) });
 
+  const idle = Object.assign(new MemoryLauncher(), { abilities: { runsPrograms: true } });
+  const programApi = await start(world.createHost({ address: '10.0.0.3' }), { launcher: idle });
+  const groups = { app: { count: 1, command: 'app' } };
+  await clientOf(programApi).createCluster({
+    body: { name: the.cluster.name, bootstrap: 0, peers: 1, groups },
+  });
+
   const agent = { authorization: '', join: {} };
   await host.http.serve({ host: host.address, port: PORT }, async (request, from) => {
     if (request.url.endsWith('/lease')) agent.authorization = request.headers.get('authorization')!;
@@ -129,7 +141,7 @@ async function populate(
   await client.runScript({ params: { ...params, test: the.testRun.id }, body: examples.runScript.body });
   await client.injectFault({ params, body: the.fault.fault });
   const { code: signInCode } = await client.createSignInCode({});
-  return { world, clusterApi, seedboxApi, agent, infoHash, ticket, signInCode };
+  return { world, clusterApi, seedboxApi, programApi, agent, infoHash, ticket, signInCode };
 }
 
 function clientOf(handler: HttpHandler): ApiClient {

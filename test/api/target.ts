@@ -1,7 +1,15 @@
 /** Serves the simulated control APIs of fixture.ts over real HTTP, and counts their responses. */
-import { join } from 'node:path';
+import { globSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { type Endpoint, type EndpointName, endpoints, hasEnded } from '@skep/contract';
+import {
+  BUNDLE_LOGS,
+  bundleLog,
+  type Endpoint,
+  type EndpointName,
+  endpoints,
+  hasEnded,
+} from '@skep/contract';
 import { examples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
 import { StudyService } from '@skep/experiments/node';
@@ -56,6 +64,10 @@ export async function finishedStudies(host: Host, directory: string, onError: (m
   } finally {
     await studies.stop();
   }
+  // A simulated run keeps no logs.
+  const bundle = dirname(globSync(join(directory, 'results/*/*/*/run.json')).sort()[0]!);
+  mkdirSync(join(bundle, BUNDLE_LOGS));
+  writeFileSync(join(bundle, bundleLog(the.node.slot)), examples.getRunLog.response);
   return studies;
 }
 
@@ -99,8 +111,12 @@ export class Target {
       this.#writes = 0;
       this.#harmedBy = undefined;
     }
-    const { world, clusterApi, seedboxApi } = this.#fixture;
-    const handler = seedboxPaths.test(pathname) ? seedboxApi : clusterApi;
+    const { world, clusterApi, seedboxApi, programApi } = this.#fixture;
+    const handler = seedboxPaths.test(pathname)
+      ? seedboxApi
+      : route?.name === 'changeProgram'
+        ? programApi
+        : clusterApi;
     const translated = await withRealValues(request, route, this.#fixture);
     const answer = async () => buffered(await handler(translated, remote));
     // Studies wait for the real disk, so virtual time must stand still meanwhile.
@@ -127,7 +143,10 @@ async function withRealValues(
   fixture: Fixture,
 ): Promise<Request> {
   const { agent, infoHash, ticket, signInCode } = fixture;
-  const url = request.url.replace(the.TICKET, ticket).replace(the.INFO_HASH, infoHash);
+  const url = request.url
+    .replace(the.TICKET, ticket)
+    .replace(the.INFO_HASH, infoHash)
+    .replace(`/${the.node.slot}/program`, '/app-1/program');
   const headers = new Headers(request.headers);
   if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${ADMIN_TOKEN}`)
     headers.set('authorization', agent.authorization);

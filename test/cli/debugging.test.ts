@@ -24,7 +24,7 @@ function run(name: string, command: string, fields: object, ...flags: string[]):
 }
 
 it('keeps megabytes of a node that has left, and deletes the cluster of a run that passes', async () => {
-  const command = `trap 'echo last; exit' TERM; seq -f '%0200.0f' 12000; echo first; sleep 600`;
+  const command = `trap 'echo last; exit' TERM; seq -f '%0200.0f' 12000; echo first; while :; do sleep 1; done`;
   const fields = { timeline: [{ at: '1s', leave: 'app-1' }], for: '3s' };
   expect((await runCli(run('long', command, fields, '--keep'), state)).code).toBe(0);
   const log = read('long-*/logs/app-1.log');

@@ -107,9 +107,9 @@ function model(given: Case): boolean | undefined {
   const areEnough = (nodes: Node[], has: (node: Node) => boolean) =>
     nodes.some(has) && (isIgnoring || nodes.every(has));
   const passesAt = (all: Node[]) => {
+    const keepsLeft = holds === 'atEnd' && combination !== 'distinct';
     const nodes = all.filter(
-      (node) =>
-        isHere(node) || (node.life === 'left' && node.value !== undefined && combination !== 'distinct'),
+      (node) => isHere(node) || (node.life === 'left' && node.value !== undefined && keepsLeft),
     );
     return areEnough(nodes, ({ value }) => value !== undefined) && fits(nodes);
   };

@@ -88,7 +88,7 @@ class Cluster:
             raise SkepError(f'{role!r} is not a role. Use "bootstrap", "index" or "peer".', "usage")
         return [node for node in self.status()["nodes"] if role in (None, node["role"])]
 
-    def metrics(self, group: str | None = None) -> dict[str, dict[str, float]]:
+    def metrics(self, group: str | None = None) -> dict[str, dict[str, float | str]]:
         """Returns the latest metrics of the programs and strategies, by slot and then by name."""
         return {
             node["slot"]: recorded["metrics"]
