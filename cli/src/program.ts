@@ -31,7 +31,12 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     study: async () => (await import('./commands/study/study.ts')).studyCommand,
   },
   'BitTorrent, without a cluster:': {
-    torrent: async () => (await import('./commands/torrent/torrent.ts')).torrentCommand,
+    async torrent() {
+      const { torrentCommand } = await import('./commands/torrent/torrent.ts');
+      // `skep get` imports that module too, and must not load the code for clusters.
+      const { blockCommand } = await import('./commands/cluster/block.ts');
+      return (perform) => torrentCommand(perform).addCommand(blockCommand(perform));
+    },
     seed: async () => (await import('./commands/torrent/seed.ts')).seedCommand,
     get: async () => (await import('./commands/torrent/get.ts')).getCommand,
     ui: async () => (await import('./commands/torrent/ui.ts')).uiCommand,

@@ -21,7 +21,6 @@ import { CliError, usageError } from '../../failure.ts';
 import { createBoard } from '../../terminal/board.ts';
 import { formatBytes, printable } from '../../terminal/format.ts';
 import type { Output } from '../../terminal/output.ts';
-import { blockCommand } from './block.ts';
 import { matcherOf } from './file-patterns.ts';
 import { watchDisk } from './slow-disk.ts';
 import { scrapeCommand } from './torrent-scrape.ts';
@@ -89,8 +88,7 @@ export function torrentCommand(perform: Perform): Command {
     .addCommand(create)
     .addCommand(show)
     .addCommand(scrapeCommand(perform))
-    .addCommand(trackerCommand(perform))
-    .addCommand(blockCommand(perform));
+    .addCommand(trackerCommand(perform));
 }
 
 const parseTier = (text: string): string[] => text.split(/,(?=\s*[a-z]+:\/\/)/i).map(parseTracker);

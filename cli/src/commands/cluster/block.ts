@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
 import { usageError } from '../../failure.ts';
-import { readTorrentSource } from './torrent-source.ts';
+import { readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface BlockFlags extends ClusterFlags {
   readonly undo?: boolean;
