@@ -81,7 +81,7 @@ export class NodeValues {
         ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
       });
     }
-    // A node can be told to leave before a poll has shown it.
+    // A node can begin to leave before a poll has shown it.
     for (const slot of this.#audit.departed) this.trackDeparture(slot, nowMs);
   }
 

@@ -95,7 +95,7 @@ export class ProgramStart {
     prints.lastMs = nowMs;
   }
 
-  /** False once the program has exited, has failed or was told to stop. */
+  /** False once the program has exited, has failed or is stopping. */
   get isRunning(): boolean {
     return !this.#end.signal.aborted;
   }

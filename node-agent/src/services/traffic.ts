@@ -1,4 +1,4 @@
-/** Reports how much the node sends and receives, and from whom. The kernel counts, so this works for any program. */
+/** Reports how much the node sends and receives, and its senders. The kernel counts, so this works for any program. */
 import type { Command, NodeTraffic } from '@skep/contract';
 import { MAX_SENDERS } from '@skep/contract/cluster/traffic';
 import { sleep } from '@skep/p2p-core/timing';

@@ -1,4 +1,4 @@
-/** The view of a cluster of programs: who talks to whom, a timeline with one row per node, and a node's log. */
+/** The view of a cluster of programs: their traffic, a timeline with one row per node, and a node's log. */
 import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
 import { prefixOf, runsProgram } from '@skep/contract/cluster/slot-names';
 import {
