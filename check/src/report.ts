@@ -1,4 +1,4 @@
-/** Results as text, as JUnit XML, and as a file of expected failures. */
+/** Results as text and as a file of expected failures. */
 import type { Verdict } from './case.ts';
 import { cases } from './cases/index.ts';
 import type { Result } from './suite.ts';
@@ -51,25 +51,3 @@ export function countVerdicts(results: readonly Result[]): Record<Verdict, numbe
   for (const { verdict } of results) counts[verdict]++;
   return counts;
 }
-
-/** Problems are failures. All other cases that did not pass are skipped. */
-export function formatJunit(results: readonly Judged[]): string {
-  const isSkipped = ({ isProblem, verdict }: Judged) => !isProblem && verdict !== 'passed';
-  const failures = results.filter((result) => result.isProblem).length;
-  const testCases = results.map((result) => {
-    const { id, level, verdict, happened, durationMs } = result;
-    const message = `message="${escaped(`${verdict}: ${happened}`)}"`;
-    const failure = `<failure type="${level}" ${message}>${escaped(explain(result).join('\n'))}</failure>`;
-    const body = result.isProblem ? failure : isSkipped(result) ? `<skipped ${message}/>` : '';
-    return `  <testcase classname="${id.split('/')[0]}" name="${id}" time="${durationMs / 1_000}">${body}</testcase>\n`;
-  });
-  const counts = `tests="${results.length}" failures="${failures}" errors="0" skipped="${results.filter(isSkipped).length}"`;
-  return `<?xml version="1.0" encoding="UTF-8"?>\n<testsuite name="skep check" ${counts}>\n${testCases.join('')}</testsuite>\n`;
-}
-
-/** XML cannot hold control characters, even as entities. */
-const escaped = (text: string) =>
-  text
-    .toWellFormed()
-    .replace(/[^\P{Cc}\n]|[\ufffe\uffff]/gu, '\ufffd')
-    .replace(/[<>&"]/g, (character) => `&#${character.charCodeAt(0)};`);

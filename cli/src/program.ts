@@ -17,7 +17,6 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     share: async () => (await import('./commands/cluster/share.ts')).shareCommand,
     status: async () => (await import('./commands/cluster/status.ts')).statusCommand,
     nodes: async () => (await import('./commands/cluster/nodes.ts')).nodesCommand,
-    search: async () => (await import('./commands/cluster/search.ts')).searchCommand,
     kill: async () => (await import('./commands/cluster/kill.ts')).killCommand,
     fault: async () => (await import('./commands/cluster/fault.ts')).faultCommand,
     logs: async () => (await import('./commands/cluster/logs.ts')).logsCommand,
@@ -27,6 +26,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   },
   'Experiments:': {
     run: async () => (await import('./commands/study/run.ts')).runCommand,
+    hunt: async () => (await import('./commands/study/hunt.ts')).huntCommand,
     new: async () => (await import('./commands/study/new.ts')).newCommand,
     study: async () => (await import('./commands/study/study.ts')).studyCommand,
   },
@@ -35,7 +35,9 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
       const { torrentCommand } = await import('./commands/torrent/torrent.ts');
       // `skep get` imports that module too, and must not load the code for clusters.
       const { blockCommand } = await import('./commands/cluster/block.ts');
-      return (perform) => torrentCommand(perform).addCommand(blockCommand(perform));
+      const { searchCommand } = await import('./commands/cluster/search.ts');
+      return (perform) =>
+        torrentCommand(perform).addCommand(searchCommand(perform)).addCommand(blockCommand(perform));
     },
     seed: async () => (await import('./commands/torrent/seed.ts')).seedCommand,
     get: async () => (await import('./commands/torrent/get.ts')).getCommand,

@@ -39,6 +39,8 @@ export interface Finding extends Omit<ExpectationOutcome, 'expectation' | 'outco
 
 export interface Expectation {
   readonly name: ExpectationOutcome['expectation'];
+  /** True if it must hold at all times, so that nothing later can undo a violation. */
+  readonly isConstant?: boolean;
   /** Called once for each sample. */
   sample?(atMs: number, sources: Sources): void;
   evaluate(observations: Observations): Finding;
@@ -54,7 +56,12 @@ export function expectationsOf(
   if (expect.downloads !== undefined) list.push(downloadsComplete(expect.downloads));
   if (expect.healed !== undefined) list.push(clusterHealed(expect.healed));
   if (expect.lastFinisher !== undefined) list.push(lastFinisherNearBound(expect.lastFinisher));
-  list.push(...(expect.metrics ?? []).map((each) => metricExpectation(each, reportIntervalMs)));
+  list.push(
+    ...(expect.metrics ?? []).map((each) => ({
+      ...metricExpectation(each, reportIntervalMs),
+      isConstant: each.holds === 'always' || each.holds === 'never',
+    })),
+  );
   if (runner === 'sim') list.push(invariantsHold());
   else if (expect.invariants) list.push(notJudged('invariants', 'only the simulator can check invariants'));
   return list;
@@ -79,6 +86,16 @@ export function namedMetrics({ measure = [], expect }: ScenarioPlan): RunMetricN
 export function outcomeOf(expectation: Expectation, observations: Observations): ExpectationOutcome {
   const { outcome, ...rest } = expectation.evaluate(observations);
   return { expectation: expectation.name, outcome: outcome === 'undecided' ? 'failed' : outcome, ...rest };
+}
+
+/** The expectations that must hold at all times, and that are already broken. */
+export function violatedSoFar(all: readonly Expectation[], observations: Observations): ExpectationOutcome[] {
+  // The run may go on after it has settled, so a value that is still missing is no violation yet.
+  const soFar = { ...observations, isSettled: false };
+  return all.flatMap((each) => {
+    const { outcome, violation } = each.isConstant ? each.evaluate(soFar) : {};
+    return outcome === 'failed' || violation ? outcomeOf(each, soFar) : [];
+  });
 }
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {
@@ -176,6 +193,7 @@ function lastFinisherNearBound({ timesBound }: { timesBound: number }): Expectat
 function invariantsHold(): Expectation {
   return {
     name: 'invariants',
+    isConstant: true,
     evaluate({ nowMs, timelineDone, healing, violations }) {
       const [first] = violations;
       if (first !== undefined) return { outcome: 'failed', detail: `${first.invariant}: ${first.detail}` };

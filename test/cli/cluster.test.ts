@@ -66,13 +66,13 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout: TIMEOUT },
     expect(JSON.parse(nodes.stdout)).toHaveLength(9);
     const run = async (...args: string[]) => (await runCli(args, join(directory, 'state'))).stdout;
     const [, magnet = ''] =
-      /\(2\.9 MiB, 1 file, 4 seeds\)\n {2}(\S+)/.exec(await run('search', 'cont')) ?? [];
+      /\(2\.9 MiB, 1 file, 4 seeds\)\n {2}(\S+)/.exec(await run('torrent', 'search', 'cont')) ?? [];
     const onlyTheMagnet = ['--no-dht', '--no-lsd', '--timeout', '30'];
     expect(await run('get', magnet, '-o', join(directory, 'copy'), ...onlyTheMagnet)).toContain('verified');
     expect(await run('status')).toContain('2 of 2 nodes ready, 1 torrent');
     expect(await run('torrent', 'block', magnet)).toContain('Searches now hide');
     expect(await run('torrent', 'block')).toMatch(/^[0-9a-f]{40}\n$/);
-    expect(await run('search', 'cont')).toBe('');
+    expect(await run('torrent', 'search', 'cont')).toBe('');
     demo.child.kill('SIGINT');
     const { code, stdout, stderr } = await demo.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });

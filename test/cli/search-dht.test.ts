@@ -1,4 +1,4 @@
-/** Runs `skep search --dht` against a real node on loopback. */
+/** Runs `skep torrent search --dht` against a real node on loopback. */
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ afterAll(async () => {
   await rm(scratch, { recursive: true, force: true });
 });
 
-describe('skep search --dht', () => {
+describe('skep torrent search --dht', () => {
   it('finds more than a page of torrents, with magnets that skep get can download', async () => {
     const node = await createNode({ host }, { listen: { host: '127.0.0.1', port: 0 } });
     onTestFinished(() => node.close());
@@ -32,6 +32,7 @@ describe('skep search --dht', () => {
       await torrent.waitFor(({ state }) => state === 'seeding');
     }
     const search = await skep(
+      'torrent',
       'search',
       'notes',
       '--dht-bootstrap',
@@ -52,7 +53,7 @@ describe('skep search --dht', () => {
     ['--dht notes --cluster lab', 2, 'cannot be used with'],
     ['--dht notes --dht-bootstrap 127.0.0.1:9 --timeout 1', 4, 'No DHT node answered at 127.0.0.1:9'],
   ])('explains why %s fails', async (args, code, message) => {
-    expect(await skep('search', ...args.split(' '))).toMatchObject({
+    expect(await skep('torrent', 'search', ...args.split(' '))).toMatchObject({
       code,
       stderr: expect.stringContaining(message),
     });

@@ -9,7 +9,7 @@ import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { RemoteStudy, type RunFollower } from './remote-study.ts';
-import type { RunOptions, StudyRunOptions } from './run-options.ts';
+import type { RunOptions, RunWorker, StudyRunOptions } from './run-options.ts';
 
 /** The connection to the control API. `end` also follows a failed `start`. */
 export interface RemoteSession {
@@ -47,6 +47,18 @@ export async function runRemotely(
     if (record !== undefined) return record;
     throw new CliError('cancelled', exitCodes.inconclusive, 'Another client cancelled the run.');
   });
+}
+
+/** A worker that keeps one session open for all its runs. */
+export async function remoteWorker({ interrupts }: Context, session: RemoteSession): Promise<RunWorker> {
+  const close = () => session.end(interrupts.hurry);
+  await session.start().catch((error) => close().then(() => Promise.reject(error)));
+  const open = async () => {};
+  return {
+    run: (context, plan, options) =>
+      runRemotely(context, { api: session.api, start: open, end: open }, plan, options),
+    close,
+  };
 }
 
 /** See `Runner.runStudy`. First collects the runs that an earlier command sent but did not download. */

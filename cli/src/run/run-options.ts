@@ -25,10 +25,10 @@ export interface StudyRunOptions extends Pick<RunOptions, 'flags' | 'note'> {
   onFinish(run: PlannedRun, saved: SavedRun): void;
 }
 
-/** Performs the runs of a study, one at a time. */
+/** Performs the runs of a study or a hunt, one at a time. */
 export interface RunWorker {
   run(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
-  close(): void;
+  close(): unknown;
 }
 
 export interface RunListener {

@@ -37,6 +37,13 @@ export const kubernetesRunner: Runner = {
     return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
   },
   ...remoteRuns(sessionOf),
+  async workers(context, options, count) {
+    if (count > 1)
+      throw usageError('On Kubernetes, the control API performs one run at a time. Remove --jobs.');
+    return [
+      await (await import('../run/remote-runs.ts')).remoteWorker(context, await sessionOf(context, options)),
+    ];
+  },
   async demo(context, options) {
     const session = await sessionOf(context, options);
     return {

@@ -1,4 +1,5 @@
 import type { Clock } from '@skep/p2p-core/host';
+import type { RunWorker } from '../run/run-options.ts';
 import type { RunnerChoice, RunnerFlags } from './choice.ts';
 import { estimateLocally } from './estimates.ts';
 import type { OwnMachines } from './own-machines.ts';
@@ -14,15 +15,17 @@ interface LocalRunner
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
 export function localRunner({ ownMachines, choice, ...shared }: LocalRunner): Runner {
   const { nodeIs } = shared;
+  const run: RunWorker['run'] = async (context, plan, options) => {
+    const { runOnMachines } = await import('../run/machine-runner.ts');
+    const runner = choice(options.flags, []);
+    return runOnMachines(context, plan, { ...options, runner, machines: ownMachines(context.host.clock) });
+  };
   return {
     ...shared,
     estimate: estimateLocally,
     up: async (_, flags, content) => choice(flags, content),
-    async run(context, plan, options) {
-      const { runOnMachines } = await import('../run/machine-runner.ts');
-      const runner = choice(options.flags, []);
-      return runOnMachines(context, plan, { ...options, runner, machines: ownMachines(context.host.clock) });
-    },
+    run,
+    workers: async (_, __, length) => Array.from({ length }, () => ({ run, close() {} })),
     async demo(context, options) {
       const { localStage } = await import('../demo/stages.ts');
       const runner = choice(options.flags, [options.contentPath]);

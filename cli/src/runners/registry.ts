@@ -12,7 +12,7 @@ import { simRunner } from './sim.ts';
 /** Register new runners here. A command's default is the first runner that supports it. */
 const runners: readonly Runner[] = [simRunner, processRunner, dockerRunner, kubernetesRunner, awsRunner];
 
-type Use = 'run' | 'demo' | 'up' | 'exec';
+type Use = 'run' | 'workers' | 'demo' | 'up' | 'exec';
 export type RunnerFor<U extends Use> = Runner & Required<Pick<Runner, U>>;
 
 export function runnersFor<U extends Use>(use: U): RunnerFor<U>[] {

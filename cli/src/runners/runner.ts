@@ -25,8 +25,8 @@ export interface Runner {
   readonly name: string;
   /** Completes "each node is …" in the help. */
   readonly nodeIs: string;
-  /** Whether `run` calls `onTrace`. */
-  readonly hasTrace?: boolean;
+  /** Whether runs repeat exactly, cannot disturb each other, and call `onTrace`. */
+  readonly isSimulated?: boolean;
   /** Whether the runner accepts --image. */
   readonly usesImage?: boolean;
   /** Whether the runner accepts --context, --namespace and --values. */
@@ -50,8 +50,12 @@ export interface Runner {
   price?(context: Context, workload: Workload, timeMs: number, flags: RegionFlags): Promise<number>;
   /** The simulator's preset for this runner. If set, `skep run` rehearses each variant with it first. */
   readonly fleet?: SimRequest['fleet'];
-  /** Creates one of several workers. Only a runner whose runs cannot disturb each other has this method. */
-  worker?(): Promise<RunWorker>;
+  /** Creates workers for a series of runs. Rejects with `CliError` if the runner cannot have that many. */
+  workers?(
+    context: Context,
+    options: Pick<RunOptions, 'flags' | 'note'>,
+    count: number,
+  ): Promise<RunWorker[]>;
   /** Takes all `runs` of a study at once, in place of a call of `run` for each. Saves them with `folder.begin`. */
   runStudy?(
     context: Context,

@@ -6,17 +6,22 @@ import type { Runner } from './runner.ts';
 export const simRunner: Runner = {
   name: 'sim',
   nodeIs: 'simulated',
-  hasTrace: true,
+  isSimulated: true,
   requirements: () => [],
   estimate: estimateInSim,
-  async worker() {
+  async workers(_, __, length) {
     const { SimWorker } = await import('@skep/experiments/node');
-    const worker = new SimWorker({ program: builtFile('sim-worker.mjs'), memoryAdvice: 'use fewer --jobs' });
-    return {
-      run: ({ interrupts }, plan, { seed, listener }) =>
-        worker.run({ plan, seed }, listener, interrupts.signal),
-      close: () => worker.close(),
-    };
+    return Array.from({ length }, () => {
+      const worker = new SimWorker({
+        program: builtFile('sim-worker.mjs'),
+        memoryAdvice: 'use fewer --jobs',
+      });
+      return {
+        run: ({ interrupts }, plan, { seed, listener }) =>
+          worker.run({ plan, seed }, listener, interrupts.signal),
+        close: () => worker.close(),
+      };
+    });
   },
   async run({ interrupts }, plan, { seed, listener }) {
     const { runInSim } = await import('@skep/sim');

@@ -33,6 +33,7 @@ export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
   readonly keep?: boolean;
   readonly dryRun?: boolean;
   readonly trace?: string;
+  readonly junit?: string;
   readonly json?: boolean;
 }
 
@@ -89,7 +90,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
     ...{ file, study, isSingle, isNamed, runner, estimates, flags },
     runs: shard === undefined ? picked : runsOfShard(picked, shard),
     path: isNamed ? source : join(out, name),
-    jobs: flags.jobs ?? (runner.worker === undefined ? 1 : defaultJobs(context, [...estimates.values()])),
+    jobs: flags.jobs ?? (runner.isSimulated ? defaultJobs(context, [...estimates.values()]) : 1),
   };
 }
 
@@ -119,7 +120,7 @@ function requireCompatible(
     throw usageError(
       '--fresh cannot be used with --shard, because the parts share one folder. Use another --out.',
     );
-  if (trace !== undefined && !runner.hasTrace) {
+  if (trace !== undefined && !runner.isSimulated) {
     throw usageError(`The ${runner.name} runner does not record traces. Remove --trace.`);
   }
   if (trace !== undefined && !isSingle) {
@@ -133,7 +134,7 @@ function requireCompatible(
     );
   if (keep && !isSingle)
     throw usageError('--keep needs a single run. Run the study first, then use skep run BUNDLE --keep.');
-  if (jobs > 1 && runner.worker === undefined) {
+  if (jobs > 1 && !runner.isSimulated) {
     throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
   }
 }

@@ -5,6 +5,7 @@ import { analyse, type PlannedRun } from '@skep/experiments';
 import { type StudyFolder, writeFailure } from '@skep/experiments/node';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { caseOfRun, problemOf, writeJunit } from '../junit.ts';
 import { studySummaryLines } from '../run/study-summary.ts';
 import { printable } from '../terminal/format.ts';
 import type { Output } from '../terminal/output.ts';
@@ -12,7 +13,12 @@ import type { Output } from '../terminal/output.ts';
 const MAX_LISTED = 20;
 
 /** Returns the exit status. If `runs` is only a part of the study, the status is that of those runs. */
-export function concludeStudy(output: Output, folder: StudyFolder, runs: readonly PlannedRun[]): number {
+export function concludeStudy(
+  output: Output,
+  folder: StudyFolder,
+  runs: readonly PlannedRun[],
+  junit?: string,
+): number {
   const summary = analyse(saving(() => folder.publish()));
   const { path, study } = folder;
   const isWhole = runs.length === study.runs.length;
@@ -41,6 +47,17 @@ export function concludeStudy(output: Output, folder: StudyFolder, runs: readonl
     seed,
   }));
   output.result({ verdict, folder: path, report, missing, summary });
+  if (junit) {
+    const cases = runs.map((run) => caseOfRun(run.variant.name, `seed ${run.seed}`, folder.recordOf(run)));
+    // `expect.variants` can fail a study whose runs have all passed.
+    const whole = {
+      group: study.name,
+      name: 'study',
+      problem: problemOf(verdict),
+      details: lines.join('\n'),
+    };
+    saving(() => writeJunit(junit, 'skep run', [...cases, whole]));
+  }
   return verdict === 'passed' ? exitCodes.ok : exitCodes[verdict];
 }
 

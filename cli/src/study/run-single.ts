@@ -5,6 +5,7 @@ import { BundleWriter, LineFile } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { caseOfRun, writeJunit } from '../junit.ts';
 import { RunBoard } from '../run/run-board.ts';
 import type { RunListener } from '../run/run-options.ts';
 import { summaryLines } from '../run/summary.ts';
@@ -55,6 +56,8 @@ export async function runSingle(
     }
     for (const line of advice) output.note(line);
     output.result({ ...record, bundle: place });
+    if (flags.junit)
+      saving(() => writeJunit(flags.junit!, 'skep run', [caseOfRun(plan.name, `seed ${seed}`, record)]));
     return record.verdict === 'passed' ? exitCodes.ok : exitCodes[record.verdict];
   } catch (error) {
     const place = bundle.interrupt();

@@ -17,7 +17,12 @@ import { StudyBoard } from './study-board.ts';
 
 /** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
 export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
-  return concludeStudy(context.output, await performStudy(context, assignment), assignment.runs);
+  return concludeStudy(
+    context.output,
+    await performStudy(context, assignment),
+    assignment.runs,
+    assignment.flags.junit,
+  );
 }
 
 /** Like `runStudy`, but leaves the tables, the report and the verdict to the caller. */
@@ -56,14 +61,7 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
   };
   try {
     if (runner.runStudy === undefined) {
-      const start = async () => runner.worker?.() ?? { run: runner.run, close() {} };
-      await runOnWorkers(
-        context,
-        folder,
-        todo,
-        options,
-        await Promise.all(Array.from({ length: jobs }, start)),
-      );
+      await runOnWorkers(context, folder, todo, options, await runner.workers!(context, options, jobs));
     } else if (todo.length > 0) await runner.runStudy(context, folder, todo, options);
   } catch (error) {
     terminal.settle();
@@ -101,7 +99,7 @@ async function runOnWorkers(
     } catch (error) {
       errors.push(error);
     } finally {
-      worker.close();
+      await worker.close();
     }
   };
   await Promise.all(workers.map(work));

@@ -90,6 +90,7 @@ function expectationProblems({
   network,
   limitMs,
   forMs,
+  hunt,
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
   const problem = (path: (string | number)[], message: string) => found.push({ path, message });
@@ -110,14 +111,14 @@ function expectationProblems({
       problem(['expect', key], 'there is nothing to download: add content');
     }
   }
-  if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
+  if (expect.healed !== undefined && !hunt && !timeline.some(({ fault }) => fault !== undefined)) {
     problem(['expect', 'healed'], 'there is no fault to heal from: add one to the timeline');
   }
   if (expect.lastFinisher !== undefined && network?.links === undefined) {
     problem(['expect', 'lastFinisher'], 'this expectation needs limited link rates: set network.links');
   }
   const waits = expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
-  if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits)
+  if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits && !hunt)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
   return found;
@@ -303,7 +304,7 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
 }
 
 function windowProblems(
-  { limitMs, timeline }: ScenarioPlan,
+  { limitMs, timeline, hunt }: ScenarioPlan,
   expectation: MetricExpectation,
 ): Contradiction[] {
   const { metric, holds, withinMs, untilMs, missing } = expectation;
@@ -331,7 +332,7 @@ function windowProblems(
       'add the time that the recovery may take, such as within: 20s',
     ],
     [
-      isRecovery && !timeline.some(({ fault, upgrade }) => fault ?? upgrade),
+      isRecovery && !hunt && !timeline.some(({ fault, upgrade }) => fault ?? upgrade),
       'from',
       'there is no fault: add one to the timeline',
     ],

@@ -104,6 +104,32 @@ const SimulationPlan = z.strictObject({
   ),
 });
 
+/** In the order in which a hunt tries them. */
+export const huntFaultKinds = ['crash', 'stop', 'pause', 'partition', 'one-way', 'partial', 'loss'] as const;
+export type HuntFaultKind = (typeof huntFaultKinds)[number];
+
+const HuntSettings = z.strictObject({
+  nodes: z
+    .union([z.string(), z.array(z.string()).min(1)], {
+      error: 'Name a group, a role, a node or a list of these.',
+    })
+    .describe('The nodes that get faults: a group, a role, a node or a list of these.'),
+  recoveryMs: TimeMs.min(1_000).describe(
+    'Time after the last fault at which the expectations without `always` or `never` are judged.',
+  ),
+  faults: z
+    .array(z.enum(huntFaultKinds))
+    .min(1)
+    .optional()
+    .describe('The kinds of faults to try. By default, all.'),
+  longestMs: z.int().min(1_000).max(3_600_000).default(40_000).describe('Max duration of a fault.'),
+  loseDisks: z
+    .int()
+    .min(1)
+    .optional()
+    .describe('Max number of nodes that lose their disks in one run. By default, all disks are kept.'),
+});
+
 /** The parsed form of a scenario. The file form is derived from it. */
 export const ScenarioForm = z.strictObject({
   name: z
@@ -160,6 +186,13 @@ export const ScenarioForm = z.strictObject({
   expect: Expectations.prefault({}).describe(
     'Expectations that the run must meet to pass. Required unless the timeline has a script.',
   ),
+  hunt: HuntSettings.optional().describe(
+    'Settings for `skep hunt`. With them, `skep run` performs the first run of the hunt, which adds no faults.',
+  ),
+  failFast: z
+    .boolean()
+    .optional()
+    .describe('If true, the run ends at the first violation of an invariant, or of `always` or `never`.'),
   forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
   limitMs: TimeMs.min(1_000)
     .default(600_000)

@@ -13,6 +13,8 @@ import {
 } from '@skep/contract';
 import { stringify } from 'yaml';
 import * as z from 'zod';
+import { scenarioWith } from '../hunt/scenario-text.ts';
+import { type HuntPlan, huntIssues } from '../hunt/targets.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { type Choice, settingsOf, variantsOf, withSetting } from './variants.ts';
 
@@ -58,10 +60,19 @@ export interface StudyPlan {
   readonly variants: readonly PlannedVariant[];
   /** The first repeat of every variant comes first, so an interrupted study already compares them all. */
   readonly runs: readonly PlannedRun[];
+  /** The scenario as it was written, if it has `hunt`. The variants then have the hunt's run without faults. */
+  readonly hunt?: { readonly text: string; readonly plan: HuntPlan };
 }
 
 /** Plans a study. A plain scenario gives one run. Throws `ScenarioError` with the mistakes of all variants. */
 export function planStudy(text: string, options: StudyOptions): StudyPlan {
+  const study = planAsWritten(text, options);
+  const plan = study.variants[0]!.plan as HuntPlan;
+  if (plan.hunt === undefined) return study;
+  return { ...planAsWritten(scenarioWith(text, plan, []), options), hunt: { text, plan } };
+}
+
+function planAsWritten(text: string, options: StudyOptions): StudyPlan {
   const source = new ScenarioSource(text);
   const fields = z.object(studyFields).safeParse(source.value);
   if (!fields.success) {
@@ -79,6 +90,7 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
   }
   const check = (plan: ScenarioPlan, variant: string) => [
     ...unknownVariants(plan, choices),
+    ...huntIssues(plan),
     ...(options.check?.(plan, variant) ?? []),
   ];
   const ofRunner = settingsOf(fields.data.byRunner?.[options.runner] ?? {}, ['byRunner', options.runner]);

@@ -1,4 +1,4 @@
-/** `skep search --dht`: crawls the DHT into a temporary index and searches that. */
+/** `skep torrent search --dht`: crawls the DHT into a temporary index and searches that. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -9,7 +9,6 @@ import {
   countVerdicts,
   explain,
   formatExpected,
-  formatJunit,
   isProblem,
   type Judged,
   type KnownClient,
@@ -26,6 +25,7 @@ import { absolutePath, collected, parseInteger, parseSize } from '../../argument
 import type { Context, Perform } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../failure.ts';
+import { type TestCase, writeJunit } from '../../junit.ts';
 import { builtFile } from '../../programs.ts';
 import { countOf, formatDuration, formatTable, printable } from '../../terminal/format.ts';
 
@@ -173,7 +173,7 @@ async function check(context: Context, command: string | undefined, flags: Check
   const durationMs = Math.round(host.clock.now() - startMs);
   printSummary(context, judged, durationMs);
   const write = (path: string, text: string) => host.files.writeAtomic(path, new TextEncoder().encode(text));
-  if (flags.junit) await write(flags.junit, formatJunit(judged));
+  if (flags.junit) writeJunit(flags.junit, 'skep check', judged.map(junitCaseOf));
   const file = flags.expectedFailures;
   if (flags.update && ok) await write(file!, formatExpected(results));
   const problems = judged
@@ -271,4 +271,13 @@ function printSummary({ output }: Context, results: readonly Judged[], durationM
         `${count} ${verdict}${verdict === 'failed' && count > 0 ? ` (${levels.join(', ')})` : ''}`,
     );
   output.line(`${counts.join(', ')}, in ${formatDuration(durationMs)}.`);
+}
+
+/** Problems are failures. All other cases that did not pass are skipped. */
+function junitCaseOf(result: Judged): TestCase {
+  const { id, level, verdict, happened, durationMs } = result;
+  const common = { group: id.split('/')[0]!, name: id, durationMs, message: `${verdict}: ${happened}` };
+  if (result.isProblem)
+    return { ...common, problem: 'failure', type: level, details: explain(result).join('\n') };
+  return { ...common, problem: verdict === 'passed' ? undefined : 'skipped' };
 }

@@ -84,7 +84,7 @@ export function torrentCommand(perform: Perform): Command {
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Create and inspect .torrent files, run a tracker, or hide a torrent from searches')
+    .description('Create and inspect .torrent files, run a tracker, or search for torrents')
     .addCommand(create)
     .addCommand(show)
     .addCommand(scrapeCommand(perform))

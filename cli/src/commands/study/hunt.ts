@@ -1,0 +1,46 @@
+import { times } from '@skep/contract/scenario/units';
+import { Command, InvalidArgumentError } from 'commander';
+import { absolutePath, parseInteger } from '../../arguments.ts';
+import type { Perform } from '../../context.ts';
+import { EXIT_CODE_HELP } from '../../exit-codes.ts';
+import { DEFAULT_RUNS, type HuntFlags, runHunt } from '../../hunt/run-hunt.ts';
+import { withRunnerOptions } from '../../runners/registry.ts';
+import { parseSeed } from './run.ts';
+
+const HELP = `
+The scenario names the nodes that get faults, and the time that they have to recover:
+  hunt: { nodes: store, recovery: 20s }
+The hunt runs it without faults, then with single faults, and then with random timelines. It shrinks a failing
+timeline, repeats it, and writes it to a scenario file beside yours. \`skep new program\` writes an example.
+--runs and --for limit only the search. Shrinking takes up to about 10 more minutes, and then the reruns follow.
+
+Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is broken or a run could not be completed.`;
+
+export function huntCommand(perform: Perform): Command {
+  return withRunnerOptions(new Command('hunt'), 'workers')
+    .description('Search for the faults that break a scenario, and shrink them to a short timeline')
+    .argument('<scenario>', 'YAML file with the field hunt', absolutePath)
+    .option(
+      '--runs <n>',
+      `max runs of the search (default without --for: ${DEFAULT_RUNS})`,
+      parseInteger(2, 1_000_000),
+    )
+    .option('--for <time>', 'start no run of the search after this time, such as 15m', parseTime)
+    .option('--seed <n>', 'random seed; the same seed gives the same timelines (default: 1)', parseSeed)
+    .option(
+      '--jobs <n>',
+      'runs at a time (default: 1, or one per core in the simulator)',
+      parseInteger(1, 1_024),
+    )
+    .option('--keep-going', 'look for other failures after the first')
+    .option('--out <dir>', 'folder for the bundles of failing runs (default: runs)', absolutePath)
+    .option('--junit <file>', 'also write the result as JUnit XML', absolutePath)
+    .option('--json', 'print the result as JSON; progress goes to standard error')
+    .addHelpText('after', `${HELP}\n${EXIT_CODE_HELP}`)
+    .action((file: string, flags: HuntFlags) => perform(flags, (context) => runHunt(context, file, flags)));
+}
+
+function parseTime(text: string): number {
+  if (!times.pattern.test(text)) throw new InvalidArgumentError(times.hint);
+  return times.parse(text);
+}

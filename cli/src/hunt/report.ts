@@ -1,0 +1,187 @@
+/** Writes the scenario file of each finding, and reports the result of a hunt. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { basename, join, relative } from 'node:path';
+import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
+import { assertionWarnings, shellCommand } from '@skep/experiments';
+import {
+  type Finding,
+  faultsInWords,
+  type Hunt,
+  scenarioWith,
+  symptomsOf,
+  type TrialResult,
+} from '@skep/experiments/hunt';
+import { problemOf, type TestCase, writeJunit } from '../junit.ts';
+import { saving } from '../study/conclusion.ts';
+import { countOf, printable } from '../terminal/format.ts';
+import type { Output } from '../terminal/output.ts';
+import type { HuntFlags } from './run-hunt.ts';
+
+interface Source {
+  readonly file: string;
+  /** The text as the user wrote it. */
+  readonly text: string;
+  readonly flags: HuntFlags;
+  readonly runner: string;
+}
+
+const OVERLOAD =
+  'This computer was overloaded during that run, which can cause a failure. Repeat it on an idle one.';
+
+export class HuntReport {
+  readonly #hunt: Hunt;
+  readonly #source: Source;
+  readonly #files = new Map<Finding, string>();
+
+  constructor(hunt: Hunt, source: Source) {
+    this.#hunt = hunt;
+    this.#source = source;
+  }
+
+  get verdict(): Verdict {
+    const { findings, results } = this.#hunt;
+    if (findings.length > 0) return 'failed';
+    return results.length > 1 && results.every(({ record }) => record.verdict === 'passed')
+      ? 'passed'
+      : 'inconclusive';
+  }
+
+  /** Writes a finding beside the user's file, because its commands start in that folder. Never replaces another file. */
+  save(finding: Finding, note: (line: string) => void): void {
+    const { file, text } = this.#source;
+    for (let number = 1; !this.#files.has(finding); number++) {
+      const path = `${file.replace(/\.(ya?ml|json)$/, '')}.found-${number}.yaml`;
+      if (existsSync(path)) continue;
+      this.#files.set(finding, path);
+      note(printable(`Found a failure: ${finding.symptom.text}. Shrinking it.`));
+    }
+    const path = this.#files.get(finding)!;
+    const header = `# ${this.#sentence(finding)}\n# ${this.#command(finding, basename(path))}\n`;
+    saving(() =>
+      writeFileSync(path, header + scenarioWith(text, this.#hunt.targets.plan, finding.run.faults)),
+    );
+  }
+
+  /** `isComplete` is false if an interrupt or an error has ended the hunt. */
+  print(output: Output, isComplete: boolean): void {
+    const { findings, results, broken, targets } = this.#hunt;
+    const { name } = targets.plan;
+    const verdict = isComplete || findings.length > 0 ? this.verdict : 'inconclusive';
+    const unfinished = results.filter(
+      (each) => each.record.verdict === 'inconclusive' && !broken.includes(each),
+    );
+    const found = findings.map((finding) => {
+      const file = this.#files.get(finding)!;
+      const { foundInRun, alarms, reruns, run } = finding;
+      const command = this.#command(finding, relative('', file));
+      const { seed, bundle, wasOverloaded, faults } = run;
+      const timeline = faults.map(({ atMs, fault }) => ({ atMs, fault }));
+      return {
+        summary: this.#sentence(finding),
+        foundInRun,
+        alarms,
+        reruns,
+        seed,
+        timeline,
+        file,
+        command,
+        bundle,
+        wasOverloaded,
+      };
+    });
+    const problems = [
+      ...broken.slice(0, 1).map((result) => ({ result, text: this.#whyBroken(result) })),
+      ...unfinished.slice(0, 1).map((result) => ({
+        result,
+        text: `${countOf(unfinished.length, 'run')} could not be completed. Run ${result.number}: ${result.record.problem}`,
+      })),
+    ];
+    const blocks: (TestCase & { lines: string[] })[] = [
+      ...found.map(({ summary, file, command }, index) => ({
+        ...{ group: name, name: basename(file), problem: problemOf('failed') },
+        lines: [
+          summary,
+          `  scenario      ${file}`,
+          `  run it        ${command}`,
+          ...placesOf(findings[index]!.run),
+        ],
+      })),
+      ...problems.map(({ result, text }) => ({
+        ...{ group: name, name: `run ${result.number}`, problem: problemOf('inconclusive') },
+        lines: [...text.split('\n'), ...placesOf(result)],
+      })),
+      {
+        group: name,
+        name: 'hunt',
+        problem: problemOf(found.length > 0 ? 'passed' : verdict),
+        lines: this.#tried(),
+      },
+    ];
+    for (const { lines } of blocks) for (const line of ['', ...lines]) output.line(printable(line));
+    const warnings = assertionWarnings(results.map(({ record }) => record));
+    for (const warning of warnings) output.line(printable(`  ! ${warning}`));
+    output.result({
+      ...{ verdict, isComplete, runs: results.length, findings: found, warnings },
+      problems: problems.map(({ result, text }) => ({ message: text, bundle: result.bundle })),
+    });
+    const { junit } = this.#source.flags;
+    const cases = blocks.map(({ lines, ...rest }) => ({
+      ...rest,
+      message: lines[0],
+      details: lines.join('\n'),
+    }));
+    if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
+  }
+
+  #sentence({ run, symptom, reruns }: Finding): string {
+    const count = reruns ? `${reruns.failed} of ${countOf(reruns.of, 'rerun')}` : 'not confirmed';
+    return printable(`After ${faultsInWords(run.faults, this.#hunt.targets)}, ${symptom.text} (${count}).`);
+  }
+
+  #command({ run }: Finding, file: string): string {
+    const { runner, flags } = this.#source;
+    const options = (['image', 'context', 'namespace', 'values'] as const).flatMap((key) =>
+      flags[key] ? [`--${key}`, flags[key]] : [],
+    );
+    return shellCommand(['skep', 'run', file, '--runner', runner, '--seed', run.seed, ...options]);
+  }
+
+  #whyBroken({ record, faults, phase }: TrialResult): string {
+    const { targets } = this.#hunt;
+    const reason = symptomsOf(record, targets)[0]?.text ?? record.problem!;
+    if (phase === 'baseline')
+      return `The test is broken, because it does not pass without faults. Correct it with \`skep run\`.\n  ${reason}`;
+    return (
+      `The test is broken: after ${faultsInWords(faults, targets)}, ${reason}.\n` +
+      '  That program gets no faults, so this is no finding. Make it survive the faults of the other nodes.'
+    );
+  }
+
+  #tried(): string[] {
+    const { findings, results } = this.#hunt;
+    const count = (phase: string) => results.filter((each) => each.phase === phase).length;
+    const kinds = Map.groupBy(
+      results.flatMap(({ faults }) => faults),
+      ({ fault }) => fault.kind,
+    );
+    const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
+    const runs = `1 without faults, ${count('single')} with one fault and ${count('random')} with random timelines`;
+    const outcome = findings.length > 0 ? countOf(findings.length, 'finding') : 'No finding';
+    const advice = results.every(({ record }) => record.verdict === 'passed')
+      ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
+      : [];
+    return [
+      `${outcome} in ${countOf(results.length, 'run')}: ${runs}.`,
+      ...(faults ? [`  faults        ${faults}`] : []),
+      ...advice,
+    ];
+  }
+}
+
+function placesOf({ bundle, record, wasOverloaded }: TrialResult): string[] {
+  return [
+    `  report        ${join(bundle!, studyFiles.report)}`,
+    ...(record.logs ? [`  log           ${join(bundle!, MERGED_LOG)}`] : []),
+    ...(wasOverloaded ? [`  ! ${OVERLOAD}`] : []),
+  ];
+}

@@ -1,0 +1,229 @@
+/** `skep hunt`: performs the runs that a hunt asks for, shows the progress, and saves each finding at once. */
+import { setMaxListeners } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { availableParallelism, cpus } from 'node:os';
+import { join } from 'node:path';
+import { inconclusiveRecord, planStudy, type StudyPlan } from '@skep/experiments';
+import {
+  faultsInWords,
+  Hunt,
+  type HuntPlan,
+  type HuntPort,
+  scenarioWith,
+  singleFaults,
+  Targets,
+  type Trial,
+  type TrialResult,
+} from '@skep/experiments/hunt';
+import { BundleWriter, numbered } from '@skep/experiments/node';
+import { version } from '@skep/p2p-core/version';
+import { absolutePath } from '../arguments.ts';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError, usageError } from '../failure.ts';
+import type { RunWorker } from '../run/run-options.ts';
+import { loadStudy, runnerIssues } from '../run/scenario-file.ts';
+import { runSetup } from '../run/setup.ts';
+import type { RunnerFlags } from '../runners/choice.ts';
+import { chosenRunner } from '../runners/registry.ts';
+import { saving } from '../study/conclusion.ts';
+import { createBoard } from '../terminal/board.ts';
+import { formatDuration, printable } from '../terminal/format.ts';
+import { HuntReport } from './report.ts';
+
+export interface HuntFlags extends RunnerFlags {
+  readonly runs?: number;
+  readonly for?: number;
+  readonly seed?: string;
+  readonly jobs?: number;
+  readonly keepGoing?: boolean;
+  readonly out?: string;
+  readonly junit?: string;
+  readonly json?: boolean;
+}
+
+export const DEFAULT_RUNS = 30;
+/** A computer whose cores are busy for more than this share of a run may have delayed the programs. */
+const MAX_BUSY_SHARE = 0.85;
+
+/** Returns the exit status. Rejects with `CliError` or `Interrupted`, after it has reported its findings. */
+export async function runHunt(context: Context, file: string, flags: HuntFlags): Promise<number> {
+  const { host, output, interrupts } = context;
+  const runner = chosenRunner('workers', flags);
+  const { isSimulated = false } = runner;
+  const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;
+  const {
+    runs = forMs === Infinity ? DEFAULT_RUNS : Infinity,
+    jobs = isSimulated ? availableParallelism() : 1,
+  } = flags;
+  const options = { seed, runner: runner.name, image: flags.image, version };
+  const study = await loadStudy(context, file, {
+    ...options,
+    check: (each) => runnerIssues(runner, each, flags),
+  });
+  if (study.hunt === undefined)
+    throw usageError(`${file} has no field hunt. Add one, such as hunt: { nodes: GROUP, recovery: 20s }.`);
+  if (study.runs.length > 1)
+    throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
+  const { text, plan } = study.hunt;
+  const planOf = ({ faults, seed }: Pick<Trial, 'faults' | 'seed'>): StudyPlan => {
+    const planned = planStudy(scenarioWith(text, plan, faults), { ...options, seed });
+    const { directory } = study.variants[0]!.plan;
+    if (directory) planned.variants[0]!.plan.directory = directory;
+    return planned;
+  };
+  requireFaults(
+    plan,
+    (faults) => runnerIssues(runner, planOf({ faults, seed }).variants[0]!.plan, flags)[0]?.message,
+  );
+  const original = readFileSync(file, 'utf8');
+  await runSetup(context, file, plan.setup);
+
+  const folder = saving(() => newFolder(join(out, `${plan.name}-hunt-${runner.name}`)));
+  const now = () => host.clock.now();
+  const board = createBoard({ sink: output.progress, colour: output.colour, now });
+  const note = (line: string) => board.print(line);
+  const startedAtMs = now();
+  const running = new Map<Trial, number>();
+  const unused = new Set<string>();
+  const labelOf = ({ phase, number }: Trial) =>
+    `${{ shrink: 'shrink', confirm: 'rerun' }[phase as string] ?? 'run'} ${number}`;
+  const timeLeft = () => {
+    const [done, tookMs] = [hunt.results.length, now() - startedAtMs];
+    const leftMs = Math.min(forMs - tookMs, done < 2 ? Infinity : (tookMs / done) * (runs - done));
+    return leftMs === Infinity ? '' : `about ${formatDuration(leftMs)} left`;
+  };
+  const show = () => {
+    const fraction = Math.min(1, Math.max(hunt.results.length / runs, (now() - startedAtMs) / forMs));
+    const isSearching = hunt.findings.every(({ reruns }) => reruns);
+    // Without a terminal, the line after each run shows the progress.
+    if (!output.progress.isTTY) return;
+    board.show([
+      {
+        label: 'hunt',
+        fraction,
+        detail: isSearching ? timeLeft() : 'shrinking and confirming a failure',
+      },
+      ...[...running].map(([trial, atMs]) => {
+        const detail = `at ${Math.round(atMs / 1_000)} s: ${faultsInWords(trial.faults, hunt.targets)}`;
+        return { label: labelOf(trial), fraction: undefined, detail };
+      }),
+    ]);
+  };
+
+  const run = async (trial: Trial, cancel: AbortSignal): Promise<TrialResult> => {
+    const signal = AbortSignal.any([interrupts.signal, cancel]);
+    const planned = planOf(trial);
+    const { plan: each, scenario } = planned.variants[0]!;
+    const name = labelOf(trial).replace(' ', '-');
+    const bundle = new BundleWriter(join(folder, name), scenario);
+    const onProgress = ({ phase, atMs = 0 }: { phase?: string; atMs?: number }) => {
+      running.set(trial, phase === 'starting' ? 0 : atMs);
+      show();
+    };
+    const busyShare = watchProcessors();
+    const worker = idle.pop()!;
+    try {
+      if (bundle.failure !== undefined)
+        throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure);
+      const listener = { ...bundle.collector, onProgress };
+      const runOptions = { seed: trial.seed, scenario, flags, listener, note, bundle: bundle.draft };
+      const record = await worker
+        .run({ ...context, interrupts: { ...interrupts, signal } }, each, runOptions)
+        .catch((error) => {
+          signal.throwIfAborted();
+          if (trial.phase === 'baseline') throw error;
+          return inconclusiveRecord(planned, planned.runs[0]!, error.message);
+        });
+      if (record.verdict === 'passed') return { ...trial, record };
+      const wasOverloaded = runner.clientPlace !== undefined && busyShare() > MAX_BUSY_SHARE;
+      const { path } = bundle.finish(record);
+      if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure!);
+      unused.add(path);
+      return { ...trial, record, bundle: path, wasOverloaded };
+    } finally {
+      bundle.discard();
+      running.delete(trial);
+      idle.push(worker);
+    }
+  };
+  const port: HuntPort = {
+    ...{ run, now },
+    onResult(result) {
+      unused.delete(result.bundle!);
+      const left = result.phase === 'single' || result.phase === 'random' ? timeLeft() : '';
+      const faults = faultsInWords(result.faults, hunt.targets) + (left && ` (${left})`);
+      note(printable(`  ${labelOf(result).padEnd(10)} ${result.record.verdict.padEnd(7)} ${faults}`));
+    },
+    onFinding: (finding) => report.save(finding, note),
+  };
+  const hunt = new Hunt(plan, port, {
+    seed,
+    runs,
+    forMs,
+    jobs,
+    keepsGoing: flags.keepGoing === true,
+    isRepeatable: isSimulated,
+  });
+  const report = new HuntReport(hunt, { file, text: original, flags, runner: runner.name });
+
+  setMaxListeners(0, interrupts.signal);
+  const workers = await runner.workers(context, { flags, note }, jobs);
+  const idle: RunWorker[] = [...workers];
+  let isComplete = false;
+  try {
+    await hunt.run();
+    isComplete = true;
+  } finally {
+    await Promise.all(workers.map((worker) => worker.close()));
+    // A run that was no longer needed may have finished before it could be cancelled.
+    for (const path of unused) rmSync(path, { recursive: true });
+    if (readdirSync(folder).length === 0) rmSync(folder, { recursive: true });
+    board.show([]);
+    board.settle();
+    if (hunt.results.length > 0) report.print(output, isComplete);
+  }
+  return report.verdict === 'passed' ? exitCodes.ok : exitCodes[report.verdict];
+}
+
+/** Throws `CliError` before the first run if the nodes or the runner do not allow the hunt's faults. */
+function requireFaults(plan: HuntPlan, refusalOf: (faults: Trial['faults']) => string | undefined): void {
+  const targets = new Targets(plan);
+  for (const kind of plan.hunt.faults ?? [undefined]) {
+    const ofKind = new Targets({
+      ...plan,
+      hunt: { ...plan.hunt, loseDisks: undefined, faults: kind && [kind] },
+    });
+    if (singleFaults(ofKind, '1').length === 0)
+      throw usageError(
+        `No ${kind ?? 'generated'} fault fits these nodes and this timeline. Change hunt.nodes or hunt.faults.`,
+      );
+  }
+  for (const faults of singleFaults(targets, '1')) {
+    const refusal = refusalOf(faults);
+    if (refusal !== undefined)
+      throw usageError(
+        `This runner cannot inject a ${faults[0]!.fault.kind} fault. ${refusal} Or list the other kinds in hunt.faults.`,
+      );
+  }
+}
+
+/** Creates a folder, with a number after its name if that is taken. */
+function newFolder(path: string, number = 1): string {
+  const folder = numbered(path, number);
+  return mkdirSync(folder, { recursive: true }) === undefined ? newFolder(path, number + 1) : folder;
+}
+
+/** Returns a function that gives the share of the time since now for which the cores were busy. */
+function watchProcessors(): () => number {
+  const read = () => {
+    const all = cpus().map(({ times }) => times);
+    const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
+    return { idle: sum(all.map(({ idle }) => idle)), total: sum(all.flatMap(Object.values)) };
+  };
+  const start = read();
+  return () => {
+    const end = read();
+    return 1 - (end.idle - start.idle) / (end.total - start.total);
+  };
+}
