@@ -65,8 +65,8 @@ export async function buildCommand(folder: string, options: esbuild.BuildOptions
     build(folder, { ...serverPrograms, ...commandPrograms }, options),
     writePlayground(join(folder, 'playground')),
   ]);
-  for (const name of ['scenarios', 'charts'])
-    cpSync(join(root, name), join(folder, name), { recursive: true });
+  for (const name of ['scenarios', 'charts', 'cli/src/templates'])
+    cpSync(join(root, name), join(folder, basename(name)), { recursive: true });
   // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();
   return Object.keys(transfer.metafile.inputs);

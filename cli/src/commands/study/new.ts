@@ -1,8 +1,12 @@
+import type { Host } from '@skep/p2p-core';
 import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath } from '../../arguments.ts';
 import type { Perform } from '../../context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { usageError } from '../../failure.ts';
+import { builtFile } from '../../programs.ts';
+
+const NAME_HELP = 'lower-case letters, digits and dashes';
 
 const STRATEGY = `// A strategy for Skep. Its docs/reference/strategies.md lists everything that you can use here.
 // Only editors read this import. Skep runs the file without node_modules.
@@ -61,29 +65,55 @@ expect:
 `;
 
 export function newCommand(perform: Perform): Command {
-  const strategy = new Command('strategy')
-    .description(
-      'Write a working strategy, NAME.ts, and a scenario that compares it with the default, NAME.yaml',
-    )
-    .argument('<name>', 'lower-case letters, digits and dashes', parseName)
-    .option('--json', 'print the result as JSON')
-    .addHelpText('after', `\nIt never overwrites a file.\n${EXIT_CODE_HELP}`)
+  const subcommand = (name: string, description: string) =>
+    new Command(name)
+      .description(description)
+      .option('--json', 'print the result as JSON')
+      .addHelpText('after', `\nIt never overwrites a file.\n${EXIT_CODE_HELP}`);
+  const strategy = subcommand(
+    'strategy',
+    'Write a working strategy, NAME.ts, and a scenario that compares it with the default, NAME.yaml',
+  )
+    .argument('<name>', NAME_HELP, parseName)
     .action((name: string, flags: { json?: boolean }) =>
       perform(flags, async ({ host: { files }, output }) => {
-        const texts = { [`${name}.ts`]: STRATEGY, [`${name}.yaml`]: scenarioText(name) };
-        for (const file of Object.keys(texts)) {
-          if (await files.stat(absolutePath(file)))
-            throw usageError(`${file} already exists. Choose another name.`);
-        }
-        for (const [file, text] of Object.entries(texts))
-          await files.createExclusive(absolutePath(file), new TextEncoder().encode(text));
+        await writeNew(files, { [`${name}.ts`]: STRATEGY, [`${name}.yaml`]: scenarioText(name) });
         output.line(`Wrote ${name}.ts and ${name}.yaml. Put your idea into ${name}.ts, then run:`);
         output.line(`  skep run ${name}.yaml`);
         output.result({ strategy: absolutePath(`${name}.ts`), scenario: absolutePath(`${name}.yaml`) });
         return exitCodes.ok;
       }),
     );
-  return new Command('new').description('Write files to start from').addCommand(strategy);
+  const program = subcommand(
+    'program',
+    'Write a replicated program with a planted bug, NAME.mjs, and a scenario to hunt it, NAME.yaml',
+  )
+    .argument('[name]', NAME_HELP, parseName, 'replicas')
+    .action((name: string, flags: { json?: boolean }) =>
+      perform(flags, async ({ host: { files }, output }) => {
+        const template = async (file: string) =>
+          new TextDecoder().decode(await files.read(builtFile(`templates/${file}`), 2 ** 16));
+        await writeNew(files, {
+          [`${name}.mjs`]: await template('program.mjs'),
+          [`${name}.yaml`]: (await template('program.yaml')).replaceAll('NAME', name),
+        });
+        output.line(`Wrote ${name}.mjs and ${name}.yaml. The program has one bug. To find it, run:`);
+        output.line(`  skep hunt ${name}.yaml`);
+        output.result({ program: absolutePath(`${name}.mjs`), scenario: absolutePath(`${name}.yaml`) });
+        return exitCodes.ok;
+      }),
+    );
+  return new Command('new').description('Write files to start from').addCommand(strategy).addCommand(program);
+}
+
+/** Writes no file if one of them exists. */
+async function writeNew(files: Host['files'], texts: Record<string, string>): Promise<void> {
+  for (const file of Object.keys(texts)) {
+    if (await files.stat(absolutePath(file)))
+      throw usageError(`${file} already exists. Choose another name.`);
+  }
+  for (const [file, text] of Object.entries(texts))
+    await files.createExclusive(absolutePath(file), new TextEncoder().encode(text));
 }
 
 function parseName(text: string): string {
