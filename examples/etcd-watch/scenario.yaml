@@ -2,7 +2,7 @@ name: etcd-watch
 question: Does a watch in etcd deliver each revision once, and in order?
 runners: [process]
 setup: etcd --version | grep -q 3.4.23 || { echo 'This example needs etcd 3.4.23. Install it from Debian 12.'; exit 1; }
-# hunt: { nodes: store, recovery: 20s }
+hunt: { nodes: store, recovery: 20s }
 
 cluster:
   groups:

@@ -2,7 +2,7 @@ name: memberlist-rejoin
 question: Do the members of a memberlist cluster find each other again after a fault?
 runners: [process]
 setup: go build -o bin/member .
-# hunt: { nodes: app, recovery: 20s }
+hunt: { nodes: app, recovery: 20s }
 
 cluster:
   groups:

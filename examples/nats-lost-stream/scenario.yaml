@@ -5,7 +5,7 @@ setup: |
   for v in 2.10.22 2.10.23; do
     [ -x bin/$v/nats-server ] || GOBIN=$PWD/bin/$v go install github.com/nats-io/nats-server/v2@v$v || exit
   done
-# hunt: { nodes: store, recovery: 20s }
+hunt: { nodes: store, recovery: 20s }
 
 cluster:
   groups:

@@ -22,7 +22,7 @@ import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, usageError } from '../failure.ts';
 import type { RunWorker } from '../run/run-options.ts';
-import { loadStudy, runnerIssues } from '../run/scenario-file.ts';
+import { defaultRunner, loadStudy, runnerIssues } from '../run/scenario-file.ts';
 import { runSetup } from '../run/setup.ts';
 import type { RunnerFlags } from '../runners/choice.ts';
 import { chosenRunner } from '../runners/registry.ts';
@@ -47,8 +47,9 @@ export const DEFAULT_RUNS = 30;
 const MAX_BUSY_SHARE = 0.85;
 
 /** Returns the exit status. Rejects with `CliError` or `Interrupted`, after it has reported its findings. */
-export async function runHunt(context: Context, file: string, flags: HuntFlags): Promise<number> {
+export async function runHunt(context: Context, file: string, given: HuntFlags): Promise<number> {
   const { host, output, interrupts } = context;
+  const flags = { ...given, runner: given.runner ?? (await defaultRunner(host, file)) };
   const runner = chosenRunner('workers', flags);
   const { isSimulated = false } = runner;
   const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;

@@ -4,6 +4,7 @@ import { dirname, resolve } from 'node:path';
 import {
   describeMissingImage,
   hasGroupWith,
+  hasPrograms,
   imagesOf,
   runnerLimits,
   type ScenarioIssue,
@@ -62,6 +63,13 @@ export async function loadStudy(context: Context, path: string, options: FileOpt
   const warning = scriptWarning(study);
   if (warning !== undefined) context.output.note(warning);
   return study;
+}
+
+/** The runner for a scenario if the user names none: the simulator, or processes if it has programs. */
+export async function defaultRunner(host: Host, path: string): Promise<string> {
+  // A later step reports the mistakes of the file.
+  const study = await planFile(host, path, { seed: '1', runner: 'sim', repeats: 1 }).catch(() => undefined);
+  return study && hasPrograms(study.variants[0]!.plan.cluster) ? 'process' : 'sim';
 }
 
 /** If `read` rejects with `ScenarioError`, prints each mistake and rejects with a `CliError` of this `code`. */

@@ -24,7 +24,8 @@ export function withRunnerOptions(command: Command, use: Use, context?: Option):
   const offered = runnersFor(use);
   const names = offered.map(({ name }) => name);
   const kinds = offered.map(({ nodeIs }) => nodeIs);
-  const help = `each node is ${kinds.slice(0, -1).join(', ')} or ${kinds.at(-1)} (default: "${names[0]}")`;
+  const fallback = names[0] === 'sim' ? '"sim", or "process" for programs' : `"${names[0]}"`;
+  const help = `each node is ${kinds.slice(0, -1).join(', ')} or ${kinds.at(-1)} (default: ${fallback})`;
   command
     .addOption(new Option('--runner <name>', help).choices(names))
     .option('--image <name>', `container image for docker and kubernetes (default: "${DEFAULT_IMAGE}")`);

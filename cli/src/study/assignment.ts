@@ -15,7 +15,7 @@ import { absolutePath } from '../arguments.ts';
 import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { usageError } from '../failure.ts';
-import { loadStudy, runnerIssues } from '../run/scenario-file.ts';
+import { defaultRunner, loadStudy, runnerIssues } from '../run/scenario-file.ts';
 import type { RunnerFlags } from '../runners/choice.ts';
 import type { RunEstimate } from '../runners/estimates.ts';
 import { chosenRunner, type RunnerFor } from '../runners/registry.ts';
@@ -65,6 +65,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
   const copy = isFolder ? join(source, bundleFiles.scenario) : source;
   const file = saved?.file !== undefined && existsSync(dirname(saved.file)) ? saved.file : copy;
   const { seed = '1', out = absolutePath('runs'), vary, repeats, image, shard, variant: patterns } = flags;
+  flags.runner ??= await defaultRunner(context.host, copy);
   const runner = chosenRunner('run', flags);
   const isPicked = (name: string) => patterns?.some((pattern) => matchesVariant(name, pattern)) ?? true;
   const study = await loadStudy(context, copy, {

@@ -1,7 +1,7 @@
 name: NAME
 question: Does every replica have all entries of the log, once the faults are over?
 runners: [process]
-# hunt: { nodes: store, recovery: 3s, longest: 3s }
+hunt: { nodes: store, recovery: 3s, longest: 3s }
 
 cluster:
   reportInterval: 250ms
