@@ -47,10 +47,7 @@ it('names the line of an exception on processes', async () => {
 });
 
 it('accepts the examples', async () => {
-  // A subject for a hunt has no duration, so it is incomplete while its `hunt` line is a comment.
-  const files = globSync(join(import.meta.dirname, '../../examples/*/scenario.yaml')).filter(
-    (file) => !readFileSync(file, 'utf8').includes('\n# hunt:'),
-  );
+  const files = globSync(join(import.meta.dirname, '../../examples/*/scenario.yaml'));
   const { code, stdout } = await skep('study', 'check', ...files);
   expect(code, stdout).toBe(0);
 });

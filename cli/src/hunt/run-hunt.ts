@@ -138,10 +138,10 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
         });
       if (record.verdict === 'passed') return { ...trial, record };
       const wasOverloaded = runner.clientPlace !== undefined && busyShare() > MAX_BUSY_SHARE;
-      const { path } = bundle.finish(record);
+      const { path, record: saved } = bundle.finish(record);
       if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure!);
       unused.add(path);
-      return { ...trial, record, bundle: path, wasOverloaded };
+      return { ...trial, record: saved, bundle: path, wasOverloaded };
     } finally {
       bundle.discard();
       running.delete(trial);

@@ -30,9 +30,8 @@ function describe({ expectation, detail, violation }: ExpectationOutcome): [key:
   if (expectation === 'assertions') return [detail.split(' failed on ')[0]!, `the assertion ${detail}`];
   if (expectation === 'invariants') return [detail.split(':')[0]!, `an invariant was violated: ${detail}`];
   // The end of the time window differs between runs.
-  const [found, wanted] = detail.replace(/ until [\d.]+[a-z]+$/, '').split(', expected ');
-  const isMetric = /^at (least|most)|^\S+ to /.test(wanted ?? '') && expectation !== 'lastFinisher';
-  if (!isMetric) return [expectation, `${expectation} failed: ${detail.split('\n')[0]}`];
+  const [found, wanted] = detail.replace(/ until [\d.]+[a-z]+$/, '').split(`, expected ${expectation} `);
+  if (wanted === undefined) return [expectation, `${expectation} failed: ${detail.split('\n')[0]}`];
   const verb = found!.startsWith('no ') ? 'had' : 'was';
   return [`${expectation} ${wanted}`, `${expectation} ${verb} ${found}, expected ${wanted}`];
 }

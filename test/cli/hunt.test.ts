@@ -1,0 +1,82 @@
+import { execFileSync } from 'node:child_process';
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCli, shim, startCli } from 'skep/testing';
+import { afterAll, expect, it, vi } from 'vitest';
+
+const directory = mkdtempSync(join(tmpdir(), 'skep-hunt-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const at = (name: string) => join(directory, name);
+const read = (name: string) => readFileSync(at(name), 'utf8');
+const skep = (...args: string[]) => runCli([...args, '--out', at('runs')], at('state'));
+
+function swarm(name: string, expectation: string): string {
+  const text = `name: ${name}
+hunt: { nodes: peer, recovery: 10s, longest: 8s }
+cluster: { bootstrap: 1, peers: 2 }
+expect: { metrics: [${expectation}] }`;
+  writeFileSync(at(`${name}.yaml`), text);
+  return at(`${name}.yaml`);
+}
+
+it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that the fix passes', async () => {
+  execFileSync(process.execPath, [shim, 'new', 'program', 'mine'], { cwd: directory });
+  const hunt = startCli(['hunt', at('mine.yaml'), '--out', at('runs')], at('state'));
+  await vi.waitFor(() => read('mine.found-1.yaml'), { timeout: 120_000, interval: 200 });
+  hunt.child.kill('SIGINT');
+  const stopped = await hunt.finished;
+  expect(stopped.code).toBe(130);
+  expect(stopped.stdout).toMatch(
+    /After store-\d crashed at 2 s for 3 s, store.missing was \d+ .* \(not confirmed\)/,
+  );
+  expect(read('runs/mine-hunt-process/run-2/merged.log')).toContain('fault kind=crash');
+
+  const program = read('mine.mjs');
+  const [, bug, fix] = /Change `(.+)` to `(.+)`\.\n$/.exec(program)!;
+  writeFileSync(at('mine.mjs'), program.replace(bug!, fix!));
+  const { code, stdout, stderr } = await skep('run', at('mine.found-1.yaml'));
+  expect(code, stdout + stderr).toBe(0);
+}, 180_000);
+
+it.concurrent('shrinks and confirms a failure in the simulator, and keeps only failing runs', async () => {
+  const file = swarm('fragile', '{ metric: serving, atLeast: 3, holds: always }');
+  const { code, stdout } = await skep('hunt', file, '--json', '--jobs', '1', '--junit', at('hunt.xml'));
+  expect(code).toBe(1);
+  const [finding] = JSON.parse(stdout).findings;
+  expect(finding.summary).toMatch(/^After peer-\d .*, serving was 2 at .* \(1 of 1 rerun\)\.$/);
+  expect(read('hunt.xml')).toContain('failures="1"');
+  const verdicts = globSync(at('runs/fragile-hunt-sim/*/run.json')).map(
+    (path) => JSON.parse(readFileSync(path, 'utf8')).verdict,
+  );
+  expect(new Set(verdicts)).toEqual(new Set(['failed']));
+
+  const again = await skep('run', finding.file, '--seed', finding.seed, '--json', '--junit', at('run.xml'));
+  const { verdict, durationMs, expectations } = JSON.parse(again.stdout);
+  expect(verdict).toBe('failed');
+  expect(durationMs - expectations[0].violation.atMs).toBeLessThan(100);
+  expect(read('run.xml')).toMatch(/<failure message="serving: 2 at/);
+});
+
+it.concurrent('says what it tried if it finds nothing', async () => {
+  const { code, stdout } = await skep(
+    'hunt',
+    swarm('sturdy', '{ metric: serving, atLeast: 3 }'),
+    '--runs',
+    '4',
+    '--jobs',
+    '1',
+  );
+  expect(code, stdout).toBe(0);
+  expect(stdout).toContain('No finding in 4 runs: 1 without faults, 3 with one fault');
+  expect(globSync(at('runs/sturdy*'))).toEqual([]);
+});
+
+it.concurrent('exits with 9 if the test fails without faults', async () => {
+  const file = swarm('broken', '{ metric: serving, atLeast: 4 }');
+  const { code, stdout } = await skep('hunt', file, '--jobs', '1', '--junit', at('broken.xml'));
+  expect(code).toBe(9);
+  expect(stdout).toContain('The test is broken');
+  expect(read('broken.xml')).toMatch(/failures="0" errors="[1-9]/);
+  expect(globSync(at('broken.found*'))).toEqual([]);
+});
