@@ -112,7 +112,10 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
   it('resumes after a restart, and after down and up', async () => {
     const addresses = (found: NodeView[]) => found.map(({ slot, address }) => [slot, address]);
     const before = await nodes();
-    await compose('restart', '--timeout', STOP_TIMEOUT_SECONDS);
+    // `compose restart` starts some containers while it stops others. Docker 20.10 then miscounts the network's
+    // endpoints, and refuses to remove the network until the daemon restarts (moby/moby#42119).
+    await compose('stop', '--timeout', STOP_TIMEOUT_SECONDS);
+    await compose('start');
     const restarted = await settled(more, 2);
     expect(addresses(restarted)).toEqual(addresses(before));
     await compose('down', '--timeout', STOP_TIMEOUT_SECONDS);
