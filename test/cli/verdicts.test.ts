@@ -153,7 +153,8 @@ it('applies the same rules to strategies in the simulator', async () => {
   expect(lines[1]).toMatch(/^failed: 1 on peer-2 /);
 });
 
-it('does not pass a node that hangs, and names one that has exited', async () => {
+// These two tests mostly wait, so they overlap.
+it.concurrent('does not pass a node that hangs, and names one that has exited', async () => {
   const program = `for tick in range(200):
   say(up=1, early=int(tick < 20)); time.sleep(0.2)
   if number == 2 and tick == 10: time.sleep(99)
@@ -171,7 +172,7 @@ it('does not pass a node that hangs, and names one that has exited', async () =>
   expect(lines[3]).toMatch(/^passed: .*no longer at the end/);
 }, 90_000);
 
-it('dates a recovery by the line of the program, not by the next sample', async () => {
+it.concurrent('dates a recovery by the line of the program, not by the next sample', async () => {
   const { metrics, lines } = await runProgram(
     'quick',
     'say(up=1)',
