@@ -37,7 +37,7 @@ export default defineConfig({
     ],
     exclude: notSources,
     // Build once, before parallel tests start `skep`.
-    globalSetup: 'test/setup/build.ts',
+    globalSetup: ['test/setup/build.ts', 'test/setup/cdk-output.ts'],
     setupFiles: 'test/setup/compare-bytes.ts',
     testTimeout: 60_000,
     hookTimeout: 60_000,

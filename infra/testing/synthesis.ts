@@ -1,4 +1,6 @@
 /** Synthesises stacks for tests. Skips bundling the functions, which test/aws/cdk-app.test.ts covers. */
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
 import { App, Stack, type StackProps } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { vi } from 'vitest';
@@ -10,7 +12,8 @@ vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 const withoutBundling = { 'aws:cdk:bundling-stacks': [] };
 
 export function newApp(): App {
-  return new App({ context: withoutBundling });
+  const outdir = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'app-'));
+  return new App({ context: withoutBundling, outdir });
 }
 
 /** Returns the template of a stack after `build` has added its constructs. */
