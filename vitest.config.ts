@@ -16,6 +16,12 @@ const projects = {
   simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
 };
 
+/**
+ * `.ci/run` runs the simulations at a low priority, which can make them ten times slower. Their time is virtual,
+ * so this timeout only ends a test that hangs. Do not give them shorter timeouts of their own.
+ */
+const SIMULATION_MS = 900_000;
+
 export default defineConfig({
   test: {
     projects: [
@@ -31,8 +37,14 @@ export default defineConfig({
       },
       ...Object.entries(projects).map(([name, include], index) => ({
         extends: true as const,
-        // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
-        test: { name, include, maxWorkers: 2, sequence: { groupOrder: index + 1 } },
+        test: {
+          name,
+          include,
+          // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
+          maxWorkers: 2,
+          sequence: { groupOrder: index + 1 },
+          ...(name === 'simulation' && { testTimeout: SIMULATION_MS, hookTimeout: SIMULATION_MS }),
+        },
       })),
     ],
     exclude: notSources,

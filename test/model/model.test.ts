@@ -7,11 +7,10 @@ import { explore } from './explore.ts';
 import { allRules, removed } from './rules.ts';
 import { small } from './worlds.ts';
 
-const LIMIT_MS = 120_000;
 const MAX_STATES = 200_000;
 
 describe('a small world', () => {
-  it.each(Object.entries(small))('(%s) satisfies all invariants', { timeout: LIMIT_MS }, (name, world) => {
+  it.each(Object.entries(small))('(%s) satisfies all invariants', (name, world) => {
     const { found, complete, states, steps, depth } = explore(world, allRules, MAX_STATES);
     expect(found).toBeUndefined();
     expect(complete).toBe(true);
@@ -22,13 +21,9 @@ describe('a small world', () => {
 });
 
 describe('removing a safety rule', () => {
-  it.each(Object.entries(removed))(
-    '(%s) causes a violation',
-    { timeout: LIMIT_MS },
-    (_, { world, rules, finds }) => {
-      const { found } = explore(small[world]!, rules, MAX_STATES);
-      expect(found?.invariant).toMatch(finds);
-      expect(found?.trace.length).toBeGreaterThan(0);
-    },
-  );
+  it.each(Object.entries(removed))('(%s) causes a violation', (_, { world, rules, finds }) => {
+    const { found } = explore(small[world]!, rules, MAX_STATES);
+    expect(found?.invariant).toMatch(finds);
+    expect(found?.trace.length).toBeGreaterThan(0);
+  });
 });

@@ -209,4 +209,4 @@ it('judges histories of values, gaps, crashes and restarts as the rules say', ()
   });
   fc.assert(property, { numRuns: Number(process.env.SKEP_VERDICT_RUNS ?? 3_000) });
   expect(Math.min(counts.passed, counts.failed)).toBeGreaterThan(500);
-}, 600_000);
+});

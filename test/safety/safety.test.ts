@@ -10,8 +10,6 @@ import { runSafety, type SafetyResult } from './search.ts';
 
 const SEEDS = 50;
 const SEEDS_PER_TEST = 25;
-/** A seed needs about 500 ms of CPU. The timeout leaves room for a busy machine. */
-const TIMEOUT_MS = 300_000;
 /** Seeds that exposed bugs in longer searches (`npm run soak -- sim`). */
 const found = JSON.parse(readFileSync(join(import.meta.dirname, 'found-seeds.json'), 'utf8')) as number[];
 
@@ -30,22 +28,16 @@ async function violationsOf(searched: readonly number[]): Promise<string[]> {
 describe('safety', () => {
   for (let first = 1; first <= SEEDS; first += SEEDS_PER_TEST) {
     const searched = Array.from({ length: SEEDS_PER_TEST }, (_, index) => first + index);
-    it(`holds for seeds ${first} to ${first + SEEDS_PER_TEST - 1}`, { timeout: TIMEOUT_MS }, async () => {
+    it(`holds for seeds ${first} to ${first + SEEDS_PER_TEST - 1}`, async () => {
       expect(await violationsOf(searched)).toEqual([]);
     });
   }
 
-  it.runIf(found.length > 0)(
-    'holds for seeds that exposed bugs in the past',
-    { timeout: TIMEOUT_MS },
-    async () => {
-      expect(await violationsOf(found)).toEqual([]);
-    },
-  );
+  it.runIf(found.length > 0)('holds for seeds that exposed bugs in the past', async () => {
+    expect(await violationsOf(found)).toEqual([]);
+  });
 
-  it('is tested on runs that include redeployments and elections', {
-    timeout: TIMEOUT_MS,
-  }, async () => {
+  it('is tested on runs that include redeployments and elections', async () => {
     const results: SafetyResult[] = [];
     for (let seed = 1; seed <= 10; seed++) results.push(await runSafety(seed));
     const sum = (count: (result: SafetyResult) => number) =>
@@ -92,7 +84,7 @@ describe('a planted fault', () => {
   };
   const maxSeeds = 120;
 
-  it.each(allPlanted)('is detected: %s', { timeout: TIMEOUT_MS }, async (rule) => {
+  it.each(allPlanted)('is detected: %s', async (rule) => {
     const [from, invariants] = planted[rule];
     let finding: string | undefined;
     for (let seed = from; seed < from + maxSeeds && finding === undefined; seed++) {

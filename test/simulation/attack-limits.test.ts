@@ -12,7 +12,7 @@ async function seconds(side: 'leeches' | 'attackers', attack: Workload['attack']
   return sum(times) / times.length;
 }
 
-describe('the limits under attack', { timeout: 300_000 }, () => {
+describe('the limits under attack', () => {
   const busy = { seeds: 3, leeches: 39, mebibytes: 4, pieceKib: 16, kibPerSecond: 16 };
 
   // One run varies by more than a tenth, so only the full study measures the growth from 10 to 1,000.

@@ -59,6 +59,5 @@ describe('a DHT of 60 nodes', () => {
       }
       expect(missed).toEqual([]);
     },
-    60_000,
   );
 });

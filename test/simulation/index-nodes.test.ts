@@ -1,10 +1,9 @@
 import { simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const TIMEOUT_MS = 60_000;
 const cluster = { bootstrap: 3, index: 2, peers: 2 };
 
-describe('an index node', { timeout: TIMEOUT_MS }, () => {
+describe('an index node', () => {
   it('joins the DHT but does not download content', async () => {
     const world = await simulate({ seed: 1, cluster });
     const film = await world.share({ sizeBytes: 1_000_000 });

@@ -9,7 +9,7 @@ const start = (seed: number, fleet = {}) =>
 const addressOf = (world: Simulation, slot: string) => world.cluster.machineIn(slot)?.address;
 const params = { cluster: 'bees' };
 
-describe('with an address for each machine', { timeout: 60_000 }, () => {
+describe('with an address for each machine', () => {
   it('peers find content and the index after all bootstrap and index nodes have moved', async () => {
     const world = await start(1);
     const moving = [...ring, 'index-1'];

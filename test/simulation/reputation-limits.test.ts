@@ -2,8 +2,6 @@
 import { expect, test } from 'vitest';
 import { median, type Others, runSwarm, type SwarmResult } from './reputation-swarm.ts';
 
-const options = { timeout: 300_000 };
-
 async function measure(policy: 'none' | 'shares', others: Others, seeds = 2) {
   const runs: SwarmResult[] = [];
   for (let seed = 1; seed <= seeds; seed++) runs.push(await runSwarm(policy, others, seed));
@@ -20,20 +18,20 @@ const compare = async (others: Others) => ({
   shares: await measure('shares', others),
 });
 
-test('without an attack, reputation costs at most 3 % of time and 0.5 % of traffic', options, async () => {
+test('without an attack, reputation costs at most 3 % of time and 0.5 % of traffic', async () => {
   const { none, shares } = await compare('honest');
   expect(shares.honestMs).toBeLessThanOrEqual(1.03 * none.honestMs);
   expect(shares.creditShare).toBeGreaterThan(0);
   expect(shares.creditShare).toBeLessThanOrEqual(0.005);
 });
 
-test('free riders take 1.9 times as long', options, async () => {
+test('free riders take 1.9 times as long', async () => {
   const { none, shares } = await compare('free-ride');
   expect(shares.slowdown).toBeGreaterThanOrEqual(Math.max(1.9, none.slowdown));
   expect(shares.honestMs).toBeLessThanOrEqual(1.05 * none.honestMs);
 });
 
-test('colluders cannot exploit the policy', options, async () => {
+test('colluders cannot exploit the policy', async () => {
   // Their slowdown ranges from 1 to 2.7 between seeds, so two seeds would say nothing.
   const seeds = 10;
   // `none` reads no reports, so its free riders are also the baseline for colluders.
@@ -43,7 +41,7 @@ test('colluders cannot exploit the policy', options, async () => {
   );
 });
 
-test('honest peers that join late lose at most 10 %', options, async () => {
+test('honest peers that join late lose at most 10 %', async () => {
   const { none, shares } = await compare('late');
   expect(shares.othersMs).toBeLessThanOrEqual(1.1 * none.othersMs);
 });

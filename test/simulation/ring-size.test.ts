@@ -4,7 +4,6 @@ import type { HostError } from '@skep/p2p-core/host';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const TIMEOUT_MS = 60_000;
 const params = { cluster: 'bees' };
 
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
@@ -54,28 +53,24 @@ const voters = (cluster: ClusterWorld) =>
   (cluster.ledger.ring?.members ?? []).filter(({ voter }) => voter).map(({ slot }) => slot);
 
 describe('the ring', () => {
-  it(
-    'grows from three to five members, then shrinks by removing the leader twice',
-    async () => {
-      const cluster = await serving({ spec: { bootstrap: 3, peers: 2 } });
-      await retry(cluster, grow);
-      await retry(cluster, grow);
+  it('grows from three to five members, then shrinks by removing the leader twice', async () => {
+    const cluster = await serving({ spec: { bootstrap: 3, peers: 2 } });
+    await retry(cluster, grow);
+    await retry(cluster, grow);
+    await settled(cluster);
+    expect(voters(cluster)).toEqual([1, 2, 3, 4, 5].map((ordinal) => `bootstrap-${ordinal}`));
+    for (const size of [4, 3]) {
+      const leader = cluster.leader!;
+      await retry(cluster, shrink(leader));
       await settled(cluster);
-      expect(voters(cluster)).toEqual([1, 2, 3, 4, 5].map((ordinal) => `bootstrap-${ordinal}`));
-      for (const size of [4, 3]) {
-        const leader = cluster.leader!;
-        await retry(cluster, shrink(leader));
-        await settled(cluster);
-        expect(voters(cluster)).toHaveLength(size);
-        expect(voters(cluster)).not.toContain(leader);
-        expect(cluster.fleet.living().some(({ ref }) => ref.slot === leader)).toBe(false);
-      }
-      expect(cluster.violations).toEqual([]);
-      // The removed members left gracefully, so none was redeployed.
-      expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
-    },
-    TIMEOUT_MS,
-  );
+      expect(voters(cluster)).toHaveLength(size);
+      expect(voters(cluster)).not.toContain(leader);
+      expect(cluster.fleet.living().some(({ ref }) => ref.slot === leader)).toBe(false);
+    }
+    expect(cluster.violations).toEqual([]);
+    // The removed members left gracefully, so none was redeployed.
+    expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
+  });
 
   it.each([1, 2, 3, 4, 5, 6])(
     'grows and shrinks while nodes and the control API crash (seed %i)',
@@ -103,6 +98,5 @@ describe('the ring', () => {
       expect(voters(cluster)).toEqual(['bootstrap-2', 'bootstrap-3', 'bootstrap-5']);
       expect(cluster.violations).toEqual([]);
     },
-    TIMEOUT_MS,
   );
 });

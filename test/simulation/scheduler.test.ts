@@ -14,7 +14,7 @@ test.each([
   ['a seed sends every piece once before it dies', fromSuite('seeder-dies'), 45],
   ['a new seed does not hold back the last piece', randomSwarm(64).scenario, 20],
   ['slow leeches do not give up on each other', randomSwarm(32).scenario, 180],
-])('%s', { timeout: 120_000 }, async (_, scenario, seconds) => {
+])('%s', async (_, scenario, seconds) => {
   const ignore = () => {};
   const { metrics, violations } = await runInSim(Scenario.parse(scenario), {
     seed: '1',

@@ -38,7 +38,7 @@ async function start(spec: Partial<ClusterSpec> = {}) {
   return { world, client, params, run, search, outcome, outcomes, erase };
 }
 
-describe('a search in a cluster', { timeout: 60_000 }, () => {
+describe('a search in a cluster', () => {
   it('finds a torrent, with a magnet link that names its live seeds', async () => {
     const { world, client, params, run, search, outcome } = await start();
     const nodes = await run(client.listNodes({ params }));

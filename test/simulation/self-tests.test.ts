@@ -6,7 +6,6 @@ import { hasPassed, type SelfTestRun } from '@skep/contract';
 import { type ClusterFault, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const TIMEOUT_MS = 60_000;
 const cluster = { bootstrap: 3, index: 1, peers: 2 };
 const nodes = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1', 'peer-2'];
 
@@ -45,7 +44,7 @@ function selfTestFiles(world: Simulation): string[] {
   );
 }
 
-describe('a healthy cluster', { timeout: TIMEOUT_MS }, () => {
+describe('a healthy cluster', () => {
   it('passes with peers behind a NAT', async () => {
     const groups = { home: { count: 2, nat: 'symmetric' } } as const;
     const world = await simulate({ seed: 1, cluster: { ...cluster, groups } });
@@ -104,7 +103,7 @@ describe('a healthy cluster', { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-describe('a faulty cluster', { timeout: TIMEOUT_MS }, () => {
+describe('a faulty cluster', () => {
   const forMs = 120_000;
   const heal: [] = [];
   const others = (slot: string) => nodes.filter((node) => node !== slot);
@@ -186,7 +185,7 @@ describe('a faulty cluster', { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-describe('a self-test run', { timeout: TIMEOUT_MS }, () => {
+describe('a self-test run', () => {
   it('finishes and marks a crashed node as missing', async () => {
     const world = await simulate({ seed: 9, cluster });
     const params = { cluster: world.cluster.spec.name };

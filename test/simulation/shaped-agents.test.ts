@@ -5,8 +5,6 @@ import type { Fault } from '@skep/contract';
 import { ClusterWorld, safetyInvariants } from '@skep/sim';
 import { expect, test } from 'vitest';
 
-const TIMEOUT_MS = 60_000;
-
 /** Creates a cluster with network shaping and waits until it is ready. */
 async function serving(): Promise<ClusterWorld> {
   const cluster = await ClusterWorld.create({
@@ -37,44 +35,36 @@ async function silentMs(cluster: ClusterWorld): Promise<number> {
   return 1_000 * Number(/^skep_control_api_silence_seconds (.*)$/m.exec(metrics)?.[1]);
 }
 
-test(
-  'a partition from the control API expires on the isolated node, which is not replaced',
-  async () => {
-    const cluster = await serving();
-    await inject(cluster, {
-      kind: 'partition',
-      nodes: ['peer-1'],
-      from: ['control-api'],
-      way: 'both',
-      forMs: 9_000,
-    });
-    await pass(cluster, 8_000);
-    expect(await silentMs(cluster)).toBeGreaterThan(5_000);
-    await pass(cluster, 6_000);
-    expect(await silentMs(cluster)).toBeLessThan(3_000);
-    expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
-    expect(cluster.violations).toEqual([]);
-  },
-  TIMEOUT_MS,
-);
+test('a partition from the control API expires on the isolated node, which is not replaced', async () => {
+  const cluster = await serving();
+  await inject(cluster, {
+    kind: 'partition',
+    nodes: ['peer-1'],
+    from: ['control-api'],
+    way: 'both',
+    forMs: 9_000,
+  });
+  await pass(cluster, 8_000);
+  expect(await silentMs(cluster)).toBeGreaterThan(5_000);
+  await pass(cluster, 6_000);
+  expect(await silentMs(cluster)).toBeLessThan(3_000);
+  expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
+  expect(cluster.violations).toEqual([]);
+});
 
-test(
-  'cancelling a fault removes it before it expires',
-  async () => {
-    const cluster = await serving();
-    const id = await inject(cluster, { kind: 'degrade', nodes: ['peer-1'], delayMs: 2_000, forMs: 600_000 });
-    await pass(cluster, 10_000);
-    expect(await silentMs(cluster)).toBeGreaterThan(1_000);
-    const { name } = cluster.spec;
-    await cluster.world.complete(cluster.client.cancelFault({ params: { cluster: name, fault: id } }));
-    await pass(cluster, 12_000);
-    const silences = [];
-    for (let poll = 0; poll < 10; poll++) {
-      silences.push(await silentMs(cluster));
-      await pass(cluster, 250);
-    }
-    expect(Math.max(...silences)).toBeLessThan(1_500);
-    expect(cluster.violations).toEqual([]);
-  },
-  TIMEOUT_MS,
-);
+test('cancelling a fault removes it before it expires', async () => {
+  const cluster = await serving();
+  const id = await inject(cluster, { kind: 'degrade', nodes: ['peer-1'], delayMs: 2_000, forMs: 600_000 });
+  await pass(cluster, 10_000);
+  expect(await silentMs(cluster)).toBeGreaterThan(1_000);
+  const { name } = cluster.spec;
+  await cluster.world.complete(cluster.client.cancelFault({ params: { cluster: name, fault: id } }));
+  await pass(cluster, 12_000);
+  const silences = [];
+  for (let poll = 0; poll < 10; poll++) {
+    silences.push(await silentMs(cluster));
+    await pass(cluster, 250);
+  }
+  expect(Math.max(...silences)).toBeLessThan(1_500);
+  expect(cluster.violations).toEqual([]);
+});

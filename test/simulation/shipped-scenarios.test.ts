@@ -16,7 +16,7 @@ it.each([
   // A comparison of variants needs five repeats.
   ['leech-resumes', 5],
   ['partition', 1],
-])('%s passes', { timeout: 180_000 }, async (name, repeats) => {
+])('%s passes', async (name, repeats) => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-scenarios-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const args = ['run', join(scenarios, `${name}.yaml`), '--repeats', `${repeats}`, '--out', directory];
@@ -43,15 +43,13 @@ it.each([
   'index-heals',
   'leader-dies',
   'partition',
-])('%s passes at the speeds of EC2', { timeout: 180_000 }, async (name) => {
+])('%s passes at the speeds of EC2', async (name) => {
   const { stdout } = await rehearse(name, '--repeats', '1', '--json');
   const verdicts = JSON.parse(stdout).rehearsals.map(({ verdict }: { verdict: string }) => verdict);
   expect(new Set(verdicts), stdout).toEqual(new Set(['passed']));
 });
 
-it('a failed rehearsal only warns', {
-  timeout: 180_000,
-}, async () => {
+it('a failed rehearsal only warns', async () => {
   const { code, stdout } = await rehearse('index-heals', '--vary', 'expect.metrics.2.atMost=370s,10s');
   expect(stdout).toMatch(
     /money +about.*\n +rehearsal +atMost=370s: passed.*\n +rehearsal +atMost=10s: failed/,

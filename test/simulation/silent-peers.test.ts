@@ -3,8 +3,6 @@ import { CONTROL_API_NODE, type Fault } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const TIMEOUT_MS = 60_000;
-
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
   await cluster.world.run({ untilMs: cluster.nowMs + forMs });
 }
@@ -36,7 +34,7 @@ it('the leader keeps its lease and heals the ring first while 200 peers wait for
   expect(leases()).toHaveLength(1);
   // The default budget allows 20 replacements per minute.
   expect([...cluster.ledger.slots.values()].filter(({ generation }) => generation === 2)).toHaveLength(41);
-}, 120_000);
+});
 
 it.each([1, 2, 3, 4])('no living node is replaced in two minutes of heavy loss (seed %i)', async (seed) => {
   const cluster = await serving({
@@ -75,22 +73,18 @@ describe('a peer', () => {
     expect(await replacedAfterMs(cluster, 'peer-3')).toBeDefined();
   });
 
-  it(
-    'is replaced within five seconds after the grace period if it is partitioned',
-    async () => {
-      const cluster = await serving({ spec: { bootstrap: 3, peers: 3 } });
-      cluster.inject({ kind: 'partition', nodes: ['peer-2'], way: 'both', forMs: 12_000 });
-      const afterMs = await replacedAfterMs(cluster, 'peer-2');
-      expect(afterMs).toBeGreaterThan(cluster.spec.graceMs);
-      expect(afterMs).toBeLessThan(cluster.spec.graceMs + 5_000);
-      await healed(cluster);
-      expect([...cluster.ledger.slots.values()].map(({ generation }) => generation)).toEqual([
-        1, 1, 1, 1, 2, 1,
-      ]);
-      expect(cluster.violations).toEqual([]);
-    },
-    TIMEOUT_MS,
-  );
+  it('is replaced within five seconds after the grace period if it is partitioned', async () => {
+    const cluster = await serving({ spec: { bootstrap: 3, peers: 3 } });
+    cluster.inject({ kind: 'partition', nodes: ['peer-2'], way: 'both', forMs: 12_000 });
+    const afterMs = await replacedAfterMs(cluster, 'peer-2');
+    expect(afterMs).toBeGreaterThan(cluster.spec.graceMs);
+    expect(afterMs).toBeLessThan(cluster.spec.graceMs + 5_000);
+    await healed(cluster);
+    expect([...cluster.ledger.slots.values()].map(({ generation }) => generation)).toEqual([
+      1, 1, 1, 1, 2, 1,
+    ]);
+    expect(cluster.violations).toEqual([]);
+  });
 
   it.each([
     { kind: 'crash', nodes: ['peer-2'], power: true },
@@ -138,18 +132,14 @@ describe('a peer', () => {
     });
   });
 
-  it(
-    'is not replaced after a pause shorter than the grace period',
-    async () => {
-      const cluster = await serving({ spec: { bootstrap: 3, peers: 2 } });
-      for (const slot of ['peer-1', 'peer-2', 'peer-1']) {
-        cluster.inject({ kind: 'pause', nodes: [slot], forMs: 5_000 });
-        expect(await replacedAfterMs(cluster, slot)).toBeUndefined();
-      }
-      expect(cluster.violations).toEqual([]);
-    },
-    TIMEOUT_MS,
-  );
+  it('is not replaced after a pause shorter than the grace period', async () => {
+    const cluster = await serving({ spec: { bootstrap: 3, peers: 2 } });
+    for (const slot of ['peer-1', 'peer-2', 'peer-1']) {
+      cluster.inject({ kind: 'pause', nodes: [slot], forMs: 5_000 });
+      expect(await replacedAfterMs(cluster, slot)).toBeUndefined();
+    }
+    expect(cluster.violations).toEqual([]);
+  });
 
   it.each(['both', 'in', 'out'] as const)(
     'is not replaced when the control API is partitioned from all nodes (%s)',
@@ -163,7 +153,6 @@ describe('a peer', () => {
       );
       expect(cluster.violations).toEqual([]);
     },
-    TIMEOUT_MS,
   );
 
   it.each([102, 104, 106, 112])(
@@ -181,6 +170,5 @@ describe('a peer', () => {
       expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
       expect(cluster.violations).toEqual([]);
     },
-    TIMEOUT_MS,
   );
 });

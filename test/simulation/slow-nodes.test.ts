@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest';
 
 type Faults = readonly { readonly atMs: number; readonly fault: ClusterFault }[];
 
-const TIMEOUT_MS = 60_000;
 const DURATION_MS = 30_000;
 
 /** Pauses the node for `forMs` once every `everyMs`. */
@@ -46,15 +45,13 @@ const isSuspected = ({ world, slot }: { world: Simulation; slot: string }): bool
   );
 
 describe.each(['leader', 'follower'])('a %s', (role) => {
-  it.each(Object.keys(slowdowns))('that %s is not replaced', { timeout: TIMEOUT_MS }, async (slowdown) => {
+  it.each(Object.keys(slowdowns))('that %s is not replaced', async (slowdown) => {
     const { world } = await runWithFaults(role, slowdowns[slowdown]!);
     expect(world.slots.map((each) => world.generationOf(each))).toEqual(world.slots.map(() => 1));
     expect(world.violations).toEqual([]);
   });
 
-  it('is suspected while paused, and replaced if the grace period is short', {
-    timeout: TIMEOUT_MS,
-  }, async () => {
+  it('is suspected while paused, and replaced if the grace period is short', async () => {
     const pauses = slowdowns['pauses three times for 5 s']!;
     expect(isSuspected(await runWithFaults(role, pauses))).toBe(true);
     const { world, slot } = await runWithFaults(role, pauses, 2_500);
@@ -68,7 +65,6 @@ it.each([
   { bootstrap: 5, slow: 3 },
 ])(
   'a ring of $bootstrap elects a leader while $slow members need 2 s to save a vote',
-  { timeout: TIMEOUT_MS },
   async ({ bootstrap, slow }) => {
     for (let seed = 1; seed <= 5; seed++) {
       const world = await simulate({ seed, cluster: { bootstrap, peers: 1 } });

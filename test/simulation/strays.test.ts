@@ -6,14 +6,11 @@ import { type ClusterWorld, type FleetMachine, type Simulation, simulate } from 
 import { describe, expect, it } from 'vitest';
 import { Operator } from '../safety/operator.ts';
 
-const TIMEOUT_MS = 60_000;
 const served = (): Promise<Simulation> =>
   simulate({ seed: 3, cluster: { bootstrap: 3, peers: 1 }, fleet: { bootMs: [8_000, 9_000] } });
 
 describe('a stray leader', () => {
-  it('loses leadership, and runs until its successor takes its address', {
-    timeout: TIMEOUT_MS,
-  }, async () => {
+  it('loses leadership, and runs until its successor takes its address', async () => {
     const world = await served();
     const old = world.leader!;
     const stray = world.cluster.machineIn(old)!;
@@ -30,9 +27,7 @@ describe('a stray leader', () => {
 });
 
 describe('a recreated cluster', () => {
-  it('rejects a stray from the old cluster, which then exits', {
-    timeout: TIMEOUT_MS,
-  }, async () => {
+  it('rejects a stray from the old cluster, which then exits', async () => {
     const { cluster, stray } = await recreateWithStray();
     expect(stray.ref.clusterUid).not.toBe(cluster.ledger.uid);
     // The stray has the same slot and generation as a current machine, and is still partitioned.
@@ -59,7 +54,7 @@ async function recreateWithStray(): Promise<{ cluster: ClusterWorld; stray: Flee
 }
 
 describe('a launch request that arrives late and twice', () => {
-  it('creates only one machine', { timeout: TIMEOUT_MS }, async () => {
+  it('creates only one machine', async () => {
     const world = await served();
     world.inject({ kind: 'launcher-outage', way: 'late', forMs: 1_500 });
     world.inject({ kind: 'crash', nodes: ['peer-1'] });

@@ -1,9 +1,8 @@
 /** A small version of `npm run bench -- sybil`. */
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { runSybilAttack } from '../../tools/bench/sim/sybils.ts';
 
 /** Each test simulates about a thousand nodes for up to half a minute. This leaves room for a busy computer. */
-vi.setConfig({ testTimeout: 180_000 });
 
 const small = { nodes: 700, hostilePerKey: 32, lookups: 60, seed: 1 };
 

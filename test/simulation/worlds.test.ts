@@ -11,14 +11,13 @@ import {
 import { describe, expect, it } from 'vitest';
 import { plants } from '../safety/planted.ts';
 
-const TIMEOUT_MS = 60_000;
 /** `SKEP_SEED=17 npx vitest run test/simulation/worlds.test.ts -t NAME` runs only that seed. */
 const only = process.env.SKEP_SEED === undefined ? undefined : Number(process.env.SKEP_SEED);
 const replay = (name: string) => (seed: number) =>
   `SKEP_SEED=${seed} npx vitest run test/simulation/worlds.test.ts -t "${name}"`;
 
 describe('a simulated cluster', () => {
-  it('distributes a file while its leader crashes', { timeout: TIMEOUT_MS }, async () => {
+  it('distributes a file while its leader crashes', async () => {
     const world = await simulate({
       seed: 1,
       cluster: { bootstrap: 3, peers: 4 },
@@ -33,7 +32,7 @@ describe('a simulated cluster', () => {
     expect(film.holders).toHaveLength(4);
   });
 
-  it('distributes a file although a disk is temporarily full', { timeout: TIMEOUT_MS }, async () => {
+  it('distributes a file although a disk is temporarily full', async () => {
     const world = await simulate({ seed: 3, cluster: { bootstrap: 1, peers: 3 } });
     const [, slot] = world.slots.filter((each) => each.startsWith('peer'));
     world.inject({ kind: 'disk', nodes: [slot!], full: true, forMs: 15_000 });
@@ -44,7 +43,7 @@ describe('a simulated cluster', () => {
     expect(film.holders).toContain(slot);
   });
 
-  it('heals after a partition', { timeout: TIMEOUT_MS }, async () => {
+  it('heals after a partition', async () => {
     const world = await simulate({ seed: 2, cluster: { bootstrap: 5, peers: 0 } });
     const minority = ['bootstrap-1', 'bootstrap-2'];
     world.inject({ kind: 'partition', nodes: minority, way: 'both', forMs: 20_000 });
@@ -53,7 +52,7 @@ describe('a simulated cluster', () => {
     expect(world.violations).toEqual([]);
   });
 
-  it('survives crashes on a lossy network', { timeout: TIMEOUT_MS }, async () => {
+  it('survives crashes on a lossy network', async () => {
     await forSeeds({ count: 5, only, replay: replay('survives crashes') }, async (seed) => {
       const world = await simulate({
         seed,
@@ -71,7 +70,7 @@ describe('a simulated cluster', () => {
     });
   });
 
-  it('boots machines as slowly as EC2 with the aws preset', { timeout: TIMEOUT_MS }, async () => {
+  it('boots machines as slowly as EC2 with the aws preset', async () => {
     const world = await simulate({ seed: 4, cluster: { bootstrap: 3, peers: 1 }, fleet: 'aws' });
     const beganMs = world.nowMs;
     world.inject({ kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
@@ -80,7 +79,7 @@ describe('a simulated cluster', () => {
     expect(world.nowMs - beganMs).toBeGreaterThan(40_000);
   });
 
-  it('checks custom invariants', { timeout: TIMEOUT_MS }, async () => {
+  it('checks custom invariants', async () => {
     const twoAreUp: Invariant = {
       id: 'two of three bootstrap nodes are up',
       assert: (world) => {
@@ -99,9 +98,7 @@ describe('a simulated cluster', () => {
     );
   });
 
-  it('reports the seed, the last log lines and a replay command on failure', {
-    timeout: TIMEOUT_MS,
-  }, async () => {
+  it('reports the seed, the last log lines and a replay command on failure', async () => {
     const property = async (seed: number) => {
       const world = await simulate({ seed, cluster: { bootstrap: 3, peers: 0 } });
       world.inject({ kind: 'partition', nodes: [...world.slots], way: 'both', forMs: 60_000 });
@@ -118,7 +115,7 @@ describe('a simulated cluster', () => {
     await expect(failure).rejects.toMatchObject({ cause: expect.any(SimulationFailure) });
   });
 
-  it('detects a planted fault', { timeout: TIMEOUT_MS }, async () => {
+  it('detects a planted fault', async () => {
     const invariants = safetyInvariants();
     const faulty = simulate({ seed: 7, cluster: { bootstrap: 3 }, invariants, hooks: plants.majority });
     await expect(faulty.then((world) => world.pass(60_000))).rejects.toThrow(

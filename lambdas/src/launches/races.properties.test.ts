@@ -115,14 +115,10 @@ const fleets = {
 };
 
 describe('concurrent deploy and teardown', () => {
-  it.each(['machine', 'cluster'] as const)(
-    'leave no instance in any interleaving (%s)',
-    async (teardown) => {
-      const orders = await exploreAll((schedule) => race(schedule, { ...one, teardown }));
-      expect(orders).toBeGreaterThan(10_000);
-    },
-    300_000,
-  );
+  it.each(['machine', 'cluster'] as const)('leave no instance in any interleaving (%s)', async (teardown) => {
+    const orders = await exploreAll((schedule) => race(schedule, { ...one, teardown }));
+    expect(orders).toBeGreaterThan(10_000);
+  });
 
   it.each(['machine', 'cluster'] as const)(
     'leave no instance with three deploys of the same machine (%s)',
@@ -131,7 +127,6 @@ describe('concurrent deploy and teardown', () => {
         await race(randomSchedule(seed), { ...one, deploys: 3, jumps: 2, teardown });
       }
     },
-    300_000,
   );
 
   it.each(['machine', 'cluster'] as const)(
@@ -139,7 +134,6 @@ describe('concurrent deploy and teardown', () => {
     async (teardown) => {
       for (let seed = 1; seed <= 1_500; seed++) await race(randomSchedule(seed), { ...fleets, teardown });
     },
-    300_000,
   );
 });
 

@@ -36,7 +36,7 @@ async function run(cluster: object, timeline: object[] = []) {
   return { ...record, events, table: table! };
 }
 
-describe('a scenario with reputation', { timeout: 120_000 }, () => {
+describe('a scenario with reputation', () => {
   it('times a free rider apart from the honest leeches, and counts its share at the honest peers', async () => {
     const { metrics, downloads, table } = await run({
       reputation: 'own',

@@ -14,7 +14,6 @@ const base = {
   expect: { downloads: { within: '90s' } },
   limit: '90s',
 };
-const slow = { timeout: 120_000 };
 const halfway = { metric: 'progress', of: 'peer-2', atLeast: '50%' };
 
 async function run(fields: object, options: Partial<SimRunOptions> = {}) {
@@ -33,7 +32,7 @@ async function run(fields: object, options: Partial<SimRunOptions> = {}) {
   return { record: RunRecord.parse(record), events, seconds, verdict: record.problem ?? record.verdict };
 }
 
-describe('a timeline', slow, () => {
+describe('a timeline', () => {
   it('kills the seeder for good, and the run has no download time', async () => {
     const { record, verdict } = await run({
       cluster: { ...cluster, heal: ['bootstrap'] },
@@ -167,7 +166,7 @@ describe('a timeline', slow, () => {
   });
 });
 
-it('judges metrics over time', slow, async () => {
+it('judges metrics over time', async () => {
   const cases = [
     ['passed', { metric: 'progress', atLeast: '90%', within: '20s' }],
     ['failed', { metric: 'progress', atLeast: '90%', within: '3s' }],
@@ -187,7 +186,7 @@ it('judges metrics over time', slow, async () => {
   );
 });
 
-describe('old reports', slow, () => {
+describe('old reports', () => {
   const noUpload = { metric: 'uploaded', atMost: '200 KiB', until: '15s' };
   const outage = { at: '0s', fault: { kind: 'partition', nodes: 'control-api', way: 'both', for: '20s' } };
 
@@ -227,7 +226,7 @@ it('rejects an expectation about a role without nodes', async () => {
   await expect(run({ expect: { metrics } })).rejects.toThrow('there are no index nodes');
 });
 
-describe('a sabotaged run', slow, () => {
+describe('a sabotaged run', () => {
   const scenario = {
     content: [],
     timeline: [
@@ -344,7 +343,7 @@ describe('a sabotaged run', slow, () => {
   });
 });
 
-it('an index that has lost its files has no healing time, although its nodes serve again', slow, async () => {
+it('an index that has lost its files has no healing time, although its nodes serve again', async () => {
   const { record, verdict } = await run({
     cluster: { bootstrap: 1, index: 2, peers: 1, heal: ['bootstrap'], grace: '3s' },
     timeline: [
@@ -359,7 +358,7 @@ it('an index that has lost its files has no healing time, although its nodes ser
   expect(record.metrics).not.toHaveProperty('indexHealingTime');
 });
 
-it('does not lose the requests with which the run itself watches a lossy cluster', slow, async () => {
+it('does not lose the requests with which the run itself watches a lossy cluster', async () => {
   const fields = {
     network: { latency: '20ms', lossRate: '30%' },
     expect: { invariants: true },

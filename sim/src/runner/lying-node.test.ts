@@ -29,7 +29,7 @@ it.each<[string, Lie, string]>([
   ['stops reporting', inView(() => ({ heardAgoMs: 60_000 })), 'inconclusive'],
   ['never serves', inView(() => ({ state: 'stopping' })), 'inconclusive'],
   ['reports the wrong content', wrongContent, 'failed'],
-])('finishes the other downloads and names a node that %s', { timeout: 120_000 }, async (_, lie, verdict) => {
+])('finishes the other downloads and names a node that %s', async (_, lie, verdict) => {
   const scenario = Scenario.parse({
     name: 'test',
     cluster: { bootstrap: 1, peers: 3, upload: '32 KiB/s' },

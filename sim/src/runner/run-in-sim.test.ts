@@ -28,13 +28,12 @@ async function run(scenario: object, seed = '1', signal = new AbortController().
 const cluster = { bootstrap: 3, peers: 3, grace: '3s', reportInterval: '250ms' };
 const content = [{ name: 'a.bin', bytes: '512 KiB' }];
 const downloads = { within: '60s' };
-const TIMEOUT_MS = 60_000;
 
 const runnerEvents = (events: readonly RunEvent[]) =>
   events.filter(({ source }) => source === 'run').map(({ kind, atMs }) => [kind, Math.round(atMs / 1_000)]);
 
 describe('a run in the simulator', () => {
-  it('records pieces and uploads within their allowance', { timeout: TIMEOUT_MS }, async () => {
+  it('records pieces and uploads within their allowance', async () => {
     const { samples } = await run({
       cluster: { ...cluster, bootstrap: 1, peers: 6 },
       network: { links: { byRole: { peer: { up: '1 Mbit/s' } } } },
@@ -59,115 +58,91 @@ describe('a run in the simulator', () => {
     expect(bytes).toBeLessThan(7_000 + 60 * holdings.length);
   });
 
-  it('restarts a live node without violating an invariant', { timeout: TIMEOUT_MS }, async () => {
+  it('restarts a live node without violating an invariant', async () => {
     const timeline = [{ at: '1s', fault: { kind: 'restart', nodes: 'peer-2', disk: 'keep' } }];
     const { record } = await run({ cluster, timeline, expect: { healed: { within: '30s' } } });
     expect(record).toMatchObject({ verdict: 'passed', violations: [], metrics: { redeployments: 1 } });
   });
 
-  it(
-    'runs timeline steps in time order, and added peers download the content',
-    async () => {
-      const timeline = [
-        { at: '6s', addPeers: 2 },
-        { at: '2s', addContent: 'a.bin' },
-      ];
-      const { record, events, samples } = await run({ cluster, content, timeline, expect: { downloads } });
-      expect(record).toMatchObject({ verdict: 'passed', downloads: [{ leeches: 4, complete: 4 }] });
-      expect(runnerEvents(events)).toEqual([
-        ['cluster-serving', 0],
-        ['content-added', 2],
-        ['peers-added', 6],
-      ]);
-      expect(new Set(samples.map(({ slot }) => slot)).size).toBe(8);
-      const have = samples
-        .filter(({ slot }) => slot === 'peer-5')
-        .map(({ torrents }) => torrents[0]?.haveBytes ?? 0);
-      expect(have.at(-1)).toBe(524_288);
-      const times = samples.map(({ atMs }) => atMs);
-      expect(times).toEqual([...times].sort((one, other) => one - other));
-    },
-    TIMEOUT_MS,
-  );
+  it('runs timeline steps in time order, and added peers download the content', async () => {
+    const timeline = [
+      { at: '6s', addPeers: 2 },
+      { at: '2s', addContent: 'a.bin' },
+    ];
+    const { record, events, samples } = await run({ cluster, content, timeline, expect: { downloads } });
+    expect(record).toMatchObject({ verdict: 'passed', downloads: [{ leeches: 4, complete: 4 }] });
+    expect(runnerEvents(events)).toEqual([
+      ['cluster-serving', 0],
+      ['content-added', 2],
+      ['peers-added', 6],
+    ]);
+    expect(new Set(samples.map(({ slot }) => slot)).size).toBe(8);
+    const have = samples
+      .filter(({ slot }) => slot === 'peer-5')
+      .map(({ torrents }) => torrents[0]?.haveBytes ?? 0);
+    expect(have.at(-1)).toBe(524_288);
+    const times = samples.map(({ atMs }) => atMs);
+    expect(times).toEqual([...times].sort((one, other) => one - other));
+  });
 
-  it(
-    'replaces a node that is partitioned for longer than the grace period',
-    async () => {
-      const fault = { kind: 'partition', nodes: 'bootstrap-2', way: 'both', for: '10s' };
-      const { record } = await run({
-        cluster,
-        network: { latency: '5ms' },
-        timeline: [{ at: '1s', fault }],
-        expect: { healed: { within: '60s' } },
-      });
-      expect(record).toMatchObject({
-        verdict: 'passed',
-        violations: [],
-        healing: { faults: 1, redeployments: 1 },
-      });
-    },
-    TIMEOUT_MS,
-  );
+  it('replaces a node that is partitioned for longer than the grace period', async () => {
+    const fault = { kind: 'partition', nodes: 'bootstrap-2', way: 'both', for: '10s' };
+    const { record } = await run({
+      cluster,
+      network: { latency: '5ms' },
+      timeline: [{ at: '1s', fault }],
+      expect: { healed: { within: '60s' } },
+    });
+    expect(record).toMatchObject({
+      verdict: 'passed',
+      violations: [],
+      healing: { faults: 1, redeployments: 1 },
+    });
+  });
 
-  it(
-    'applies the bandwidth limits of the scenario',
-    async () => {
-      const network = { latency: '5ms', links: { byRole: { peer: { up: '2 Mbit/s', down: '8 Mbit/s' } } } };
-      const expected = { downloads, lastFinisher: { timesBound: 2 } };
-      const { record } = await run({
-        cluster,
-        network,
-        content: [{ name: 'a.bin', bytes: '2 MiB' }],
-        expect: expected,
-      });
-      const [{ boundMs = 0, lastMs = 0 } = {}] = record.downloads;
-      // The seed must upload 2 MiB at least once. At 250,000 bytes per second, that takes 8,389 ms.
-      expect(boundMs).toBe(8_389);
-      expect(lastMs).toBeGreaterThan(boundMs);
-      expect(record.verdict).toBe('passed');
-    },
-    TIMEOUT_MS,
-  );
+  it('applies the bandwidth limits of the scenario', async () => {
+    const network = { latency: '5ms', links: { byRole: { peer: { up: '2 Mbit/s', down: '8 Mbit/s' } } } };
+    const expected = { downloads, lastFinisher: { timesBound: 2 } };
+    const { record } = await run({
+      cluster,
+      network,
+      content: [{ name: 'a.bin', bytes: '2 MiB' }],
+      expect: expected,
+    });
+    const [{ boundMs = 0, lastMs = 0 } = {}] = record.downloads;
+    // The seed must upload 2 MiB at least once. At 250,000 bytes per second, that takes 8,389 ms.
+    expect(boundMs).toBe(8_389);
+    expect(lastMs).toBeGreaterThan(boundMs);
+    expect(record.verdict).toBe('passed');
+  });
 
-  it(
-    'selects fault targets that depend only on the random seed',
-    async () => {
-      const timeline = [{ at: '1s', fault: { kind: 'crash', nodes: { some: 2, of: 'peer' } } }];
-      const scenario = { cluster: { ...cluster, peers: 8 }, timeline, expect: { healed: { within: '60s' } } };
-      const drawn = async (seed: string) => {
-        const { events, record } = await run(scenario, seed);
-        return { nodes: events.find((event) => event.kind === 'fault')?.data.nodes, hash: record.traceHash };
-      };
-      const runs = [await drawn('1'), await drawn('1'), await drawn('2'), await drawn('3')];
-      expect(runs[0]).toEqual(runs[1]);
-      expect(new Set(runs.map(({ nodes }) => nodes)).size).toBeGreaterThan(1);
-    },
-    TIMEOUT_MS,
-  );
+  it('selects fault targets that depend only on the random seed', async () => {
+    const timeline = [{ at: '1s', fault: { kind: 'crash', nodes: { some: 2, of: 'peer' } } }];
+    const scenario = { cluster: { ...cluster, peers: 8 }, timeline, expect: { healed: { within: '60s' } } };
+    const drawn = async (seed: string) => {
+      const { events, record } = await run(scenario, seed);
+      return { nodes: events.find((event) => event.kind === 'fault')?.data.nodes, hash: record.traceHash };
+    };
+    const runs = [await drawn('1'), await drawn('1'), await drawn('2'), await drawn('3')];
+    expect(runs[0]).toEqual(runs[1]);
+    expect(new Set(runs.map(({ nodes }) => nodes)).size).toBeGreaterThan(1);
+  });
 
-  it(
-    'fails an expectation that is not met within the time limit',
-    async () => {
-      const network = { links: { byRole: { peer: { up: '128 kbit/s' } } } };
-      const { record } = await run({ cluster, network, content, limit: '5s', expect: { downloads } });
-      expect(record).toMatchObject({
-        verdict: 'failed',
-        expectations: [{ outcome: 'failed' }, { outcome: 'passed' }],
-      });
-      expect(record.durationMs).toBeLessThan(6_000);
-    },
-    TIMEOUT_MS,
-  );
+  it('fails an expectation that is not met within the time limit', async () => {
+    const network = { links: { byRole: { peer: { up: '128 kbit/s' } } } };
+    const { record } = await run({ cluster, network, content, limit: '5s', expect: { downloads } });
+    expect(record).toMatchObject({
+      verdict: 'failed',
+      expectations: [{ outcome: 'failed' }, { outcome: 'passed' }],
+    });
+    expect(record.durationMs).toBeLessThan(6_000);
+  });
 
-  it(
-    'rejects when its signal is aborted',
-    async () => {
-      const stop = new AbortController();
-      stop.abort(new Error('enough'));
-      await expect(run({ cluster, content, expect: { downloads } }, '1', stop.signal)).rejects.toThrow(
-        'enough',
-      );
-    },
-    TIMEOUT_MS,
-  );
+  it('rejects when its signal is aborted', async () => {
+    const stop = new AbortController();
+    stop.abort(new Error('enough'));
+    await expect(run({ cluster, content, expect: { downloads } }, '1', stop.signal)).rejects.toThrow(
+      'enough',
+    );
+  });
 });

@@ -45,7 +45,7 @@ it.each([
     ],
     expect: { downloads: { within: '2m' } },
   },
-])('$fault violates no invariant', { timeout: 120_000 }, async ({ fault: _, seed = '1', ...fields }) => {
+])('$fault violates no invariant', async ({ fault: _, seed = '1', ...fields }) => {
   const record = await runInSim(Scenario.parse({ name: 'test', ...fields }), {
     seed,
     version: 'test',

@@ -152,7 +152,7 @@ it('elects at most one leader per term while the ring grows and shrinks', () => 
   }
   // Make sure that the search really resized the ring.
   expect([...sizes]).toEqual(expect.arrayContaining([1, 2, 3, 4, 5, 6]));
-}, 60_000);
+});
 
 it.each(['steps do not wait for reports', 'members vote in old terms'] as const)(
   'finds a violation if %s',
@@ -160,5 +160,4 @@ it.each(['steps do not wait for reports', 'members vote in old terms'] as const)
     const seeds = Array.from({ length: 20_000 }, (_, index) => index + 1);
     expect(seeds.find((seed) => new Trial(seed, planted).run(STEPS).violation !== undefined)).toBeDefined();
   },
-  60_000,
 );

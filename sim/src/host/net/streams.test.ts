@@ -366,7 +366,7 @@ describe('reliability', () => {
       ),
       { numRuns: 25 },
     );
-  }, 60_000);
+  });
 
   /** Bytes that may be missing at the end. A Collector leaves five unconsumed unless more data follows. */
   const left = (whole: Uint8Array, all: Uint8Array) => (whole.length < all.length ? 5 : 0);
