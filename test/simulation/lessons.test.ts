@@ -2,12 +2,10 @@
 import type { ClusterEvent, ClusterView } from '@skep/contract';
 import type { RecordedLookup } from '@skep/contract/cluster/lookups';
 import { Playground } from '@skep/sim';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { chooseLookup, rowsAt, sentencesOf } from '../../dashboard/app/pictures/dht/model.ts';
 import { checkStrategies, progressOf } from '../../playground/app/progress.ts';
 import { scenarios, withStrategy } from '../../playground/app/scenarios.ts';
-
-vi.setConfig({ testTimeout: 240_000 });
 
 const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value) / values.length;
 
