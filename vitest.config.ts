@@ -9,7 +9,7 @@ const projects = {
   smoke: ['test/smoke/*.test.ts'],
   system: [
     testsIn('test/api,test/aws,test/chaos,test/check,test/cli,test/containers'),
-    testsIn('test/dashboard,test/engine,test/fuzz,test/packages,test/server'),
+    testsIn('test/dashboard,test/engine,test/fuzz,test/kernel,test/packages,test/server'),
   ],
   interop: ['test/interop/**/*.test.ts'],
   kubernetes: ['test/kubernetes/*.test.ts'],

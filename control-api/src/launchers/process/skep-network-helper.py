@@ -95,7 +95,7 @@ def handle(request):
         return {}
     tool = request['tool']
     done = subprocess.run([tool, *TOOLS[tool]], input=request['input'], text=True, capture_output=True, check=False)
-    return {'error': ' '.join([f'{tool}:', *done.stderr.split()])} if done.returncode else {}
+    return {'error': ' '.join([f'{tool}:', *done.stderr.split()])} if done.returncode else {'output': done.stdout}
 
 # Without the delay thread, the kernel would drop packets unnoticed.
 threading.excepthook = lambda failure: (print(repr(failure.exc_value), flush=True), os._exit(1))

@@ -1,0 +1,27 @@
+/** Connects an agent to the real network helper, in a network namespace of their own. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+
+const AGENT = `import { connectKernel } from './node-agent/src/kernel/connect.ts';
+  await connectKernel({ apiUrl: 'http://127.0.0.1', listen: { host: '10.0.0.1' } });
+  process.exit();`;
+
+it.each([
+  [9_001, 1_500],
+  [1_400, 1_400],
+])('turns an MTU of %d into %d', (before, after) => {
+  const script = `PATH=$PATH:/usr/sbin:/sbin
+    ip link add ens5 mtu ${before} up type veth peer name far
+    ip link set far up
+    ip address add 10.0.0.1/24 dev ens5
+    python3 control-api/src/launchers/process/skep-network-helper.py &
+    "$0" --input-type=module -e "$1"
+    ip -json link show ens5`;
+  const command = ['--map-root-user', '--net', 'sh', '-ec', script, process.execPath, AGENT];
+  const output = execFileSync('unshare', command, {
+    cwd: join(import.meta.dirname, '../..'),
+    encoding: 'utf8',
+  });
+  expect(JSON.parse(output)).toMatchObject([{ mtu: after }]);
+});
