@@ -78,7 +78,7 @@ export const importRules: IConfiguration = {
     // Parse with swc, because dependency-cruiser cannot use the compiler of TypeScript 7.
     parser: 'swc',
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^[^/]+/dist/|/\\.(emulators|schemathesis-venv)' },
+    exclude: { path: '^[^/]+/dist/|/\\.(emulators|linux|schemathesis-venv)' },
     enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default'] },
   },
 };

@@ -1,0 +1,128 @@
+/** Replays the agent's commands in a kernel that has netem, and measures the path between two nodes. */
+import type { Conditions } from '@skep/contract';
+import { beforeAll, expect, it } from 'vitest';
+import { openKernelNetwork } from '../../node-agent/src/kernel/kernel-network.ts';
+import { runInGuest } from './guest.ts';
+
+const [ONE, OTHER, API] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
+const lines = [
+  `/tools/ip netns add one
+  /tools/ip netns add other
+  /tools/ip -n one link add eth0 type veth peer name eth0 netns other
+  /tools/ip -n one address add ${ONE}/24 dev eth0
+  /tools/ip -n other address add ${OTHER}/24 dev eth0
+  /tools/ip -n other address add ${API}/24 dev eth0
+  for node in one other; do /tools/ip -n $node link set eth0 up; done`,
+];
+const inside = (node: string) => `nsenter -n/run/netns/${node}`;
+
+/** A node whose commands go into the guest's script. */
+const openNode = (node: string) =>
+  openKernelNetwork(
+    {
+      lost: new Promise(() => undefined),
+      async ask(request) {
+        if (!('tool' in request)) throw new Error('The agent did not choose netem.');
+        const flag = request.tool === 'nft' ? '-f' : '-batch';
+        lines.push(`${inside(node)} /tools/${request.tool} ${flag} - <<'END'\n${request.input}END`);
+        return { sent: {}, received: {}, output: 'mtu 1500' };
+      },
+    },
+    { system: { release: '', congestionControl: '' }, device: 'eth0', apiHosts: [API] },
+  );
+
+const ping = (count: number, intervalS: number, host = OTHER) =>
+  `${inside('one')} ping -c ${count} -i ${intervalS} -W 1 ${host}`;
+/** Prints the time before and after 4 MB have crossed a TCP connection. */
+const transfer = (from: string, to: string, host: string) =>
+  `${inside(to)} nc -l -p 9 -e sh -c 'cat /proc/uptime >/times; cat >/dev/null; cat /proc/uptime >>/times' &
+  sleep 1
+  dd if=/dev/zero bs=40000 count=100 2>/dev/null | ${inside(from)} nc ${host} 9
+  wait
+  cat /times`;
+
+const everywhere = (path: object): Conditions => ({ paths: [{ with: 'any', ...path }] });
+const limited = { ...everywhere({ delayMs: 5 }), link: { upBytesPerSecond: 1e6, downBytesPerSecond: 2e6 } };
+/** The conditions of both nodes, and a measurement. The steps run in order, so each one also tests a change. */
+const steps = {
+  warmUp: [{}, {}, `${ping(1, 1)}; ${ping(1, 1, API)}`],
+  delay: [everywhere({ delayMs: 25 }), everywhere({ delayMs: 25 }), ping(10, 0.1)],
+  api: [everywhere({ delayMs: 25 }), {}, ping(10, 0.1, API)],
+  byHost: [
+    {
+      paths: [
+        { with: [OTHER], delayMs: 70.5 },
+        { with: 'any', delayMs: 25 },
+      ],
+    },
+    {},
+    ping(10, 0.1),
+  ],
+  jitter: [everywhere({ delayMs: 10, jitterMs: 20 }), {}, ping(200, 0.04)],
+  order: [everywhere({ delayMs: 10, jitterMs: 20 }), {}, ping(200, 0.002)],
+  loss: [
+    everywhere({ delayMs: 5, lossRate: 0.2 }),
+    everywhere({ delayMs: 5, lossRate: 0.2 }),
+    ping(1_000, 0.002),
+  ],
+  up: [limited, everywhere({ delayMs: 5 }), transfer('one', 'other', OTHER)],
+  down: [limited, everywhere({ delayMs: 5 }), transfer('other', 'one', ONE)],
+  ended: [{}, {}, ping(10, 0.1)],
+} satisfies Record<string, [Conditions, Conditions, string]>;
+type Step = keyof typeof steps;
+
+let output: string;
+beforeAll(async () => {
+  const [one, other] = [await openNode('one'), await openNode('other')];
+  for (const [name, [ofOne, ofOther, measurement]] of Object.entries(steps)) {
+    await one.setConditions(ofOne);
+    await other.setConditions(ofOther);
+    lines.push(`echo '# ${name}'`, measurement);
+  }
+  output = runInGuest(lines.join('\n'));
+}, 180_000);
+
+function numbers(step: Step, pattern: RegExp): number[] {
+  const section = output.split(`# ${step}\n`)[1]!.split('# ')[0]!;
+  return [...section.matchAll(pattern)].map(([, number]) => Number(number));
+}
+const roundTripsMs = (step: Step) => numbers(step, /time=([\d.]+)/g).sort((a, b) => a - b);
+
+it.each([
+  ['delay', 50],
+  ['byHost', 70.5],
+  ['api', 0],
+  ['ended', 0],
+] as const)('gives the step %s a round trip of %d ms', (step, ms) => {
+  const times = roundTripsMs(step);
+  expect(times).toHaveLength(10);
+  // The guest has one core, so its own work can hold up a packet.
+  expect(times.slice(0, 8)).toEqual(Array(8).fill(expect.closeTo(ms, 0)));
+});
+
+it('adds jitter evenly on top of the delay', () => {
+  const times = roundTripsMs('jitter');
+  expect(times).toHaveLength(200);
+  expect(times[0]).toSatisfy((ms: number) => ms >= 10 && ms < 12);
+  expect(times[100]).toSatisfy((ms: number) => ms > 16.5 && ms < 23.5);
+  expect(times[196]).toSatisfy((ms: number) => ms > 27 && ms < 30.5);
+});
+
+it('keeps the order of packets under jitter', () => {
+  expect(numbers('order', /seq=(\d+)/g)).toEqual([...Array(200).keys()]);
+  expect(roundTripsMs('order')[190]).toBeLessThan(31);
+});
+
+it('loses a fifth of the packets in each direction', () => {
+  // 640 are expected, with a standard deviation of 15.
+  expect(roundTripsMs('loss').length).toSatisfy((count: number) => count > 565 && count < 715);
+});
+
+it.each([
+  ['up', 1e6],
+  ['down', 2e6],
+] as const)('limits the rate %s behind a delay', (step, bytesPerSecond) => {
+  const [start, end] = numbers(step, /^([\d.]+) /gm);
+  // The headers take 4.4 % of the link.
+  expect(4e6 / (end! - start!) / bytesPerSecond).toSatisfy((share: number) => share > 0.88 && share < 1);
+});
