@@ -6,7 +6,7 @@
  *
  * Source: Kumar and Ross, Peer-Assisted File Distribution: The Minimum Distribution Time, HotWeb 2006.
  */
-import { linkOf, type NetworkSpec, type Role, type ScenarioPlan } from '@skep/contract';
+import { linkOf, type NetworkSpec, type ScenarioPlan } from '@skep/contract';
 
 export interface SwarmRates {
   /** Total for all seeders. Infinity if unlimited. */
@@ -36,8 +36,7 @@ export function slotRates(
     cluster,
   }: { readonly network?: NetworkSpec | undefined; readonly cluster: ScenarioPlan['cluster'] },
 ): { upBytesPerSecond: number; downBytesPerSecond: number } {
-  const role = slot.slice(0, slot.indexOf('-')) as Role;
-  const link = (network && linkOf(network, role, slot)) ?? {};
+  const link = (network && linkOf(network, cluster, slot)) ?? {};
   return {
     upBytesPerSecond: Math.min(link.upBytesPerSecond ?? Infinity, cluster.uploadBytesPerSecond || Infinity),
     downBytesPerSecond: Math.min(

@@ -95,6 +95,12 @@ describe('the minimum distribution time', () => {
     expect(slotRates('peer-1', plan)).toEqual({ upBytesPerSecond: 100, downBytesPerSecond: Infinity });
     expect(slotRates('peer-2', plan).upBytesPerSecond).toBe(500);
   });
+
+  it('uses the link of a peer’s group', () => {
+    const network = { latencyMs: 0, links: { byGroup: { slow: { upBytesPerSecond: 7 } } } };
+    const plan = { network, cluster: { ...spec, peers: 2, groups: { slow: { count: 1 } } } };
+    expect(['peer-1', 'peer-2'].map((slot) => slotRates(slot, plan).upBytesPerSecond)).toEqual([Infinity, 7]);
+  });
 });
 
 describe('choosing nodes', () => {

@@ -43,6 +43,14 @@ it.each([
   [{ network: { links }, ...mix('custom', 'get') }, denied, 'UP_LIMIT'],
   [{ network: { links }, ...mix('custom', 'get $UP_LIMIT') }, denied, 'accepted with client'],
   [{ network: { links }, ...mix('custom', 'get') }, able, 'accepted with kernel'],
+  [
+    {
+      network: { links: { byGroup: { own: links.byRole.peer } } },
+      groups: { own: { client: 'custom', command: 'get' } },
+    },
+    denied,
+    'UP_LIMIT',
+  ],
   [programs, able, 'accepted with kernel'],
   [programs, { runsPrograms: true, kernelNeedsRights: true }, 'accepted with undefined'],
   [

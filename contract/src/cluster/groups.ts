@@ -1,5 +1,6 @@
 /** Named sets of peers that share a client, an attack, a strategy or a program, and how they fill the slots. */
 import * as z from 'zod';
+import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
@@ -49,6 +50,9 @@ const Group = z
       ...commandFields,
       ...programFields,
       nat: NatKind.optional().describe('Puts each of these peers behind its own NAT of this kind.'),
+      region: RegionName.optional().describe(
+        'Puts all these peers in one region. Needs `regions` in the network’s latency.',
+      ),
       attack: Behaviour.optional().describe('The attack that these peers perform.'),
       identities: Identities.optional().describe(
         'Addresses of each attacker, for attacks with many identities. By default, 100.',
@@ -161,10 +165,10 @@ export function groupNames({ groups = {} }: Grouping): string[] {
 }
 
 /** An initial peer of a group, and its number among the peers of that group, from 1. */
-type Numbered = Member & { readonly number?: number };
+type Numbered = Member & { readonly number?: number; readonly count?: number };
 
 /** A cache, because the control API looks up a peer's group for every report. */
-const knownMembers = new WeakMap<Grouping, { initial: Numbered[]; honest: Numbered[] }>();
+const knownMembers = new WeakMap<Grouping, { initial: Numbered[]; honest: Numbered[]; others: number }>();
 
 /**
  * Peers without a group come first, because the first peers seed. The groups alternate in the other slots. Programs
@@ -184,7 +188,11 @@ function membersOf(spec: Grouping) {
   }
   const others = Array<Member>(Math.max(0, spec.peers - grouped.length)).fill({ group: OTHERS });
   const initial = [...others, ...grouped.sort((one, other) => +isProgram(one) - +isProgram(other))];
-  const members = { initial, honest: initial.filter(({ attack }) => attack === undefined) };
+  const members = {
+    initial,
+    honest: initial.filter(({ attack }) => attack === undefined),
+    others: others.length,
+  };
   knownMembers.set(spec, members);
   return members;
 }
@@ -205,6 +213,18 @@ export function slotName(spec: Grouping, role: Role, ordinal: number): string {
   if (!isProgram(member)) return `peer-${ordinal}`;
   const { count } = sizedGroups(spec).find(({ name }) => name === member.group)!;
   return `${member.group}-${round * count + member.number!}`;
+}
+
+/** A slot's number among the slots of its group, or of its role if it has no group. The first is 1. */
+export function numberInGroup(spec: Grouping, slot: string): number {
+  const ordinal = Number(slot.split('-')[1]);
+  if (prefixOf(slot) !== 'peer') return ordinal;
+  const { member, round } = memberAt(spec, ordinal);
+  const { initial, honest, others } = membersOf(spec);
+  if (member.number) return round * member.count! + member.number;
+  return round === 0 || others === 0
+    ? ordinal
+    : round * others + ((ordinal - 1 - initial.length) % honest.length) + 1;
 }
 
 /** The names of the first `count` peers, by default those that the cluster starts with. */
@@ -240,7 +260,7 @@ export function countAttackers(spec: Grouping): number {
 /** Whether any group sets the field, even a group without peers. One `client` makes the cluster a mix of clients. */
 export function hasGroupWith(
   { groups = {} }: Pick<Grouping, 'groups'>,
-  field: 'client' | 'attack' | 'strategy' | 'command' | 'image' | 'nat',
+  field: 'client' | 'attack' | 'strategy' | 'command' | 'image' | 'nat' | 'region',
 ): boolean {
   return Object.values(groups).some((group) => group[field] !== undefined);
 }

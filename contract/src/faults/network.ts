@@ -1,16 +1,37 @@
 /** A cluster's base network conditions: latencies and link rates. They are the same on every runner. */
 import * as z from 'zod';
+import { type Grouping, hasGroupWith, memberOf, numberInGroup } from '../cluster/groups.ts';
 import { Role, SlotName } from '../cluster/identity.ts';
+import { roleOf } from '../cluster/slot-names.ts';
 import { LinkConditions, PathImpairments } from './conditions.ts';
 import { CONTROL_API_NODE, type FaultNode } from './fault.ts';
-import { type AwsRegion, awsRegions, regionLatencyMs } from './region-latencies.ts';
+import { type AwsRegion, RegionName, regionLatencyMs } from './region-latencies.ts';
 
 const LatencyMs = z.number().min(0).max(60_000);
 
-/** An AWS region with published latencies. */
-const RegionName = z
-  .enum(awsRegions as [AwsRegion, ...AwsRegion[]])
-  .meta({ id: 'RegionName', description: 'An AWS region, for instance eu-central-1.' });
+const Regions = z
+  .strictObject({
+    regions: z
+      .array(RegionName)
+      .min(1)
+      .refine((names) => new Set(names).size === names.length, 'a region appears twice: use weights instead')
+      .describe(
+        'AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control ' +
+          'API is in the first.',
+      ),
+    weights: z
+      .partialRecord(RegionName, z.int().min(1).max(1_000))
+      .optional()
+      .describe('Relative numbers of nodes, such as `{ us-east-1: 3 }`. The other regions have weight 1.'),
+  })
+  .refine(
+    ({ regions, weights = {} }) => Object.keys(weights).every((name) => regions.includes(name as AwsRegion)),
+    {
+      path: ['weights'],
+      error: 'a weight belongs to a region that is not listed: add it to regions',
+    },
+  );
+type Regions = z.infer<typeof Regions>;
 
 export const NetworkSpec = z
   .strictObject({
@@ -23,16 +44,7 @@ export const NetworkSpec = z
             maxMs: LatencyMs.describe('Max one-way latency.'),
           })
           .refine(({ minMs, maxMs }) => minMs <= maxMs, 'minMs must not exceed maxMs'),
-        z.strictObject({
-          regions: z
-            .array(RegionName)
-            .min(1)
-            .max(64)
-            .describe(
-              'AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control ' +
-                'API is in the first.',
-            ),
-        }),
+        Regions,
       ])
       .default(0)
       .describe(
@@ -43,18 +55,20 @@ export const NetworkSpec = z
     lossRate: PathImpairments.shape.lossRate,
     links: z
       .strictObject({
-        default: LinkConditions.optional().describe(
-          'Link rates for machines that have no entry in `bySlot` or `byRole`.',
-        ),
+        default: LinkConditions.optional().describe('Link rates for machines that have no other entry.'),
         byRole: z
           .partialRecord(Role, LinkConditions)
           .optional()
           .describe('Link rates per role. An entry replaces `default`.'),
+        byGroup: z
+          .record(z.string(), LinkConditions)
+          .optional()
+          .describe('Link rates per group of `cluster.groups`. An entry replaces `byRole` and `default`.'),
         bySlot: z
           .partialRecord(SlotName, LinkConditions)
           .refine((links) => Object.keys(links).length <= 11_000, 'at most 11 000 slots')
           .optional()
-          .describe('Link rates per slot. An entry replaces `byRole` and `default`.'),
+          .describe('Link rates per slot. An entry replaces all others.'),
       })
       .optional()
       .describe("Rates of the machines' links. A machine without a matching entry has no limit."),
@@ -66,24 +80,57 @@ export const NetworkSpec = z
 export type NetworkSpec = z.infer<typeof NetworkSpec>;
 
 /** The one-way latency between two nodes. It is the same in both directions. */
-export function latencyBetweenMs({ latencyMs }: NetworkSpec, one: FaultNode, other: FaultNode): number {
+export function latencyBetweenMs(
+  { latencyMs }: NetworkSpec,
+  cluster: Grouping,
+  one: FaultNode,
+  other: FaultNode,
+): number {
   if (typeof latencyMs === 'number') return latencyMs;
   if ('regions' in latencyMs) {
-    return regionLatencyMs(regionOf(latencyMs.regions, one), regionOf(latencyMs.regions, other));
+    return regionLatencyMs(regionOf(latencyMs, cluster, one), regionOf(latencyMs, cluster, other));
   }
   const { minMs, maxMs } = latencyMs;
   return minMs + (maxMs - minMs) * fractionOf(one < other ? `${one} ${other}` : `${other} ${one}`);
 }
 
-/** Assigns the slots of each role to the regions in turn. The control API is in the first region. */
-export function regionOf(regions: readonly AwsRegion[], node: FaultNode): AwsRegion {
-  const ordinal = node === CONTROL_API_NODE ? 1 : Number(node.slice(node.indexOf('-') + 1));
-  return regions[(ordinal - 1) % regions.length]!;
+/** A cache, because each pair of nodes needs it. */
+const knownCycles = new WeakMap<Regions, readonly AwsRegion[]>();
+
+/** Repeats each region by its weight. The repeats are evenly spaced, so that a few nodes also match the weights. */
+function cycleOf(spec: Regions): readonly AwsRegion[] {
+  if (!knownCycles.has(spec)) {
+    const places = spec.regions.flatMap((region) => {
+      const length = spec.weights?.[region] ?? 1;
+      return Array.from({ length }, (_, at) => ({ region, place: (at + 0.5) / length }));
+    });
+    knownCycles.set(
+      spec,
+      places.sort((a, b) => a.place - b.place).map(({ region }) => region),
+    );
+  }
+  return knownCycles.get(spec)!;
+}
+
+/** The region of the node's group, or else the next region in turn. The control API is in the first region. */
+export function regionOf(spec: Regions, cluster: Grouping, node: FaultNode): AwsRegion {
+  if (node === CONTROL_API_NODE) return spec.regions[0]!;
+  // Groups alternate in the slots. By slot number, a group could miss every second region, which breaks the weights.
+  const isByGroup = spec.weights !== undefined || hasGroupWith(cluster, 'region');
+  const number = isByGroup ? numberInGroup(cluster, node) : Number(node.split('-')[1]);
+  const cycle = cycleOf(spec);
+  return memberOf(cluster, node)?.region ?? cycle[(number - 1) % cycle.length]!;
 }
 
 /** The slot's link rates, or undefined if it has no limits. */
-export function linkOf({ links = {} }: NetworkSpec, role: Role, slot: SlotName): LinkConditions | undefined {
-  return links.bySlot?.[slot] ?? links.byRole?.[role] ?? links.default;
+export function linkOf(
+  { links = {} }: NetworkSpec,
+  cluster: Grouping,
+  slot: SlotName,
+): LinkConditions | undefined {
+  const group = memberOf(cluster, slot)?.group;
+  const ofGroup = Object.entries(links.byGroup ?? {}).find(([name]) => name === group)?.[1];
+  return links.bySlot?.[slot] ?? ofGroup ?? links.byRole?.[roleOf(slot)] ?? links.default;
 }
 
 /** Hashes text to a uniform value in [0, 1), using FNV-1a followed by the mulberry32 mixer. */

@@ -6,6 +6,7 @@
  * Each value is the average of both directions. The site measures TCP exchanges between Lambda functions,
  * which adds a few milliseconds. Real instances in one zone are less than 1 ms apart.
  */
+import * as z from 'zod';
 
 /** Each row lists the times to the regions above it, followed by the time within its own region. */
 const roundTripsMs = {
@@ -106,6 +107,11 @@ export type AwsRegion = keyof typeof roundTripsMs;
 export const awsRegions = Object.keys(roundTripsMs) as readonly AwsRegion[];
 
 const ordinals: ReadonlyMap<string, number> = new Map(awsRegions.map((region, ordinal) => [region, ordinal]));
+
+/** An AWS region with published latencies. */
+export const RegionName = z
+  .enum(awsRegions as [AwsRegion, ...AwsRegion[]])
+  .meta({ id: 'RegionName', description: 'An AWS region, for instance eu-central-1.' });
 
 /** The one-way latency between two regions: half the round trip. Throws RangeError for an unknown region. */
 export function regionLatencyMs(one: string, other: string): number {

@@ -35,7 +35,7 @@ export function clientCommands(state: ClusterState, slot: SlotRow, host: string)
   const first = state.slots.get(state.ring.members[0]!.slot)!;
   const tracker = addressOf(state, first, first.addresses.healthPort);
   if (tracker === undefined) return [];
-  const link = spec.shaping === 'client' && spec.network ? linkOf(spec.network, slot.role, slot.slot) : {};
+  const link = spec.shaping === 'client' && spec.network ? linkOf(spec.network, spec, slot.slot) : {};
   return [
     {
       kind: 'run-client',

@@ -44,11 +44,13 @@ export function baseConditions(
   { controlApiHosts, modelsNetwork }: NetworkContext,
 ): Conditions {
   if (modelsNetwork) return {};
-  const link = linkOf(network, slot.role, slot.slot);
+  const link = linkOf(network, state.about.spec, slot.slot);
   const { jitterMs, lossRate } = network;
   const pathTo = (delayMs?: number): Path =>
     withoutUndefined({ delayMs: delayMs || undefined, jitterMs, lossRate });
-  const toControlApi = bothWays(pathTo(latencyBetweenMs(network, slot.slot, CONTROL_API_NODE)));
+  const toControlApi = bothWays(
+    pathTo(latencyBetweenMs(network, state.about.spec, slot.slot, CONTROL_API_NODE)),
+  );
   const uniform = typeof network.latencyMs === 'number';
   const paths: PathConditions[] = [
     ...pathTowards(hostsOf([slot.slot], state), {}),
@@ -70,7 +72,7 @@ function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow
   const byLatency = new Map<number, string[]>();
   for (const { row: other, address } of addressedSlots(state)) {
     if (other.slot === slot.slot) continue;
-    const latencyMs = latencyBetweenMs(network, slot.slot, other.slot);
+    const latencyMs = latencyBetweenMs(network, state.about.spec, slot.slot, other.slot);
     const hosts = byLatency.get(latencyMs);
     if (hosts === undefined) byLatency.set(latencyMs, [address.host]);
     else hosts.push(address.host);

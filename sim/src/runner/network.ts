@@ -1,5 +1,5 @@
 /** Converts a scenario's network conditions to simulator options. */
-import { type FaultNode, latencyBetweenMs, linkOf, type NetworkSpec, type Role } from '@skep/contract';
+import { type FaultNode, type Grouping, latencyBetweenMs, linkOf, type NetworkSpec } from '@skep/contract';
 import { ADMIN_ADDRESS } from '../cluster/control-plane.ts';
 import type { FleetOptions } from '../cluster/index.ts';
 import type { FabricOptions } from '../host/index.ts';
@@ -10,13 +10,16 @@ const MIN_LATENCY_MS = 0.05;
 /** `nodeAt` returns the node at an address, or undefined for an address outside the cluster. */
 export function networkOptions(
   spec: NetworkSpec | undefined,
+  cluster: Grouping,
   nodeAt: (address: string) => FaultNode | undefined,
 ): FabricOptions {
   if (spec === undefined) return { latencyMs: MIN_LATENCY_MS };
   const { latencyMs, jitterMs, lossRate } = spec;
   return {
     latencyMs:
-      typeof latencyMs === 'number' ? Math.max(MIN_LATENCY_MS, latencyMs) : latencyByPair(spec, nodeAt),
+      typeof latencyMs === 'number'
+        ? Math.max(MIN_LATENCY_MS, latencyMs)
+        : latencyByPair(spec, cluster, nodeAt),
     ...(jitterMs === undefined ? {} : { jitterMs }),
     // The run watches the cluster from outside the scenario's network, as it does on the other runners.
     ...(lossRate === undefined ? {} : { lossRate, losslessAddress: ADMIN_ADDRESS }),
@@ -26,6 +29,7 @@ export function networkOptions(
 /** Caches the latency of each pair of addresses, because every packet needs it. */
 function latencyByPair(
   spec: NetworkSpec,
+  cluster: Grouping,
   nodeAt: (address: string) => FaultNode | undefined,
 ): (from: string, to: string) => number {
   const known = new Map<string, Map<string, number>>();
@@ -35,14 +39,14 @@ function latencyByPair(
     const [one, other] = [nodeAt(from), nodeAt(to)];
     // Do not cache this result: the address may join the cluster later.
     if (one === undefined || other === undefined) return MIN_LATENCY_MS;
-    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, one, other));
+    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, cluster, one, other));
     const row = known.get(from) ?? new Map<string, number>();
     known.set(from, row.set(to, ms));
     return ms;
   };
 }
 
-export function linkOptions(spec: NetworkSpec | undefined): Pick<FleetOptions, 'linkOf'> {
+export function linkOptions(spec: NetworkSpec | undefined, cluster: Grouping): Pick<FleetOptions, 'linkOf'> {
   if (spec?.links === undefined) return {};
-  return { linkOf: (slot) => linkOf(spec, slot.slice(0, slot.indexOf('-')) as Role, slot) ?? {} };
+  return { linkOf: (slot) => linkOf(spec, cluster, slot) ?? {} };
 }

@@ -113,7 +113,7 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
   const opening: Promise<ClusterWorld> = ClusterWorld.open({
     seed: options.seed,
     spec: plan.cluster,
-    network: networkOptions(plan.network, (address) => {
+    network: networkOptions(plan.network, plan.cluster, (address) => {
       const known = places.get(address);
       if (known !== undefined || world === undefined) return known;
       for (const { slot, addresses } of world.ledger.slots.values()) places.set(addresses.listen.host!, slot);
@@ -123,7 +123,7 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
       ...(boot === undefined ? {} : { bootMs: [boot.minMs, boot.maxMs] as const }),
       launchFailureRate,
       ...(options.fleet && fleetPresets[options.fleet]),
-      ...linkOptions(plan.network),
+      ...linkOptions(plan.network, plan.cluster),
     },
     invariants: safetyInvariants(),
     ...(options.onTrace === undefined ? {} : { onTrace: (entry) => outbox.trace(entry) }),

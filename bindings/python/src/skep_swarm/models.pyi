@@ -43,84 +43,6 @@ class ClusterFileGroupsReady(TypedDict):
     """
 
 
-class ClusterFileGroups(TypedDict):
-    count: NotRequired[int | str]
-    """
-    Number of peers, or their share of `peers`, such as `30%`. Default: 1.
-    """
-    strategy: NotRequired[str]
-    """
-    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
-    """
-    params: NotRequired[dict[str, float | bool | str]]
-    """
-    Parameters of the strategy: numbers, booleans or texts.
-    """
-    client: NotRequired[
-        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
-    ]
-    """
-    The BitTorrent client that these peers run.
-    """
-    command: NotRequired[str | list[str | float | bool]]
-    """
-    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
-    """
-    image: NotRequired[str]
-    """
-    The image that runs `command`, or else its own command. On Docker, pull or build it first.
-    """
-    env: NotRequired[dict[str, str | float | bool]]
-    """
-    More environment variables for the command.
-    """
-    after: NotRequired[list[str]]
-    """
-    Groups of programs. This group first starts when all their nodes are ready.
-    """
-    ready: NotRequired[ClusterFileGroupsReady]
-    """
-    When the program counts as ready. By default, when it has run for one second.
-    """
-    scrape: NotRequired[str]
-    """
-    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
-    """
-    metrics: NotRequired[dict[str, str]]
-    """
-    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
-    """
-    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
-    """
-    Puts each of these peers behind its own NAT of this kind.
-    """
-    attack: NotRequired[
-        Literal[
-            'free-ride',
-            'collude',
-            'slander',
-            'whitewash',
-            'sybil',
-            'following-sybil',
-            'hog',
-            'corrupt',
-            'flood',
-            'eclipse',
-        ]
-    ]
-    """
-    The attack that these peers perform.
-    """
-    identities: NotRequired[int]
-    """
-    Addresses of each attacker, for attacks with many identities. By default, 100.
-    """
-    subnets: NotRequired[int]
-    """
-    /24 networks that hold the identities of each attacker. By default, 10.
-    """
-
-
 class ClusterFileNetworkLatency(TypedDict):
     """
     One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions. Default: 0s.
@@ -138,7 +60,7 @@ class ClusterFileNetworkLatency(TypedDict):
 
 class ClusterFileNetworkLinksDefault(TypedDict):
     """
-    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    Link rates for machines that have no other entry.
     """
 
     up: NotRequired[float | str]
@@ -152,6 +74,17 @@ class ClusterFileNetworkLinksDefault(TypedDict):
 
 
 class ClusterFileNetworkLinksByRole(TypedDict):
+    up: NotRequired[float | str]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    down: NotRequired[float | str]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class ClusterFileNetworkLinksByGroup(TypedDict):
     up: NotRequired[float | str]
     """
     Max upload rate of the machine's link, including IP headers.
@@ -180,15 +113,19 @@ class ClusterFileNetworkLinks(TypedDict):
 
     default: NotRequired[ClusterFileNetworkLinksDefault]
     """
-    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    Link rates for machines that have no other entry.
     """
     byRole: NotRequired[dict[Role, ClusterFileNetworkLinksByRole]]
     """
     Link rates per role. An entry replaces `default`.
     """
+    byGroup: NotRequired[dict[str, ClusterFileNetworkLinksByGroup]]
+    """
+    Link rates per group of `cluster.groups`. An entry replaces `byRole` and `default`.
+    """
     bySlot: NotRequired[dict[SlotName, ClusterFileNetworkLinksBySlot]]
     """
-    Link rates per slot. An entry replaces `byRole` and `default`.
+    Link rates per slot. An entry replaces all others.
     """
 
 
@@ -240,84 +177,6 @@ class ClusterSpecGroupsReady(TypedDict):
     withinMs: int
     """
     Max time to become ready.
-    """
-
-
-class ClusterSpecGroups(TypedDict):
-    count: int | str
-    """
-    Number of peers, or their share of `peers`, such as `30%`.
-    """
-    strategy: NotRequired[str]
-    """
-    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
-    """
-    params: NotRequired[dict[str, float | bool | str]]
-    """
-    Parameters of the strategy: numbers, booleans or texts.
-    """
-    client: NotRequired[
-        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
-    ]
-    """
-    The BitTorrent client that these peers run.
-    """
-    command: NotRequired[str | list[str | float | bool]]
-    """
-    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
-    """
-    image: NotRequired[str]
-    """
-    The image that runs `command`, or else its own command. On Docker, pull or build it first.
-    """
-    env: NotRequired[dict[str, str | float | bool]]
-    """
-    More environment variables for the command.
-    """
-    after: NotRequired[list[ClusterSpecGroupsAfterItem]]
-    """
-    Groups of programs. This group first starts when all their nodes are ready.
-    """
-    ready: NotRequired[ClusterSpecGroupsReady]
-    """
-    When the program counts as ready. By default, when it has run for one second.
-    """
-    scrape: NotRequired[str]
-    """
-    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
-    """
-    metrics: NotRequired[dict[str, str]]
-    """
-    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
-    """
-    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
-    """
-    Puts each of these peers behind its own NAT of this kind.
-    """
-    attack: NotRequired[
-        Literal[
-            'free-ride',
-            'collude',
-            'slander',
-            'whitewash',
-            'sybil',
-            'following-sybil',
-            'hog',
-            'corrupt',
-            'flood',
-            'eclipse',
-        ]
-    ]
-    """
-    The attack that these peers perform.
-    """
-    identities: NotRequired[int]
-    """
-    Addresses of each attacker, for attacks with many identities. By default, 100.
-    """
-    subnets: NotRequired[int]
-    """
-    /24 networks that hold the identities of each attacker. By default, 10.
     """
 
 
@@ -419,7 +278,7 @@ class NetworkSpecLatencyMs(TypedDict):
 
 class NetworkSpecLinksDefault(TypedDict):
     """
-    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    Link rates for machines that have no other entry.
     """
 
     upBytesPerSecond: NotRequired[float]
@@ -433,6 +292,17 @@ class NetworkSpecLinksDefault(TypedDict):
 
 
 class NetworkSpecLinksByRole(TypedDict):
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecLinksByGroup(TypedDict):
     upBytesPerSecond: NotRequired[float]
     """
     Max upload rate of the machine's link, including IP headers.
@@ -461,15 +331,19 @@ class NetworkSpecLinks(TypedDict):
 
     default: NotRequired[NetworkSpecLinksDefault]
     """
-    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    Link rates for machines that have no other entry.
     """
     byRole: NotRequired[dict[Role, NetworkSpecLinksByRole]]
     """
     Link rates per role. An entry replaces `default`.
     """
+    byGroup: NotRequired[dict[str, NetworkSpecLinksByGroup]]
+    """
+    Link rates per group of `cluster.groups`. An entry replaces `byRole` and `default`.
+    """
     bySlot: NotRequired[dict[SlotName, NetworkSpecLinksBySlot]]
     """
-    Link rates per slot. An entry replaces `byRole` and `default`.
+    Link rates per slot. An entry replaces all others.
     """
 
 
@@ -806,6 +680,88 @@ class ClusterEvent(TypedDict):
     data: dict[str, str | float | bool]
 
 
+class ClusterFileGroups(TypedDict):
+    count: NotRequired[int | str]
+    """
+    Number of peers, or their share of `peers`, such as `30%`. Default: 1.
+    """
+    strategy: NotRequired[str]
+    """
+    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
+    """
+    params: NotRequired[dict[str, float | bool | str]]
+    """
+    Parameters of the strategy: numbers, booleans or texts.
+    """
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
+    """
+    The BitTorrent client that these peers run.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
+    """
+    image: NotRequired[str]
+    """
+    The image that runs `command`, or else its own command. On Docker, pull or build it first.
+    """
+    env: NotRequired[dict[str, str | float | bool]]
+    """
+    More environment variables for the command.
+    """
+    after: NotRequired[list[str]]
+    """
+    Groups of programs. This group first starts when all their nodes are ready.
+    """
+    ready: NotRequired[ClusterFileGroupsReady]
+    """
+    When the program counts as ready. By default, when it has run for one second.
+    """
+    scrape: NotRequired[str]
+    """
+    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
+    """
+    metrics: NotRequired[dict[str, str]]
+    """
+    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
+    """
+    Puts each of these peers behind its own NAT of this kind.
+    """
+    region: NotRequired[RegionName]
+    """
+    Puts all these peers in one region. Needs `regions` in the network’s latency.
+    """
+    attack: NotRequired[
+        Literal[
+            'free-ride',
+            'collude',
+            'slander',
+            'whitewash',
+            'sybil',
+            'following-sybil',
+            'hog',
+            'corrupt',
+            'flood',
+            'eclipse',
+        ]
+    ]
+    """
+    The attack that these peers perform.
+    """
+    identities: NotRequired[int]
+    """
+    Addresses of each attacker, for attacks with many identities. By default, 100.
+    """
+    subnets: NotRequired[int]
+    """
+    /24 networks that hold the identities of each attacker. By default, 10.
+    """
+
+
 class ClusterFileNetworkLatency1(TypedDict):
     """
     One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions. Default: 0s.
@@ -814,6 +770,10 @@ class ClusterFileNetworkLatency1(TypedDict):
     regions: list[RegionName]
     """
     AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
+    """
+    weights: NotRequired[dict[RegionName, int]]
+    """
+    Relative numbers of nodes, such as `{ us-east-1: 3 }`. The other regions have weight 1.
     """
 
 
@@ -948,6 +908,88 @@ class ClusterFile(TypedDict):
     setup: NotRequired[str]
     """
     A shell command that runs once on your computer, in the folder of this file, before anything starts. The control API does not accept it.
+    """
+
+
+class ClusterSpecGroups(TypedDict):
+    count: int | str
+    """
+    Number of peers, or their share of `peers`, such as `30%`.
+    """
+    strategy: NotRequired[str]
+    """
+    A TypeScript file that replaces decisions of the engine. The path is relative to this file.
+    """
+    params: NotRequired[dict[str, float | bool | str]]
+    """
+    Parameters of the strategy: numbers, booleans or texts.
+    """
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
+    """
+    The BitTorrent client that these peers run.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
+    """
+    image: NotRequired[str]
+    """
+    The image that runs `command`, or else its own command. On Docker, pull or build it first.
+    """
+    env: NotRequired[dict[str, str | float | bool]]
+    """
+    More environment variables for the command.
+    """
+    after: NotRequired[list[ClusterSpecGroupsAfterItem]]
+    """
+    Groups of programs. This group first starts when all their nodes are ready.
+    """
+    ready: NotRequired[ClusterSpecGroupsReady]
+    """
+    When the program counts as ready. By default, when it has run for one second.
+    """
+    scrape: NotRequired[str]
+    """
+    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
+    """
+    metrics: NotRequired[dict[str, str]]
+    """
+    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
+    """
+    Puts each of these peers behind its own NAT of this kind.
+    """
+    region: NotRequired[RegionName]
+    """
+    Puts all these peers in one region. Needs `regions` in the network’s latency.
+    """
+    attack: NotRequired[
+        Literal[
+            'free-ride',
+            'collude',
+            'slander',
+            'whitewash',
+            'sybil',
+            'following-sybil',
+            'hog',
+            'corrupt',
+            'flood',
+            'eclipse',
+        ]
+    ]
+    """
+    The attack that these peers perform.
+    """
+    identities: NotRequired[int]
+    """
+    Addresses of each attacker, for attacks with many identities. By default, 100.
+    """
+    subnets: NotRequired[int]
+    """
+    /24 networks that hold the identities of each attacker. By default, 10.
     """
 
 
@@ -1105,6 +1147,10 @@ class NetworkSpecLatencyMs1(TypedDict):
     regions: list[RegionName]
     """
     AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
+    """
+    weights: NotRequired[dict[RegionName, int]]
+    """
+    Relative numbers of nodes, such as `{ us-east-1: 3 }`. The other regions have weight 1.
     """
 
 
