@@ -1,6 +1,8 @@
 # The image of the control API and of all nodes. Build it from Skep's Dockerfile. Default: skep:VERSION.
 image: ""
 imagePullPolicy: IfNotPresent
+# For the other images of groups. Use Never for an image that you copy to the Kubernetes nodes yourself.
+groupImagePullPolicy: Always
 # For example: [{ name: my-registry }]
 imagePullSecrets: []
 

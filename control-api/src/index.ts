@@ -17,6 +17,7 @@ export { EngineError } from './launchers/docker/engine-error.ts';
 export { createPages } from './page/pages.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';
+export type { PackStore } from './ports/packs.ts';
 export * from './ports/store.ts';
 export type { Studies } from './ports/studies.ts';
 export { MemoryStore } from './stores/memory.ts';

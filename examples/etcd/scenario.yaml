@@ -1,6 +1,5 @@
 name: etcd-leader
 question: How long until writes succeed again, when a partition cuts off etcd's leader?
-runners: [process]
 measure: [client.outageMs]
 
 cluster:
@@ -20,6 +19,7 @@ cluster:
         applied: etcd_server_proposals_applied_total
     client:
       after: [store]
+      files: [client.js]
       command: [node, client.js]
       ready: { log: first write }
 

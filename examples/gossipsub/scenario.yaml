@@ -1,13 +1,20 @@
 name: gossipsub
 question: How do loss and churn change the delay of a message among 23 nodes?
-runners: [process]
 measure: [gossip.delayMs.p50, gossip.delayMs.p90, gossip.delayMs.p99]
 repeats: 5
 
 cluster:
   groups:
-    publisher: { after: [gossip], command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }
-    gossip: { count: 22, command: [node, gossip.js], ready: { tcp: 4001, within: 2m } }
+    publisher:
+      after: [gossip]
+      files: [gossip.js, package.json, node_modules]
+      command: [node, gossip.js]
+      ready: { tcp: 4001, within: 2m }
+    gossip:
+      count: 22
+      files: [gossip.js, package.json, node_modules]
+      command: [node, gossip.js]
+      ready: { tcp: 4001, within: 2m }
 network:
   latency: 20ms
 

@@ -1,7 +1,6 @@
 # yaml-language-server: $schema=../../docs/reference/scenario.schema.json
 name: redis-sentinel
 question: How many acknowledged writes does Redis lose, when its primary is cut off together with a client?
-runners: [process]
 measure: [client.lost]
 
 cluster:
@@ -9,6 +8,7 @@ cluster:
   groups:
     redis:
       count: 3
+      files: [redis.sh]
       command: sh redis.sh
       env: { MIN_REPLICAS: 0 }
       # A replica is ready when it has copied the primary's data.
@@ -16,11 +16,13 @@ cluster:
     sentinel:
       count: 3
       after: [redis]
+      files: [sentinel.sh]
       command: sh sentinel.sh
       # A sentinel is ready when it can reach enough others to replace the primary.
       ready: { command: redis-cli -p 26379 sentinel ckquorum store | grep -q 'OK 3' }
     client:
       after: [sentinel]
+      files: [client.py]
       command: [python3, client.py]
       ready: { log: acknowledged }
 

@@ -58,7 +58,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
-        `${JSON.stringify({ ...config, dataDirectory: '/data', hostsFile: config.programGroup && '/etc/hosts' })}\n`,
+        `${JSON.stringify({ ...config, dataDirectory: '/data', hostsFile: config.programGroup && '/etc/hosts', ...(config.image && { replacesUser: true }) })}\n`,
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),

@@ -1,18 +1,4 @@
 #!/usr/bin/env node
-/**
- * Runs an agent as a process.
- *
- * Environment:
- * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
- * - SKEP_ADDRESS: the machine's IP address, if that file has no listen host.
- * - SKEP_INSTANCE_DEVICE: the network device of the EC2 instance. If set, the agent reports the instance's counters.
- * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.
- *
- * Exit codes:
- * - 0: normal exit.
- * - 1: the agent failed or was denied access.
- * - 17: another process has claimed this launch, or the launch was cancelled.
- */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -28,6 +14,21 @@ import { createLog } from './log.ts';
 import { removeEphemeralData } from './orphan.ts';
 import { imagePrograms } from './programs/image-programs.ts';
 import { nodePrograms } from './programs/node-programs.ts';
+/**
+ * Runs an agent as a process.
+ *
+ * Environment:
+ * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
+ * - SKEP_ADDRESS: the machine's IP address, if that file has no listen host.
+ * - SKEP_INSTANCE_DEVICE: the network device of the EC2 instance. If set, the agent reports the instance's counters.
+ * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.
+ *
+ * Exit codes:
+ * - 0: normal exit.
+ * - 1: the agent failed or was denied access.
+ * - 17: another process has claimed this launch, or the launch was cancelled.
+ */
+import { unpack } from './programs/unpack.ts';
 
 const ALREADY_CLAIMED_EXIT_CODE = 17;
 
@@ -112,7 +113,7 @@ async function main(): Promise<void> {
   const instance = device ? await (await import('./instance-counters.ts')).watchInstance(device) : undefined;
   const addressGroupOf = clusterAddressGroups(config.listen.host);
   const agent = await startAgent(
-    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, setHosts, ...programs },
+    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, setHosts, unpack, ...programs },
     config,
   );
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());

@@ -13,6 +13,7 @@ import {
   createControlApi,
   LaunchError,
   MemoryStore,
+  type PackStore,
   type SlotAddresses,
   type Studies,
 } from '@skep/control-api';
@@ -28,6 +29,13 @@ export const ADMIN_TOKEN = 'admin-token-of-the-fuzzer';
 export const remote = { host: '127.0.0.1', port: 1 };
 const PORT = 7700;
 const MAX_SLOTS = 200;
+const pack = { id: parameterExamples.pack, sha256: parameterExamples.pack };
+const packs: PackStore = {
+  has: async (id) => id === pack.id,
+  add: async (id) => id === pack.id,
+  read: async () => new Response(examples.getPack.response).body!,
+  prune: async () => undefined,
+};
 
 export interface Fixture {
   readonly world: SimWorld;
@@ -68,7 +76,7 @@ async function populate(
     const store = new MemoryStore();
     const launcher = new SmallLauncher({ fleet, host });
     const api = await createControlApi(
-      { host, store, journal: store, launcher, uploads: new Uploads(host, '/uploads'), ...components },
+      { host, store, journal: store, launcher, packs, uploads: new Uploads(host, '/uploads'), ...components },
       {
         adminToken: ADMIN_TOKEN,
         viewerToken: 'viewer-token-of-the-fuzzer',
@@ -116,7 +124,7 @@ async function populate(
   };
   const [client, seedboxClient] = [clientOf(clusterApi), clientOf(seedboxApi)];
   const params = { cluster: the.cluster.name };
-  await client.createCluster({ body: { ...the.spec, index: 1, peers: 2 } });
+  await client.createCluster({ body: { ...the.spec, index: 1, peers: 2, packs: { 'app.py': pack } } });
   const isServing = async () => {
     const { lease, nodes } = await client.getCluster({ params });
     return lease.held && nodes.every(({ state }) => state === 'serving');

@@ -2,6 +2,7 @@
  * Runs `npm run aws:acceptance` against an emulated account. While the script pauses, the other tests use its
  * stack for `demo --runner aws`, `run --runner aws` and `build`. fake-tunnel.js replaces Session Manager.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { join } from 'node:path';
 import { BEING_VERIFIED } from '@skep/contract';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { runRumours } from '../cli/rumours.ts';
 import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
 const STACK = 'Bees';
@@ -184,6 +186,16 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
       expect(read('runs.csv').match(/,aws,passed,/g)).toHaveLength(2);
       expect(read('runs/0001-small-seed-1/samples.ndjson')).toContain('"haveBytes":2097152');
       expect(user.machines()).toEqual([]);
+    },
+    STEP_MS,
+  );
+
+  it(
+    'run sends the files of the Python example to its instances',
+    async () => {
+      await runRumours(join(user.state, 'rumours'), (args) =>
+        skep(...args, '--runner', 'aws', '--stack', STACK),
+      );
     },
     STEP_MS,
   );

@@ -8,6 +8,7 @@ import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
+import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 const OWN_IMAGE = 'skep-test-own-image:1';
@@ -42,6 +43,12 @@ describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
 const prepare = async () => ({ flags: onDocker([]) });
 describeDebugging('commands on Docker', { prepare });
 describeDebugging('images on Docker', { prepare, image: () => OWN_IMAGE });
+
+it('runs the Python example, and records the image', async () => {
+  const { images } = await runRumours(at('out'), run);
+  const id = docker('image', 'inspect', '--format={{.Id}}', productImage()).trim();
+  expect(images).toEqual({ [productImage()]: [id] });
+}, 240_000);
 
 function runArguments(image: string, fields: object = { for: '1s' }): string[] {
   const cluster = { reportInterval: '200ms', groups: { app: { image } } };

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { studyBench } from '../../cli/src/testing/study-bench.ts';
-import { currentBuild, root } from '../../tools/current-build.ts';
+import { currentBuild } from '../../tools/current-build.ts';
 import { productImage } from '../containers/image.ts';
 import { createNamespace, loadImage, run } from './cluster.ts';
 
@@ -13,7 +13,7 @@ export const patiently = { timeout: 120_000, interval: 500 };
 
 let loading: Promise<string> | undefined;
 
-/** Skep's image, with the `skep` command and the etcd example. All tests share it, because an import is slow. */
+/** Skep's image, with the `skep` command and etcd. All tests share it, because an import is slow. */
 export function labImage(): Promise<string> {
   loading ??= buildLabImage();
   return loading;
@@ -24,7 +24,6 @@ async function buildLabImage(): Promise<string> {
   try {
     const build = await currentBuild();
     cpSync(build, join(context, 'skep/command'), { recursive: true });
-    cpSync(join(root, 'examples/etcd'), join(context, 'example'), { recursive: true });
     cpSync('/usr/bin/etcd', join(context, 'usr/bin/etcd'));
     const input = `FROM ${productImage()}\nCOPY . /\nLABEL skep.test=image`;
     const image = `skep-test-lab:${createHash('sha256')

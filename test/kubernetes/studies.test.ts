@@ -1,8 +1,10 @@
 /** Studies and programs on a real cluster. */
+
 import { chmodSync, cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root } from '../../tools/current-build.ts';
+import { runRumours } from '../cli/rumours.ts';
 import { openLab, patiently } from './lab.ts';
 
 const readProject = (path: string) => readFileSync(join(root, path), 'utf8');
@@ -32,19 +34,16 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     await lab.expectNothingLeft();
   });
 
-  it('the etcd example measures an outage', async () => {
+  it('the etcd example and the Python example pass unchanged', async () => {
     const lab = await openLab('', 'privileged');
-    const scenario = readProject('examples/etcd/scenario.yaml')
-      .replace('[process]', '[kubernetes]')
-      .replace('client.js', '/example/client.js');
-    const run = await lab.json(
-      'run',
-      lab.write('etcd.yaml', scenario),
-      ...lab.flags,
-      '--out',
-      lab.at('runs'),
-    );
+    const etcd = join(root, 'examples/etcd/scenario.yaml');
+    // Both runs share one installation of the chart.
+    const flags = [...lab.flags, '--values', lab.write('values.yaml', 'uninstallWhenIdle: false')];
+    const run = await lab.json('run', etcd, ...flags, '--out', lab.at('runs'));
     expect(run).toMatchObject({ verdict: 'passed', runner: 'kubernetes' });
+    const { images } = await runRumours(lab.at('runs'), (args) => lab.skep(...args, ...flags));
+    expect(images).toEqual({ [lab.image]: [expect.stringMatching(/^sha256:[0-9a-f]{64}$/)] });
+    await lab.helm('uninstall', 'skep');
     await lab.expectNothingLeft();
   });
 

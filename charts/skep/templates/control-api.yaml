@@ -1,5 +1,5 @@
 {{- $image := .Values.image | default (printf "skep:%s" .Chart.AppVersion) }}
-{{- $pod := merge (pick .Values "imagePullPolicy" "imagePullSecrets") .Values.nodes }}
+{{- $pod := merge (pick .Values "imagePullPolicy" "groupImagePullPolicy" "imagePullSecrets") .Values.nodes }}
 {{- $launcher := dict "namespace" .Release.Namespace "release" .Release.Name "pod" $pod -}}
 apiVersion: v1
 kind: PersistentVolumeClaim

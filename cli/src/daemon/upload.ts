@@ -5,12 +5,16 @@ import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
 import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 
+/** The path of a file, or its content in parts of at most `MAX_UPLOAD_PART_BYTES`. */
+type Source = string | readonly Uint8Array[];
+
 /** Sends a file to a control API. Resolves with the source for `importTorrent`. */
-export async function uploadFile(host: Host, api: ApiClient, path: string, onPart: (sent: number) => void) {
+export async function uploadFile(host: Host, api: ApiClient, file: Source, onPart: (sent: number) => void) {
+  const isPath = typeof file === 'string';
   const params = { upload: toHex(host.random.bytes(8)) };
   let offset = 0;
-  for await (const part of createReadStream(path, { highWaterMark: MAX_UPLOAD_PART_BYTES })) {
-    const body = { name: basename(path), offset, data: toBase64(part) };
+  for await (const part of isPath ? createReadStream(file, { highWaterMark: MAX_UPLOAD_PART_BYTES }) : file) {
+    const body = { name: isPath ? basename(file) : 'parts', offset, data: toBase64(part) };
     offset = (await api.uploadPart({ params, body, timeoutMs: 300_000 })).lengthBytes;
     onPart(offset);
   }

@@ -1,4 +1,5 @@
 /** `skep hunt`: performs the runs that a hunt asks for, shows the progress, and saves each finding at once. */
+
 import { setMaxListeners } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, cpus } from 'node:os';
@@ -21,6 +22,7 @@ import { absolutePath } from '../arguments.ts';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, usageError } from '../failure.ts';
+import { packFiles } from '../run/program-files.ts';
 import type { RunWorker } from '../run/run-options.ts';
 import { defaultRunner, loadStudy, runnerIssues } from '../run/scenario-file.ts';
 import { runSetup } from '../run/setup.ts';
@@ -69,8 +71,8 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   const { text, plan } = study.hunt;
   const planOf = ({ faults, seed }: Pick<Trial, 'faults' | 'seed'>): StudyPlan => {
     const planned = planStudy(scenarioWith(text, plan, faults), { ...options, seed });
-    const { directory } = study.variants[0]!.plan;
-    if (directory) planned.variants[0]!.plan.directory = directory;
+    const { directory, packs } = study.variants[0]!.plan;
+    Object.assign(planned.variants[0]!.plan, directory && { directory }, packs && { packs });
     return planned;
   };
   requireFaults(
@@ -79,6 +81,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   );
   const original = readFileSync(file, 'utf8');
   await runSetup(context, file, plan.setup);
+  await packFiles(file, study.variants, runner.name);
 
   const folder = saving(() => newFolder(join(out, `${plan.name}-hunt-${runner.name}`)));
   const now = () => host.clock.now();

@@ -1,4 +1,5 @@
 /** `skep run --keep`: runs a scenario on the control API of `skep up`, where a cluster can outlive the command. */
+
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { pageAddress } from '../daemon/connect.ts';
 import { deleteCluster } from '../daemon/delete-cluster.ts';
 import { connectOrStart } from '../daemon/start.ts';
 import { stateDirectory } from '../state-directory.ts';
+import { sendPacks } from './program-files.ts';
 import type { RunOptions } from './run-options.ts';
 
 const REMOVAL_MS = 60_000;
@@ -28,6 +30,7 @@ export async function runKeeping(
   const scratch = join(stateDirectory(env), `${cluster}-content`);
   let isKept = false;
   try {
+    await sendPacks(host, api, plan.packs, signal);
     const content = generatedContent({ host, api }, { cluster, seed, scratch, signal });
     const record = await runExperiment(
       plan,

@@ -1,4 +1,5 @@
 /** Runs a scenario on local processes or containers, with a temporary control API, and then cleans up. */
+
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
@@ -7,6 +8,7 @@ import { version } from '@skep/p2p-core/version';
 import type { Context } from '../context.ts';
 import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
 import { requireSpace } from '../demo/content.ts';
+import { sendPacks } from './program-files.ts';
 import type { RunOptions } from './run-options.ts';
 
 /** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */
@@ -21,6 +23,7 @@ export async function runOnMachines(
   try {
     requireSpace(session.directory, spaceFor(plan));
     await session.start();
+    await sendPacks(host, session.api, plan.packs, signal);
     session.expectCluster();
     const record = await runExperiment(
       plan,

@@ -1,4 +1,5 @@
 /** `skep run` on AWS and Kubernetes: the control API there performs the runs, and this command collects them. */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import type { StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { sendPacks } from './program-files.ts';
 import { RemoteStudy, type RunFollower } from './remote-study.ts';
 import type { RunOptions, RunWorker, StudyRunOptions } from './run-options.ts';
 
@@ -36,7 +38,8 @@ export async function runRemotely(
   return withSession(context, session, options, async (open) => {
     const remote = open(newId());
     let record: RunRecord | undefined;
-    await remote.create({ scenario, seed, repeats: 1 });
+    await sendPacks(context.host, session.api, plan.packs, context.interrupts.signal);
+    await remote.create({ scenario, seed, repeats: 1, packs: plan.packs });
     await remote.follow({
       onProgress: ({ progress = {} }) => listener.onProgress(progress),
       onFinish: async (run) => {
@@ -79,10 +82,12 @@ export async function runStudyRemotely(
     if (earlier && (await earlier.exists()))
       await earlier.follow(collector(earlier, folder, missing, options));
     if (missing.size > 0) {
+      const { packs } = runs[0]!.variant.plan;
+      await sendPacks(context.host, session.api, packs, context.interrupts.signal);
       const id = newId();
       const remote = open(id);
       writeFileSync(pending, id, { flush: true });
-      await remote.create({ scenario, seed, vary, repeats, only: [...missing.keys()] });
+      await remote.create({ scenario, seed, vary, repeats, packs, only: [...missing.keys()] });
       await remote.follow(collector(remote, folder, missing, options));
     }
   });

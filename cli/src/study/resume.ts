@@ -1,11 +1,13 @@
 /** Rule 6 of docs/reference/verdicts.md: results belong to the code that made them. */
+
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync, statSync } from 'node:fs';
-import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { createReadStream, existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { imagesOf } from '@skep/contract';
 import type { StudyPlan } from '@skep/experiments';
 import { StudyFolder } from '@skep/experiments/node';
 import { usageError } from '../failure.ts';
+import { namedFiles } from '../run/program-files.ts';
 import { PENDING_FILE } from '../run/remote-runs.ts';
 import type { Assignment } from './assignment.ts';
 import { saving } from './conclusion.ts';
@@ -41,24 +43,20 @@ export async function openFolder(assignment: Assignment, before?: StudyFolder): 
   return saving(() => StudyFolder.open(path, { ...study, manifest }, { fresh, isNamed }));
 }
 
-/** The digests of the files that the commands name, and the IDs of the images. */
+/** The digests of `files` and of the files that the commands name, and the IDs of the images. */
 async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Record<string, string>> {
   const plans = study.variants.map(({ plan }) => plan);
   const groups = plans.flatMap(({ cluster }) => Object.values(cluster.groups ?? {}));
   const upgrades = plans.flatMap(({ timeline }) => timeline.flatMap(({ upgrade }) => upgrade ?? []));
-  const words = [...groups, ...groups.map(({ ready }) => ({ command: ready?.command, env: {} })), ...upgrades]
-    .flatMap(({ command = [], env = {} }) => [command, Object.values(env)].flat().map(String))
-    // The word after > is an output, which each run changes.
-    .flatMap((text) => [text, ...text.replace(/>+\s*[^\s;&|]+/g, '').split(/[\s=:,;&|<()"']/)]);
   const folder = dirname(file);
-  const paths = words.filter((word) => !isAbsolute(word) || word.startsWith(folder));
   const code: Record<string, string> = {};
-  for (const path of new Set(paths.map((word) => resolve(folder, word)).sort())) {
-    if (!existsSync(path) || !statSync(path).isFile()) continue;
+  for (const path of namedFiles(folder, [...groups, ...groups.map(({ ready }) => ready), ...upgrades])) {
     const hash = createHash('sha256');
-    for await (const chunk of createReadStream(path)) hash.update(chunk);
-    code[`The file ${relative(folder, path)}`] = hash.digest('hex');
+    for await (const chunk of createReadStream(join(folder, path))) hash.update(chunk);
+    code[`The file ${path}`] = hash.digest('hex');
   }
+  for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
+    code[`The entry ${path} of \`files\``] = id;
   for (const image of new Set([flags.image, ...plans.flatMap(({ cluster }) => imagesOf(cluster))]))
     if (runner.imageId) code[`The image ${image ?? 'of the nodes'}`] = runner.imageId(image);
   return code;

@@ -1,7 +1,7 @@
 /** The endpoints that agents call. They have their own table so that an agent loads no other schemas. */
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
-import { ClusterName } from '../cluster/identity.ts';
+import { ClusterName, Sha256 } from '../cluster/identity.ts';
 import { RedeploymentView } from '../cluster/redeployment.ts';
 import { LeaseAnswer, LeaseRequest, RedeploymentRequest } from '../cluster/ring.ts';
 import type { ClientOf } from './client.ts';
@@ -42,6 +42,15 @@ export const agentEndpoints = {
     body: Report,
     status: 200,
     response: ReportAnswer,
+  }),
+  getPack: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/packs/{pack}',
+    access: 'agent',
+    summary: 'Returns one of the packs in the spec of the agent’s cluster.',
+    params: cluster.extend({ pack: Sha256 }),
+    status: 200,
+    response: 'application/octet-stream',
   }),
   requestLease: endpoint({
     method: 'PUT',

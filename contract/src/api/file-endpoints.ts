@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { TorrentSettings, TorrentView } from '../cluster/cluster.ts';
-import { ClusterName, InfoHash } from '../cluster/identity.ts';
+import { ClusterName, InfoHash, Sha256 } from '../cluster/identity.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
 import { TorrentHolding } from '../cluster/torrent-holding.ts';
 import { endpoint } from './endpoint.ts';
@@ -163,6 +163,15 @@ export const fileEndpoints = {
     params: z.object({ upload: UploadId }),
     body: UploadPart,
     response: z.object({ lengthBytes: z.number() }),
+  }),
+  storePack: endpoint({
+    ...replace,
+    path: '/v1/packs/{pack}',
+    summary:
+      'Keeps an upload as a pack: a .tar.gz file of `files`, named by its SHA-256. Without one, only checks.',
+    params: z.object({ pack: Sha256 }),
+    body: z.strictObject({ upload: UploadId.optional() }),
+    response: z.object({ isStored: z.boolean() }),
   }),
   importTorrent: endpoint({
     method: 'POST',

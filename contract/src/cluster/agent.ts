@@ -83,6 +83,8 @@ export const AgentConfig = z
     shapesInKernel: z.literal(true).optional(),
     /** The group of a peer that runs a program. The peer waits for `run-program`. */
     programGroup: z.string().optional(),
+    /** Set if `image` must run as Skep's user instead of its own. */
+    replacesUser: z.boolean().optional(),
     /** A file that the launcher mounts at /etc/hosts. The agent keeps the names of all peers in it. */
     hostsFile: z.string().min(1).optional(),
     /**
@@ -224,6 +226,7 @@ const RunClient = z.object({
   /** For a `custom` client. */
   ...commandFields,
   directory: z.string().optional(),
+  packs: RunProgram.shape.packs,
   listen: Address,
   tracker: Address,
   /** Set if a replacement of the tracker's node has another address. */

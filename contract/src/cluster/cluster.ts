@@ -8,7 +8,7 @@ import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { ProgramStatus } from './programs.ts';
+import { Packs, ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { TorrentHolding } from './torrent-holding.ts';
@@ -68,12 +68,13 @@ export const ClusterSpec = z
     sources: Sources.optional().describe(
       'The text of each strategy file, by its path. The `skep` command fills this in.',
     ),
+    packs: Packs.optional().describe('The pack of each entry of `files`. The `skep` command fills this in.'),
     directory: z
       .string()
       .max(4_096)
       .optional()
       .describe(
-        'The folder in which the commands of groups start, on machines that have it. The `skep` command fills ' +
+        'The folder in which groups without `files` start, on machines that have it. The `skep` command fills ' +
           'in the folder of this file.',
       ),
     seed: z.string().max(200).optional().describe('The random seed for programs. By default, a random one.'),

@@ -4,7 +4,7 @@ import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
-import { commandFields, programFields } from './programs.ts';
+import { commandFields, type Packs, programFields } from './programs.ts';
 import { prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
@@ -80,6 +80,7 @@ const Group = z
       ],
       [isProgram(group) && (strategy || attack), 'command', 'a program has no strategy or attack: remove it'],
       [group.env && !command && !image, 'env', 'there is no command to pass these to: add command or image'],
+      [group.files && !command && !image, 'files', 'no command would use these: add command or image'],
       ...(['ready', 'scrape', 'after'] as const).map(
         (field) => [group[field] && !isProgram(group), field, 'only a program has this: remove it'] as const,
       ),
@@ -300,6 +301,16 @@ export function withProgramDefaults(cluster: unknown): unknown {
 /** The images that the peers of a cluster run. */
 export function imagesOf(spec: Grouping): string[] {
   return [...new Set(sizedGroups(spec).flatMap(({ image, count }) => (image && count > 0 ? image : [])))];
+}
+
+/** The entries of `files` in all groups. */
+export function filesOf({ groups = {} }: Pick<Grouping, 'groups'>): string[] {
+  return [...new Set(Object.values(groups).flatMap(({ files = [] }) => files))];
+}
+
+/** The ids of the packs that a peer needs. Undefined if its group has no `files`. */
+export function packsOf(spec: Grouping & { readonly packs?: Packs | undefined }, slot: string) {
+  return memberOf(spec, slot)?.files?.map((path) => spec.packs![path]!.id);
 }
 
 export function describeMissingImage(image: string): string {

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
-import { Address, SlotName } from './identity.ts';
+import { Address, Sha256, SlotName } from './identity.ts';
 import { parseSelector } from './series.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 
@@ -59,6 +59,21 @@ const Readiness = z
   )
   .refine(({ withinMs: _, ...signs }) => Object.keys(signs).length > 0, 'set tcp, http, log or command');
 
+const FilePath = Text.regex(
+  /^(?!\/|\.\/*$|(.*\/)?\.\.(\/|$))/,
+  'Name a file or a folder inside the folder of this file, such as app.py or lib.',
+);
+
+const Pack = z.strictObject({
+  id: Sha256.describe('The SHA-256 of the pack, which is a .tar.gz file.'),
+  sha256: Sha256.describe('The SHA-256 of a single file. For a folder, the same as `id`.'),
+});
+export const Packs = z.record(z.string(), Pack);
+export type Packs = z.infer<typeof Packs>;
+
+/** A name has several digests if the nodes run different builds of it. */
+export const ImageDigests = z.record(z.string(), z.array(z.string()));
+
 /** The fields of a group that start a command or an image. A `custom` client has them too. */
 export const commandFields = {
   command: UserCommand.optional().describe(
@@ -70,6 +85,12 @@ export const commandFields = {
     .regex(/^[\w][\w./:@-]{0,254}$/, 'Write the name of an image, such as my-etcd:dev.')
     .optional()
     .describe('The image that runs `command`, or else its own command. On Docker, pull or build it first.'),
+  files: z
+    .array(FilePath, { error: 'Write a list of files and folders, such as [app.py, lib].' })
+    .min(1)
+    .max(100)
+    .optional()
+    .describe('Files and folders beside this file. Each node gets a copy, in which the command starts.'),
   env: z
     .record(z.string().regex(/^[A-Za-z_]\w{0,99}$/), Word)
     .optional()
@@ -127,6 +148,8 @@ export const RunProgram = z.object({
   seed: z.string(),
   /** See `ClusterSpec.directory`. */
   directory: z.string().optional(),
+  /** The ids of the packs that hold the `files` of the group. */
+  packs: z.array(Sha256).optional(),
   restartsOnFailure: z.boolean(),
   /** All groups of programs, including those that have no nodes. */
   groups: z.array(z.string()),

@@ -166,6 +166,7 @@ export const ScenarioForm = z.strictObject({
     ephemeral: true,
     sources: true,
     directory: true,
+    packs: true,
     seed: true,
     restart: true,
     watches: true,
@@ -206,4 +207,4 @@ export const ScenarioForm = z.strictObject({
   sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
   sources: ClusterSpec.shape.sources,
 });
-export type ScenarioPlan = z.infer<typeof ScenarioForm> & Pick<ClusterSpec, 'directory'>;
+export type ScenarioPlan = z.infer<typeof ScenarioForm> & Pick<ClusterSpec, 'directory' | 'packs'>;

@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { KernelFacts, RunningClient, Shaping } from '../cluster/clients.ts';
 import { Generation, InfoHash, SlotName } from '../cluster/identity.ts';
 import { InstanceCounters } from '../cluster/instance.ts';
+import { ImageDigests } from '../cluster/programs.ts';
 import { OwnValue } from '../cluster/strategy.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
 import {
@@ -198,6 +199,10 @@ export const RunRecord = z
     runner: RunnerName,
     /** The value of `--image`, if the run had one. */
     image: z.string().optional(),
+    /** On Docker and Kubernetes: the digests of the images that the nodes ran at the start. */
+    images: ImageDigests.optional(),
+    /** The SHA-256 of each entry of `files`. For a folder, it is that of its pack. */
+    files: z.record(z.string(), z.string()).optional(),
     versions: z.strictObject({ skep: z.string() }),
     verdict: Verdict,
     /** The reason for an `inconclusive` verdict. */

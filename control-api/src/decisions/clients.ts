@@ -5,6 +5,7 @@ import {
   linkOf,
   type MachineId,
   memberOf,
+  packsOf,
   type RunClient,
   type ServeTracker,
 } from '@skep/contract';
@@ -40,7 +41,13 @@ export function clientCommands(state: ClusterState, slot: SlotRow, host: string)
     {
       kind: 'run-client',
       client,
-      ...(client === 'custom' && { command, image, env, directory: spec.directory }),
+      ...(client === 'custom' && {
+        command,
+        image,
+        env,
+        directory: spec.directory,
+        packs: packsOf(spec, slot.slot),
+      }),
       // Peers are not in the ring, so their ring port is free.
       listen: { host, port: slot.addresses.ringPort },
       tracker,

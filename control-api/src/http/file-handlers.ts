@@ -1,4 +1,5 @@
 /** The handlers for uploads, imports, copies, file downloads and the seedbox. */
+
 import { type FileList, type fileEndpoints, hasGroupWith, type TorrentSource } from '@skep/contract';
 import { fromBase64, toBase64, toHex } from '@skep/p2p-core/bytes';
 import { HostError } from '@skep/p2p-core/host';
@@ -6,6 +7,7 @@ import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
 import { decideChangeTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
+import type { PackStore } from '../ports/packs.ts';
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
 import type { Gateway } from '../seedbox/gateway.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
@@ -22,19 +24,21 @@ export interface FileComponents {
   readonly seedbox?: Seedbox;
   readonly gateway?: Gateway;
   readonly uploads?: Uploads;
+  readonly packs?: PackStore;
   /** The folder that `~` stands for at the start of a path. */
   readonly homeFolder?: string;
 }
 
 const TICKET_MS = 3_600_000;
 const MAX_LISTED_FILES = 1_000;
-const NO_STORAGE = 'This control API cannot store files. Use the process, docker, kubernetes or aws runner.';
+export const NO_STORAGE =
+  'This control API cannot store files. Use the process, docker, kubernetes or aws runner.';
 
 export function createFileHandlers(
   components: HandlerComponents,
   find: (name: string) => ClusterRecord,
   masterSecret: Uint8Array,
-): Pick<Handlers, keyof typeof fileEndpoints> {
+): Pick<Handlers, Exclude<keyof typeof fileEndpoints, 'storePack'>> {
   const { host, clusters, liveness } = components;
   const seedbox = () =>
     components.seedbox ?? refuse('This control API has no seedbox. Start one with `skep ui`.');

@@ -111,6 +111,8 @@ export interface Launcher {
   readonly modelsNetwork?: boolean;
   /** Implemented by launchers that run a group's image, but never pull or build one. */
   hasImage?(image: string): Promise<boolean>;
+  /** The image of each container in a cluster. */
+  images?(clusterUid: string): Promise<readonly { name: string; digest: string }[]>;
   /** Max number of concurrent launches and stops. @default 32 */
   readonly maxConcurrency?: number;
   /**

@@ -1,4 +1,5 @@
 /** A control API with an in-memory store, virtual time, and fake agents that use the real API client. */
+
 import {
   type AgentEvent,
   type ApiClient,
@@ -9,6 +10,7 @@ import {
 } from '@skep/contract';
 import { type ControlApi, type ControlApiOptions, createControlApi } from '../control-api.ts';
 import type { LaunchRequest } from '../ports/launcher.ts';
+import type { PackStore } from '../ports/packs.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { MemoryLauncher } from './memory-launcher.ts';
 import { createVirtualHost } from './virtual-host.ts';
@@ -17,14 +19,14 @@ export const ADMIN_TOKEN = 'admin-token-of-the-tests';
 export const VIEWER_TOKEN = 'viewer-token-of-the-tests';
 const remote = { host: '127.0.0.1', port: 1 };
 
-export async function createWorld(seed = 1, options: Partial<ControlApiOptions> = {}) {
+export async function createWorld(seed = 1, options: Partial<ControlApiOptions> = {}, packs?: PackStore) {
   const virtual = createVirtualHost(seed);
   const store = new MemoryStore();
   const launcher = new MemoryLauncher();
   const errors: string[] = [];
   const start = async (): Promise<ControlApi> => {
     const api = await createControlApi(
-      { host: virtual.host, store, journal: store, launcher },
+      { host: virtual.host, store, journal: store, launcher, packs },
       {
         adminToken: ADMIN_TOKEN,
         viewerToken: VIEWER_TOKEN,

@@ -173,7 +173,7 @@ export class RunQueue {
     const measure = () =>
       job.runner === 'sim'
         ? this.#simulate(folder, planned, listener, signal)
-        : this.#runOnCluster(run, planned, listener, signal);
+        : this.#runOnCluster(turn, planned, listener, signal);
     try {
       if (bundle.failure !== undefined) throw new Error(bundle.failure);
       const problem = `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`;
@@ -190,7 +190,7 @@ export class RunQueue {
   }
 
   #runOnCluster(
-    { cluster, seed }: RunView,
+    { job, run: { cluster, seed } }: Turn,
     { variant }: PlannedRun,
     listener: ExperimentListener,
     signal: AbortSignal,
@@ -202,7 +202,7 @@ export class RunQueue {
       { cluster, seed, scratch: join(directory, 'content'), signal },
     );
     return runExperiment(
-      variant.plan,
+      { ...variant.plan, packs: job.request.packs },
       { api, clock: host.clock, compute: host.compute, content, listener },
       { seed, runner, version, cluster, ephemeral: true, slowMachines, signal },
     );

@@ -1,7 +1,7 @@
 /**
  * Starts programs in the user's image, which runs beside the agent with companion.sh as its entry point. For each
  * script, the agent starts proxy.sh, which passes on its input, its output and its exit code through named pipes.
- * The program gets the environment and the working directory of the image.
+ * The program gets the environment of the image, and its working directory unless `startIn` is set.
  */
 import { spawn } from 'node:child_process';
 import { guardedPrograms } from './node-programs.ts';
@@ -16,9 +16,13 @@ export function imagePrograms(): Programs {
   process.umask(0);
   return guardedPrograms({
     isLocal: false,
-    run(script, mark, { command, args = [], env = {} } = {}) {
+    run(script, mark, { command, args = [], env = {}, startIn } = {}) {
       const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
-      const lines = [...exportsOf(env), `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`];
+      const lines = [
+        ...exportsOf(env),
+        startIn ? `cd ${quote(startIn)} || exit` : '',
+        `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
+      ];
       const options = { env: { SCRIPT: lines.join('\n') }, detached: true };
       return spawn(`${TOOLS}/busybox`, ['sh', `${TOOLS}/proxy.sh`], options);
     },

@@ -20,6 +20,9 @@ const PROBE_TIMEOUT_MS = 2_000;
 const COMMAND_TIMEOUT_MS = 10_000;
 const MAX_SCRAPE_BYTES = 8 * 2 ** 20;
 const logEnd = { lines: 15, characters: 1_400 };
+const REPLACED_USER =
+  ' Its image ran as user 10001, because AWS and restricted Kubernetes namespaces allow no other.' +
+  ' If it lacks a permission, let it write only to $SKEP_DATA, or use a namespace that allows the baseline standard.';
 
 export interface StartOptions extends Pick<OutputListener, 'onMetrics' | 'onObservation'> {
   readonly command: RunProgram;
@@ -256,7 +259,8 @@ export class ProgramStart {
     const lines = this.#program?.output().trimEnd().slice(-logEnd.characters).split('\n') ?? [];
     const log = lines.slice(-logEnd.lines).join('\n');
     const first = `The program of ${this.#context.config.slot} ${problem.slice(0, 400).replace(/\.$/, '')}.`;
-    const message = `${first} ${log === '' ? 'It printed nothing.' : `Its log ends with:\n${log}`}`;
+    const user = this.#context.config.replacesUser ? REPLACED_USER : '';
+    const message = `${first}${user} ${log === '' ? 'It printed nothing.' : `Its log ends with:\n${log}`}`;
     this.#options.onState('failed', message.replace(/[^\P{Cc}\n\t]/gu, '?').toWellFormed());
   }
 }

@@ -26,11 +26,12 @@ export const exportsOf = (env: ProgramSpec['env'] = {}): string[] =>
   Object.entries(env).map(([name, value]) => `export ${quote(`${name}=${value}`)}`);
 
 /** The text of `EXEC_SCRIPT`. An image has its own working directory and home, and may have no shell. */
-export function execScript({ env, directory, startIn = directory }: ProgramSpec, isImage: boolean): string {
+export function execScript({ env, directory, startIn }: ProgramSpec, isImage: boolean): string {
   return [
     ...(isImage ? [] : exportsOf({ HOME: directory, TMPDIR: directory, LANG: 'C.UTF-8' })),
     ...exportsOf(env),
-    isImage ? '' : `cd ${quote(startIn)} 2>/dev/null || cd ${quote(directory)}`,
+    isImage ? '' : `cd ${quote(directory)}`,
+    startIn ? `cd ${quote(startIn)} 2>/dev/null` : '',
     '[ $# -gt 0 ] || set -- "$(command -v bash || echo sh)"',
     isImage ? 'exec /.skep/busybox sh /.skep/start.sh unlimited "$@"\n' : 'exec "$@"\n',
   ].join('\n');

@@ -6,6 +6,7 @@ import { ClientTorrent } from '../clients/client-torrent.ts';
 import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';
 import { announceUrl, serveRelay } from '../clients/tracker.ts';
+import { fetchFiles, startFolder } from '../programs/group-files.ts';
 import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 
@@ -57,6 +58,7 @@ export class ClientService implements Service {
     }
     const tracker = announceUrl({ ...command, tracker: this.#relay?.local ?? command.tracker });
     const { signal } = this.#end;
+    await fetchFiles(this.#context, command, signal);
     const onFailure = (error: Error) => this.#fail(error);
     const client = await adapters[command.client]({
       ...command,
@@ -64,7 +66,7 @@ export class ClientService implements Service {
       programs,
       policies,
       directory,
-      startIn: command.directory,
+      startIn: startFolder(this.#context, command),
       signal,
       onFailure,
     });

@@ -150,6 +150,9 @@ Name of a cluster. Names can be reused, but uids cannot.
 """
 
 
+ClusterSpecGroupsFile: TypeAlias = str
+
+
 ClusterSpecGroupsAfterItem: TypeAlias = str
 
 
@@ -177,6 +180,17 @@ class ClusterSpecGroupsReady(TypedDict):
     withinMs: int
     """
     Max time to become ready.
+    """
+
+
+class ClusterSpecPacks(TypedDict):
+    id: str
+    """
+    The SHA-256 of the pack, which is a .tar.gz file.
+    """
+    sha256: str
+    """
+    The SHA-256 of a single file. For a folder, the same as `id`.
     """
 
 
@@ -707,6 +721,10 @@ class ClusterFileGroups(TypedDict):
     """
     The image that runs `command`, or else its own command. On Docker, pull or build it first.
     """
+    files: NotRequired[list[str]]
+    """
+    Files and folders beside this file. Each node gets a copy, in which the command starts.
+    """
     env: NotRequired[dict[str, str | float | bool]]
     """
     More environment variables for the command.
@@ -829,7 +847,7 @@ class ClusterFile(TypedDict):
     """
     directory: NotRequired[str]
     """
-    The folder in which the commands of groups start, on machines that have it. The `skep` command fills in the folder of this file.
+    The folder in which groups without `files` start, on machines that have it. The `skep` command fills in the folder of this file.
     """
     seed: NotRequired[str]
     """
@@ -937,6 +955,10 @@ class ClusterSpecGroups(TypedDict):
     image: NotRequired[str]
     """
     The image that runs `command`, or else its own command. On Docker, pull or build it first.
+    """
+    files: NotRequired[list[ClusterSpecGroupsFile]]
+    """
+    Files and folders beside this file. Each node gets a copy, in which the command starts.
     """
     env: NotRequired[dict[str, str | float | bool]]
     """
@@ -1296,6 +1318,8 @@ class RunRecord(TypedDict):
     seed: str
     runner: str
     image: NotRequired[str]
+    images: NotRequired[dict[str, list[str]]]
+    files: NotRequired[dict[str, str]]
     versions: RunRecordVersions
     verdict: Literal['passed', 'failed', 'inconclusive']
     problem: NotRequired[str]
@@ -1405,9 +1429,13 @@ class ClusterSpec(TypedDict):
     """
     The text of each strategy file, by its path. The `skep` command fills this in.
     """
+    packs: NotRequired[dict[str, ClusterSpecPacks]]
+    """
+    The pack of each entry of `files`. The `skep` command fills this in.
+    """
     directory: NotRequired[str]
     """
-    The folder in which the commands of groups start, on machines that have it. The `skep` command fills in the folder of this file.
+    The folder in which groups without `files` start, on machines that have it. The `skep` command fills in the folder of this file.
     """
     seed: NotRequired[str]
     """

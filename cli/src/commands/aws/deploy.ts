@@ -1,4 +1,4 @@
-import { clusterRefusal, runnerAbilities } from '@skep/contract';
+import { clusterRefusal, filesOf, runnerAbilities } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../arguments.ts';
 import { requireAccount } from '../../aws/account-checks.ts';
@@ -53,6 +53,8 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const { spec, setup } = await readSpec(context, specPath);
   if (setup !== undefined)
     throw usageError('A deployment runs no setup. Run it yourself, and remove the field.');
+  if (filesOf(spec).length > 0)
+    throw usageError('A deployment sends no `files`. Deploy without them, then use `skep run --runner aws`.');
   const refusal = clusterRefusal(spec, runnerAbilities.aws);
   if (refusal !== undefined) throw usageError(refusal);
   const deployment = await resolveDeployment(context, flags);

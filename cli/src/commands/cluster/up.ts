@@ -19,15 +19,18 @@ import {
   readOnlyAddress,
   withApiOptions,
 } from '../../daemon/connect.ts';
+import { readRunner } from '../../daemon/daemon.ts';
 import { deleteCluster } from '../../daemon/delete-cluster.ts';
 import { refusalCheck } from '../../daemon/refusals.ts';
 import { connectOrStart, type Target } from '../../daemon/start.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
 import { CliError } from '../../failure.ts';
+import { packFiles, sendPacks } from '../../run/program-files.ts';
 import { runSetup } from '../../run/setup.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../run/spec-file.ts';
 import type { RunnerFlags } from '../../runners/choice.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
+import { stateDirectory } from '../../state-directory.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';
 import { countOf, printable } from '../../terminal/format.ts';
 import { until } from '../../timing.ts';
@@ -77,6 +80,10 @@ export function upCommand(perform: Perform): Command {
         const { runner = 'process' } = flags;
         const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
         if (specPath !== undefined) await runSetup(context, specPath, setup);
+        // A control API that already runs keeps its runner.
+        const actual = flags.runner ?? readRunner(stateDirectory(context.env))?.name ?? runner;
+        const packs = specPath && (await packFiles(specPath, [{ plan: { cluster: spec } }], actual));
+        if (packs) spec.packs = packs;
         const target = await connectOrStart(context, flags);
         const { connection } = target;
         const wanted = specPath === undefined ? overridesOf(flags) : spec;
@@ -120,6 +127,7 @@ async function bringUp(
       await restartDeadNodes(context, api, known);
       return await awaitServing(context, connection, known.name, timeoutMs);
     }
+    await sendPacks(host, api, spec.packs, interrupts.signal);
     isRequested = known?.name !== spec.name;
     await api.createCluster({ body: spec });
     isCreated = true;
@@ -147,7 +155,7 @@ function requireSameSpec({ name, spec }: ClusterView, fields: readonly [string, 
   throw new CliError(
     'cluster-exists',
     exitCodes.refused,
-    `Cluster ${name} already exists with another value of ${other.map(([key]) => fileField(key).name).join(', ')}. ` +
+    `Cluster ${name} already exists with another value of ${other.map(([key]) => (key === 'packs' ? 'files' : fileField(key).name)).join(', ')}. ` +
       `Start it as it is with \`skep up --name ${name}\`, or choose another --name for a new cluster.`,
   );
 }

@@ -14,6 +14,7 @@ import { absolutePath, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { exitCodes } from '../../exit-codes.ts';
 import { usageError } from '../../failure.ts';
+import { packFiles } from '../../run/program-files.ts';
 import { loadStudy } from '../../run/scenario-file.ts';
 import { runSetup } from '../../run/setup.ts';
 import { studySummaryLines } from '../../run/study-summary.ts';
@@ -67,6 +68,7 @@ async function fidelity(context: Context, path: string, flags: FidelityFlags): P
   const { output } = context;
   const assignments = await assignAll(context, path, flags);
   await runSetup(context, path, assignments[0]!.study.variants[0]!.plan.setup);
+  for (const { study, runner } of assignments) await packFiles(path, study.variants, runner.name);
   const folders: StudyFolder[] = [];
   for (const assignment of assignments) folders.push(await performStudy(context, assignment));
   const results = sideBySide(folders, assignments[0]!.runs[0]!.variant.name, flags);

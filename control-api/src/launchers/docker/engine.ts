@@ -115,6 +115,14 @@ export class DockerEngine {
     }));
   }
 
+  /** The images of the running containers that have these labels. */
+  async images(withLabels: Labels): Promise<{ name: string; digest: string }[]> {
+    const found = await this.#request(
+      this.#docker.listContainers({ filters: { label: labelFilter(withLabels) } }),
+    );
+    return found.map(({ Image, ImageID }) => ({ name: Image, digest: ImageID }));
+  }
+
   /** Does nothing if the container is already running. */
   async start(id: string): Promise<void> {
     await this.#ignoring([304], this.#docker.getContainer(id).start());

@@ -139,6 +139,10 @@ export class DockerLauncher implements Launcher {
     return this.#engine.hasImage(image);
   }
 
+  images(clusterUid: string) {
+    return this.#engine.images({ [labels.cluster]: clusterUid });
+  }
+
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
     return this.#queue.run(request.machine.token, () => asLaunch(() => this.#launch(request)));
   }

@@ -26,7 +26,16 @@ import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
 import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
 import { PodWatch } from './pod-watch.ts';
-import { containersOf, endingOf, hasEnded, isAbandoned, isRunning, obstacleOf, type Pod } from './status.ts';
+import {
+  containersOf,
+  endingOf,
+  hasEnded,
+  imagesOf,
+  isAbandoned,
+  isRunning,
+  obstacleOf,
+  type Pod,
+} from './status.ts';
 
 export { PodSettings } from './manifests.ts';
 
@@ -104,8 +113,7 @@ export class KubernetesLauncher implements Launcher {
           return await this.#launch(request);
         } catch (error) {
           if (!(error instanceof KubernetesError)) throw error;
-          const isRefused = [400, 403, 422].includes(error.status ?? 0);
-          if (!isRefused) throw new LaunchError('not-launched', error.message);
+          if (!isRefusal(error)) throw new LaunchError('not-launched', error.message);
           if (this.#host.clock.now() >= endMs) throw new LaunchError('refused', withAdvice(error.message));
         }
       }
@@ -118,11 +126,10 @@ export class KubernetesLauncher implements Launcher {
     await this.start();
     const secret = await this.#api.get<Secret>(`secrets/${name}`);
     if (secret !== undefined && secret.data === undefined) throw calledOffError(machine);
-    const manifest = podOf(this.#options, request, this.#ownerUid!, this.#pods.silentNodes());
-    const created = secret ? undefined : await this.#api.create<Pod>('pods', manifest);
+    const created = secret ? undefined : await this.#createPod(request);
     const pod = created ?? (await this.#api.get<Pod>(`pods/${name}`));
     if (pod !== undefined) {
-      if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod.metadata.uid));
+      if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod));
       if (!(await this.#pods.until(name, Boolean, START_MS + this.#fenceMs)))
         throw new KubernetesError(
           `Kubernetes does not report the pod ${name}. Check the right to watch pods.`,
@@ -130,6 +137,16 @@ export class KubernetesLauncher implements Launcher {
       await this.#awaitStart(machine);
     }
     return this.#adopt(machine);
+  }
+
+  /** A group's image keeps its own user, unless a policy of the namespace refuses such a pod. */
+  async #createPod(request: LaunchRequest, keepsUser = !!request.config.image): Promise<Pod | undefined> {
+    const manifest = podOf(this.#options, request, this.#ownerUid!, this.#pods.silentNodes(), keepsUser);
+    return this.#api.create<Pod>('pods', manifest).catch((error: KubernetesError) => {
+      // A quota can be full for a moment, and must not change the user of one node.
+      if (!keepsUser || !isRefusal(error) || error.message.includes('quota')) throw error;
+      return this.#createPod(request, false);
+    });
   }
 
   /** Waits until the agent runs or the machine is over. After a refusal, the pod stays and may still start. */
@@ -244,6 +261,11 @@ export class KubernetesLauncher implements Launcher {
     });
   }
 
+  async images(clusterUid: string) {
+    const path = `pods?labelSelector=${labels.cluster}=${clusterUid}`;
+    return (await this.#api.get<{ items: Pod[] }>(path))!.items.flatMap(imagesOf);
+  }
+
   watch(onExit: (exit: MachineExit) => void): () => void {
     return this.#watched.listen(onExit);
   }
@@ -305,6 +327,8 @@ export class KubernetesLauncher implements Launcher {
     return endingOf(pod, memoryBytesOf(this.#options));
   }
 }
+
+const isRefusal = ({ status = 0 }: KubernetesError) => [400, 403, 422].includes(status);
 
 /** Adds what to do to the API server's reason for a refusal. */
 function withAdvice(reason: string): string {

@@ -1,9 +1,11 @@
-/** The pod and the secret of a machine. Without kernel shaping, the pod meets the `restricted` standard. */
+/** The pod and secret of a machine. Without kernel shaping and `keepsUser`, the pod meets the `restricted` standard. */
+
 import * as z from 'zod';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../docker/containers.ts';
 import { containerName, hostName, labels, machineLabels } from '../docker/naming.ts';
 import { networkHelperCommand } from '../network-helper.ts';
+import type { Pod } from './status.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
 const Amounts = z.record(z.string(), z.coerce.string());
@@ -11,6 +13,7 @@ const Amounts = z.record(z.string(), z.coerce.string());
 /** The user's settings for the pods of all nodes. Kubernetes checks their details. */
 export const PodSettings = z.strictObject({
   imagePullPolicy: z.string().optional(),
+  groupImagePullPolicy: z.string().optional(),
   imagePullSecrets: z.array(z.unknown()).optional(),
   nodeSelector: z.record(z.string(), z.string()).optional(),
   tolerations: z.array(z.unknown()).optional(),
@@ -34,6 +37,9 @@ const CONFIG = `${DISK_DIRECTORY}/agent.json`;
 /** Kubernetes' own /etc/hosts belongs to root. The pod of a program has a copy, to which the agent adds names. */
 const hostsMount = { name: 'hosts', mountPath: '/etc/hosts', subPath: 'hosts' };
 const confined = {
+  runAsNonRoot: true,
+  runAsUser: USER_ID,
+  runAsGroup: USER_ID,
   allowPrivilegeEscalation: false,
   readOnlyRootFilesystem: true,
   capabilities: { drop: ['ALL'] },
@@ -64,19 +70,25 @@ export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid:
 }
 
 /** The configuration's key is the UID of its pod, so a second pod of the same name could not start. */
-export function secretDataOf(parts: PodParts, { config }: LaunchRequest, podUid: string) {
+export function secretDataOf(parts: PodParts, { config }: LaunchRequest, pod: Pod) {
   const paths = { dataDirectory: DATA_DIRECTORY, hostsFile: config.programGroup && hostsMount.mountPath };
-  return { [podUid]: JSON.stringify({ ...config, ...paths, memoryBytes: memoryBytesOf(parts) }) };
+  const program = pod.spec.initContainers?.find(({ name }) => name === 'program');
+  const user = program?.securityContext?.runAsUser !== undefined && { replacesUser: true };
+  return {
+    [pod.metadata.uid]: JSON.stringify({ ...config, ...paths, ...user, memoryBytes: memoryBytesOf(parts) }),
+  };
 }
 
+/** With `keepsUser`, a group's image runs as its own user, which the `baseline` standard allows. */
 export function podOf(
   parts: PodParts,
   request: LaunchRequest,
   ownerUid: string,
   silentNodes: readonly string[],
+  keepsUser = false,
 ) {
   const { machine, config } = request;
-  const { resources, imagePullPolicy, tolerations = [], ...placement } = parts.pod;
+  const { resources, imagePullPolicy, groupImagePullPolicy, tolerations = [], ...placement } = parts.pod;
   const metadata = metadataOf(parts, machine, ownerUid);
   const common = { image: parts.image, imagePullPolicy, resources, securityContext: confined };
   const mount = (name: string, mountPath: string) => ({ name, mountPath });
@@ -126,7 +138,12 @@ export function podOf(
   const setup = {
     ...common,
     name: 'setup',
-    command: ['sh', '-c', copies.map(([volume, source]) => `cp -R ${source} /${volume}`).join(' && ')],
+    // The user of the image must be able to open the pipe among the tools.
+    command: [
+      'sh',
+      '-c',
+      ['umask 0', ...copies.map(([volume, source]) => `cp -R ${source} /${volume}`)].join(' && '),
+    ],
     volumeMounts: copies.map(([volume]) => mount(volume, `/${volume}`)),
   };
   // As a sidecar, this container ends when the agent does.
@@ -134,9 +151,14 @@ export function podOf(
     ...common,
     name: 'program',
     image: config.image,
+    // A Kubernetes node would otherwise run its old copy of an image that was built again under the same tag.
+    imagePullPolicy: config.image === parts.image ? imagePullPolicy : groupImagePullPolicy,
     restartPolicy: 'Always',
     command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
-    securityContext: { ...confined, readOnlyRootFilesystem: false },
+    // As on Docker, an image needs the default capabilities to change its user. Raw sockets would bypass faults.
+    securityContext: keepsUser
+      ? { allowPrivilegeEscalation: false, capabilities: { drop: ['NET_RAW'] } }
+      : { ...confined, readOnlyRootFilesystem: false },
     // The image could otherwise send the agent, with its token, to a false control API.
     volumeMounts: [...shared, ...hosts.map((each) => ({ ...each, readOnly: true }))],
   };
@@ -153,9 +175,6 @@ export function podOf(
       automountServiceAccountToken: false,
       enableServiceLinks: false,
       securityContext: {
-        runAsNonRoot: true,
-        runAsUser: USER_ID,
-        runAsGroup: USER_ID,
         seccompProfile: { type: 'RuntimeDefault' },
         sysctls: config.programGroup && [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }],
       },

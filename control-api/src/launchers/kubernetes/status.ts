@@ -10,11 +10,18 @@ interface Explained {
 
 interface ContainerStatus {
   readonly name: string;
+  readonly imageID?: string;
   readonly state: {
     readonly waiting?: Explained;
     readonly running?: object;
     readonly terminated?: Explained & { readonly exitCode: number };
   };
+}
+
+interface Container {
+  readonly name: string;
+  readonly image: string;
+  readonly securityContext?: { readonly runAsUser?: number };
 }
 
 /** The fields that Skep reads. */
@@ -26,7 +33,11 @@ export interface Pod {
     readonly annotations?: Labels;
     readonly deletionTimestamp?: string;
   };
-  readonly spec: { readonly nodeName?: string | undefined };
+  readonly spec: {
+    readonly nodeName?: string | undefined;
+    readonly initContainers?: readonly Container[];
+    readonly containers?: readonly Container[];
+  };
   readonly status: Explained & {
     readonly phase?: string;
     readonly podIP?: string;
@@ -42,6 +53,14 @@ export const containersOf = ({ status }: Pod): ContainerStatus[] => [
   ...(status.initContainerStatuses ?? []),
   ...(status.containerStatuses ?? []),
 ];
+
+/** The images of the containers that have started. */
+export function imagesOf(pod: Pod): { name: string; digest: string }[] {
+  return [...(pod.spec.initContainers ?? []), ...(pod.spec.containers ?? [])].flatMap(({ name, image }) => {
+    const id = containersOf(pod).find((each) => each.name === name)?.imageID;
+    return id ? { name: image, digest: id.replace(/^.*(@|\/\/)/, '') } : [];
+  });
+}
 
 const agentOf = (pod: Pod) => containersOf(pod).find(({ name }) => name === 'agent')?.state;
 const explain = ({ reason, message }: Explained) => [reason, message].filter(Boolean).join(': ');
@@ -85,6 +104,9 @@ export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | un
   return { evidence: evidenceOf({ ...end, outOfMemory: end.reason === 'OOMKilled', memoryBytes }) };
 }
 
+const COPIED_IMAGE =
+  "For a group's image that is in no registry, set `groupImagePullPolicy: Never` in --values.";
+
 /** Returns Kubernetes' reason why the pod cannot start, and what to do. */
 export function obstacleOf(pod: Pod): string | undefined {
   const unschedulable = pod.status.conditions?.find(({ reason }) => reason === 'Unschedulable');
@@ -94,7 +116,7 @@ export function obstacleOf(pod: Pod): string | undefined {
     // A kubelet limits its pulls per second. Many new pods exceed that, and then succeed.
     if (waiting.message?.includes('QPS exceeded')) continue;
     if (waiting.reason?.includes('Image'))
-      return `${explain(waiting)}. Check the image and the pull secrets.`;
+      return `${explain(waiting)}. Check the image and the pull secrets. ${COPIED_IMAGE}`;
     if (waiting.reason?.includes('Err')) return explain(waiting);
   }
   return undefined;

@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
+
+it('gives a node the packs of its own cluster only, and refuses a cluster whose packs it lacks', async () => {
+  const [own, other, absent] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string];
+  const world = await createWorld(
+    1,
+    {},
+    {
+      has: async (id) => id !== absent,
+      add: async () => true,
+      read: async (id) => new Response(id).body!,
+      prune: async () => undefined,
+    },
+  );
+  Object.assign(world.launcher, { abilities: { runsPrograms: true } });
+  const create = (name: string, id: string) => {
+    const groups = { [name]: { command: './app', files: ['app'] } };
+    const body = { name, bootstrap: 0, peers: 1, groups, packs: { app: { id, sha256: id } } };
+    return world.client(ADMIN_TOKEN).createCluster({ body });
+  };
+  await create('bees', own);
+  await create('wasps', other);
+  await expect(create('ants', absent)).rejects.toThrow('does not have app');
+
+  const agent = await world.agent('bees-1');
+  await agent.join();
+  const get = (cluster: string, pack: string) => agent.client.getPack({ params: { cluster, pack } });
+  expect(await (await get('bees', own)).text()).toBe(own);
+  await expect(get('bees', other)).rejects.toMatchObject({ status: 404 });
+  await expect(get('wasps', other)).rejects.toMatchObject({ status: 401 });
+});

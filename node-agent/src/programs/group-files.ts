@@ -1,0 +1,41 @@
+/** Downloads the `files` of a peer's group from the control API. */
+import type { RunProgram } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { MachineContext } from '../services/service.ts';
+
+type Command = Pick<RunProgram, 'packs' | 'directory'>;
+
+const MAX_FAILURES = 8;
+const retry: Backoff = { firstMs: 500, maxMs: 30_000 };
+const DOWNLOAD_MS = 600_000;
+
+const folderOf = ({ config }: MachineContext) => `${config.dataDirectory}/files`;
+
+/** The folder in which the group's commands start. An image without files keeps its own. */
+export function startFolder(context: MachineContext, { packs, directory }: Command): string | undefined {
+  if (packs) return folderOf(context);
+  return context.config.image ? undefined : directory;
+}
+
+/** Call this once per machine. Rejects if a download fails too often, or with the signal's reason. */
+export async function fetchFiles(context: MachineContext, { packs }: Command, signal: AbortSignal) {
+  if (packs === undefined) return;
+  const { host, config, client, unpack, log } = context;
+  // The slot's previous machine may have left a copy. The user of an image can keep the agent from removing it.
+  await host.files.remove(folderOf(context)).catch(() => undefined);
+  for (let [at, failures] = [0, 0]; at < packs.length; ) {
+    try {
+      const params = { cluster: config.cluster, pack: packs[at]! };
+      const { body } = await client().getPack({ params, signal, timeoutMs: DOWNLOAD_MS });
+      await unpack!(body!, params.pack, folderOf(context));
+      at += 1;
+    } catch (error) {
+      signal.throwIfAborted();
+      const problem = `Cannot get the files of the group: ${messageOf(error)}`;
+      if (++failures === MAX_FAILURES) throw new Error(problem);
+      log.warn(problem);
+      await sleep(host.clock, backoffMs(retry, failures), signal);
+    }
+  }
+}

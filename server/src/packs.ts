@@ -1,0 +1,48 @@
+/** Keeps the packs of the groups' files on disk. On AWS, the bucket has a copy for the next control API. */
+import { createHash } from 'node:crypto';
+import { createReadStream, existsSync } from 'node:fs';
+import { mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import type { PackStore } from '@skep/control-api';
+import type { Archive } from '@skep/experiments/node';
+import { KeyedQueue } from '@skep/p2p-core/timing';
+
+/** Leaves a command time to send its other packs, and to create the cluster that needs them. */
+const UNUSED_MS = 3_600_000;
+
+/** `directory` is the folder that `archive` mirrors. */
+export function packsIn(directory: string, archive?: Archive): PackStore {
+  const queue = new KeyedQueue();
+  const folderOf = (id: string) => join(directory, 'packs', id);
+  const pathOf = (id: string) => join(folderOf(id), 'files.tgz');
+  const has = (id: string) =>
+    queue.run(id, async () => {
+      if (!existsSync(pathOf(id))) await archive?.restore(`packs/${id}`);
+      if (!existsSync(pathOf(id))) return false;
+      await utimes(folderOf(id), new Date(), new Date());
+      return true;
+    });
+  return {
+    has,
+    add: (id, path) =>
+      queue.run(id, async () => {
+        const hash = createHash('sha256');
+        for await (const chunk of createReadStream(path)) hash.update(chunk);
+        if (hash.digest('hex') !== id) return false;
+        await mkdir(folderOf(id), { recursive: true });
+        await rename(path, pathOf(id));
+        await archive?.upload(`packs/${id}/files.tgz`);
+        return true;
+      }),
+    read: async (id) =>
+      (await has(id)) ? (Readable.toWeb(createReadStream(pathOf(id))) as ReadableStream) : undefined,
+    async prune(needed) {
+      for (const id of await readdir(folderOf('')).catch(() => []))
+        await queue.run(id, async () => {
+          const usedMs = (await stat(folderOf(id)).catch(() => undefined))?.mtimeMs ?? Infinity;
+          if (!needed.has(id) && Date.now() - usedMs > UNUSED_MS) await rm(folderOf(id), { recursive: true });
+        });
+    },
+  };
+}
