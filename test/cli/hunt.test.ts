@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { runCli, shim, startCli } from 'skep/testing';
 import { afterAll, expect, it, vi } from 'vitest';
 
+vi.setConfig({ testTimeout: 180_000 });
+
 const directory = mkdtempSync(join(tmpdir(), 'skep-hunt-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
@@ -37,7 +39,7 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
   writeFileSync(at('mine.mjs'), program.replace(bug!, fix!));
   const { code, stdout, stderr } = await skep('run', at('mine.found-1.yaml'));
   expect(code, stdout + stderr).toBe(0);
-}, 180_000);
+});
 
 it.concurrent('shrinks and confirms a failure in the simulator, and keeps only failing runs', async () => {
   const file = swarm('fragile', '{ metric: serving, atLeast: 3, holds: always }');

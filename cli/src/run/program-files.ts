@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { gzipSync } from 'node:zlib';
 import { type ApiClient, filesOf, type Packs, type ScenarioPlan } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES as PART } from '@skep/contract/api/upload-parts';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -19,6 +19,7 @@ const MAX_BYTES = 256 * 2 ** 20;
 /** The packs of this process, by their SHA-256. All runs of a command get them, even if a file changes meanwhile. */
 const packed = new Map<string, Uint8Array[]>();
 
+const sha256Of = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
 const isInside = (folder: string, path: string) => !/^\.\.(\/|$)/.test(relative(folder, path));
 
 /** The existing files that the words of some commands name, relative to `folder`. */
@@ -77,25 +78,22 @@ function itemsOf(folder: string, root: string, path = root): Item[] {
 
 /** The same content gives the same pack, because a pack has no times and no owners. */
 async function pack(folder: string, items: readonly Item[]): Promise<Packs[string]> {
-  const { create, WriteEntry } = await import('tar');
-  const content = createHash('sha256');
-  async function* read(path: string) {
-    for await (const chunk of fs.createReadStream(join(folder, path))) {
-      content.update(chunk);
-      yield chunk;
-    }
-  }
+  const { packTar } = await import('modern-tar');
   const entries = items.map(({ path, stat, linkpath }) => {
+    const body = stat.isFile() ? fs.readFileSync(join(folder, path)) : undefined;
+    const type = body ? 'file' : linkpath ? 'symlink' : 'directory';
     // The node's umask reduces these modes, unless the program runs as the user of an image.
     const mode = stat.mode & 0o100 ? 0o777 : 0o666;
-    if (stat.isFile()) return new WriteEntry({ path, mode, size: stat.size }, read(path));
-    return new WriteEntry({ path, mode, linkpath, type: linkpath ? 'SymbolicLink' : 'Directory' });
+    return {
+      header: { name: path, type, mode, size: body?.length ?? 0, linkname: linkpath, mtime: new Date(0) },
+      body,
+    } as const;
   });
-  const bytes = await buffer(create({ gzip: { level: 1 }, strict: true }, entries));
-  const id = createHash('sha256').update(bytes).digest('hex');
+  const bytes = gzipSync(await packTar(entries), { level: 1 });
+  const id = sha256Of(bytes);
   const partAt = (_: unknown, at: number) => bytes.subarray(at * PART, (at + 1) * PART);
   packed.set(id, Array.from({ length: Math.ceil(bytes.length / PART) }, partAt));
-  return { id, sha256: items[0]!.stat.isFile() ? content.digest('hex') : id };
+  return { id, sha256: sha256Of(entries[0]!.body ?? bytes) };
 }
 
 /**
