@@ -30,6 +30,8 @@ const suite: Record<string, readonly [bound: number, goal: number]> = {
   unequal: [fluid(8 * MIB, 20, 8 * MBIT, 52 * MBIT, 8 * MBIT), 1.35],
   far: [oneCopy(32 * MIB, 10 * MBIT), 1.2],
   'fast-seeder': [fluid(8 * MIB, 16, 100 * MBIT, 8 * MBIT, 4 * MBIT), 1.45],
+  'slow-leeches': [fluid(3 * MIB, 26, 40 * MBIT, 26 * 0.256 * MBIT, MBIT), 1.5],
+  'fast-links': [oneCopy(96 * MIB, 60 * MBIT), 1.2],
   pair: [oneCopy(128 * MIB, 100 * MBIT), 1.12],
   // The cut ends at 35 s. Four leeches then lack all but 5 s of the seeder's upload, and three peers have it.
   partition: [35 + fluid(4 * MIB - 10 * MBIT, 4, 6 * MBIT, 8 * MBIT, 8 * MBIT), 1.12],

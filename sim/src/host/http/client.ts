@@ -1,17 +1,18 @@
-/** The client side of one simulated HTTP request. Each request uses its own connection. */
+/** The client side of one simulated HTTP request. */
 import type { HttpInit, TcpHandler } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
-import type { SimNetwork } from '../net/sockets.ts';
 import type { TcpEndpoint } from '../net/tcp.ts';
 import type { SimProcess } from '../sim-process.ts';
 import type { Frame, ResponseHead } from './frames.ts';
 import { encodeBody, encodeEnd, encodeHead, readFrames } from './frames.ts';
+import type { ConnectionPool } from './pool.ts';
 
 const statusesWithoutBody = new Set([101, 103, 204, 205, 304]);
 const BODY_BUFFER_BYTES = 64 * 1024;
 
 export class HttpExchange implements TcpHandler {
   readonly #process: SimProcess;
+  readonly #pool: ConnectionPool;
   readonly #url: URL;
   readonly #init: HttpInit;
   readonly #settle: { resolve: (response: Response) => void; reject: (error: unknown) => void };
@@ -22,12 +23,13 @@ export class HttpExchange implements TcpHandler {
   readonly #onDone: () => void;
 
   constructor(
-    components: { process: SimProcess; onDone: () => void },
+    components: { process: SimProcess; pool: ConnectionPool; onDone: () => void },
     url: URL,
     init: HttpInit,
     settle: { resolve: (response: Response) => void; reject: (error: unknown) => void },
   ) {
     this.#process = components.process;
+    this.#pool = components.pool;
     this.#onDone = components.onDone;
     this.#url = url;
     this.#init = init;
@@ -35,7 +37,7 @@ export class HttpExchange implements TcpHandler {
   }
 
   /** Connects to `host`, which is the server's resolved address, and sends the request. */
-  start(net: SimNetwork, host: string): void {
+  start(host: string): void {
     if (this.#phase === 'done') return;
     try {
       this.#init.checkAddress?.(host);
@@ -46,7 +48,7 @@ export class HttpExchange implements TcpHandler {
     const { protocol, port, pathname, search, host: authority } = this.#url;
     const remote = { host, port: port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port) };
     const { method = 'GET', headers = {}, body } = this.#init;
-    const connection = net.connect(remote, this, Number.POSITIVE_INFINITY);
+    const connection = this.#pool.take(remote, this);
     this.#connection = connection;
     const head = { method, target: pathname + search, authority, headers: Object.entries(headers) };
     connection.send(encodeHead(head));
@@ -83,7 +85,9 @@ export class HttpExchange implements TcpHandler {
     } else {
       this.#end();
       this.#body?.close();
-      this.#connection?.close();
+      this.#hold(false);
+      this.#pool.release(this.#connection!);
+      this.#connection = undefined;
     }
   }
 

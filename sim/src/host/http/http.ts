@@ -12,17 +12,20 @@ import type { SimNetwork } from '../net/sockets.ts';
 import type { TcpEndpoint } from '../net/tcp.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { HttpExchange } from './client.ts';
-import { ServedRequest } from './server.ts';
+import { ConnectionPool } from './pool.ts';
+import { ServedConnection } from './server.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
 export class SimHttp implements Http {
   readonly #process: SimProcess;
   readonly #net: SimNetwork;
+  readonly #pool: ConnectionPool;
 
   constructor(components: { process: SimProcess; net: SimNetwork }) {
     this.#process = components.process;
     this.#net = components.net;
+    this.#pool = new ConnectionPool(components);
   }
 
   async fetch(url: string, init: HttpInit = {}): Promise<Response> {
@@ -38,7 +41,7 @@ export class SimHttp implements Http {
     const listener = await this.#net.listen(local, (connection) => {
       open.add(connection);
       const onDone = () => open.delete(connection);
-      return new ServedRequest({ process: this.#process, connection, onDone }, handler);
+      return new ServedConnection({ process: this.#process, connection, onDone }, handler);
     });
     return {
       local: listener.local,
@@ -63,14 +66,17 @@ export class SimHttp implements Http {
         this.#process.cancel(timeout);
         signal?.removeEventListener('abort', onAbort);
       };
-      const exchange = new HttpExchange({ process: this.#process, onDone }, url, init, { resolve, reject });
+      const exchange = new HttpExchange({ process: this.#process, pool: this.#pool, onDone }, url, init, {
+        resolve,
+        reject,
+      });
       const timeout = this.#process.later(Math.max(0, timeoutMs), () =>
         exchange.fail(new HostError('timeout', `${url.host} took more than ${timeoutMs} ms.`)),
       );
       signal?.addEventListener('abort', onAbort);
       const name = url.hostname.replace(/^\[|\]$/g, '');
       this.#net.resolve(name).then(
-        (addresses) => exchange.start(this.#net, addresses[0]!),
+        (addresses) => exchange.start(addresses[0]!),
         (error: HostError) => exchange.fail(error),
       );
     });

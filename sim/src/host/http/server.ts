@@ -1,4 +1,4 @@
-/** The server side of one simulated HTTP request and its connection. */
+/** The server side of a simulated HTTP connection. It serves one request after the other. */
 import type { Address, HostError, HttpHandler, TcpHandler } from '@skep/p2p-core/host';
 import { joinSlices } from '../disk/extent.ts';
 import type { TcpEndpoint } from '../net/tcp.ts';
@@ -6,12 +6,12 @@ import type { SimProcess } from '../sim-process.ts';
 import type { Frame, RequestHead } from './frames.ts';
 import { encodeBody, encodeEnd, encodeHead, readFrames } from './frames.ts';
 
-export class ServedRequest implements TcpHandler {
+export class ServedConnection implements TcpHandler {
   readonly #process: SimProcess;
   readonly #connection: TcpEndpoint;
   readonly #handler: HttpHandler;
   readonly #onDone: () => void;
-  readonly #aborter = new AbortController();
+  #aborter = new AbortController();
   #head: RequestHead | undefined;
   readonly #body: Uint8Array[] = [];
   #isAnswered = false;
@@ -49,6 +49,9 @@ export class ServedRequest implements TcpHandler {
   #take(frame: Frame<RequestHead>): void {
     if (frame.kind === 'head') {
       this.#head = frame.head;
+      this.#body.length = 0;
+      this.#isAnswered = false;
+      this.#aborter = new AbortController();
     } else if (frame.kind === 'body') {
       this.#body.push(frame.bytes);
     } else if (this.#head !== undefined && !this.#isAnswered) {
@@ -67,7 +70,6 @@ export class ServedRequest implements TcpHandler {
       this.#connection.send(encodeHead({ status: response.status, headers: [...response.headers] }));
       if (head.method !== 'HEAD' && response.body !== null) await this.#stream(response.body);
       this.#connection.send(encodeEnd());
-      this.#connection.close();
     } catch (error) {
       // The response body failed. Report this as a handler bug unless the connection or process is gone.
       if (!this.#isClosed && !this.#process.isDead) this.#process.report(error);

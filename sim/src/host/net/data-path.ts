@@ -64,6 +64,8 @@ export class DataPath implements SendPath, ArrivalsOwner {
   /** Chunks queued at this machine's downlink. */
   #arrivals: Arrivals | undefined;
   #receivedBytes = 0;
+  /** The end of the last chunk that the network has dropped on its way to us. */
+  #droppedUntil = 0;
   /** Stream offset up to which the peer has been allowed to send. */
   #advertisedWindowEnd = RECEIVE_WINDOW_BYTES;
   /** Earliest arrival time of the next segment. Keeps segments in order. */
@@ -110,7 +112,7 @@ export class DataPath implements SendPath, ArrivalsOwner {
     const { fabric, machine } = this.#components;
     const { paths } = fabric;
     if (paths.isCut(machine, remote)) {
-      this.sender.noteLoss();
+      this.peer.#drop(chunk);
       return;
     }
     const latencyMs = paths.latencyMs(machine, remote);
@@ -132,7 +134,7 @@ export class DataPath implements SendPath, ArrivalsOwner {
     if (peer === undefined || remote === undefined) return;
     const { fabric, machine } = this.#components;
     if (!fabric.paths.isCut(machine, remote) && remote.isOn) peer.#arrive(chunk);
-    else this.sender.noteLoss();
+    else peer.#drop(chunk);
   }
 
   schedule(atMs: number, event: SimEvent): void {
@@ -182,23 +184,32 @@ export class DataPath implements SendPath, ArrivalsOwner {
       this.#arrivals?.received();
       if (this.#arrivals?.isEmpty === true) this.#arrivals = undefined;
       if (this.#components.machine.isOn) this.#receive(chunk);
-      else this.#reportLossToSender();
+      else this.#drop(chunk);
     });
   }
 
   /** Notifies the peer's sender that this machine will not acknowledge a chunk. */
-  #reportLossToSender(): void {
+  #drop({ offset, lengthBytes }: Chunk): void {
+    this.#droppedUntil = Math.max(this.#droppedUntil, offset + lengthBytes);
     if (this.peer !== undefined) this.peer.sender.noteLoss();
   }
 
   /** Handles a chunk that has crossed the downlink. */
   #receive(chunk: Chunk): void {
     if (!this.#owner.acceptsData()) {
-      this.#reportLossToSender();
+      this.#drop(chunk);
       return;
     }
     // Go-back-N: discard chunks after a gap, and acknowledge duplicates again.
-    if (chunk.offset > this.#receivedBytes) return;
+    if (chunk.offset > this.#receivedBytes) {
+      // The sender repeats only what was dropped, so any other gap would stall the stream unnoticed.
+      if (this.#droppedUntil <= this.#receivedBytes)
+        this.#components.process.report(
+          new Error('The simulator left a gap in a TCP stream. Please report this bug.'),
+        );
+      this.#droppedUntil = Math.max(this.#droppedUntil, chunk.offset + chunk.lengthBytes);
+      return;
+    }
     if (chunk.offset === this.#receivedBytes) {
       const { machine, trace } = this.#components;
       const kind = chunk.isEnd ? 'tcp-end' : 'tcp-data';

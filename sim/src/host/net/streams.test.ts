@@ -371,3 +371,17 @@ describe('reliability', () => {
   /** Bytes that may be missing at the end. A Collector leaves five unconsumed unless more data follows. */
   const left = (whole: Uint8Array, all: Uint8Array) => (whole.length < all.length ? 5 : 0);
 });
+
+test('a large chunk does not overtake a small one that waits at a busy downlink', async () => {
+  const senders = Array.from({ length: 8 }, () => ({}));
+  const { world, connect } = await worldOf({ latencyMs: 5 }, [{ downBytesPerSecond: 100_000 }, ...senders]);
+  const streams = [];
+  for (let from = 1; from <= senders.length; from++) streams.push(await connect(from, 0));
+  streams[0]!.near.connection.send(new Uint8Array(14_000));
+  await world.run({ untilMs: world.nowMs + 50 });
+  for (const { near } of streams) near.connection.send(new Uint8Array(1_400));
+  await world.run({ untilMs: world.nowMs + 1 });
+  streams.at(-1)!.near.connection.send(new Uint8Array(2_000));
+  await world.run({ untilMs: world.nowMs + 10_000 });
+  expect(streams.at(-1)!.far.bytes).toBe(3_400);
+});
