@@ -13,7 +13,13 @@ export function theRingChangesStepByStep(): Invariant {
     id: 'the ring changes one slot at a time',
     onCommit(_world, { table, before, after }) {
       if (table !== 'ring' || before === undefined || after === undefined) return undefined;
-      if (after.version !== before.version + 1)
+      // One fault can restart several members. Each gets a version, but only its generation changes.
+      const restarted = after.members.filter((member) =>
+        before.members.some(
+          ({ slot, generation }) => slot === member.slot && generation !== member.generation,
+        ),
+      );
+      if (after.version !== before.version + Math.max(1, restarted.length))
         return `the ring went from version ${before.version} to ${after.version}`;
       const moving = after.members.filter(({ voter }) => !voter);
       if (moving.length > 1)

@@ -8,7 +8,7 @@ const uploadSlots = { limited: 3, unlimited: 4 };
 
 /**
  * The choker gives no slot to a peer that has read nothing for 10 s. This limit is lower, because the choker checks
- * only every 2 s and may count from an earlier moment.
+ * only once per second and may count from an earlier moment.
  */
 const STALLED_AFTER_MS = 7_000;
 /** The choker looks for free slots once per second, so it notices the end of a stall late. */
@@ -47,8 +47,9 @@ export function freeUploadSlotsAreGiven(): Invariant {
         infoHash,
         isInterested: false,
         isServed: false,
-        queuedBytes: 0,
-        readMs: world.nowMs,
+        queuedBytes: connection.queuedBytes,
+        // The connection may have been stalled for a long time before its first message.
+        readMs: connection.queuedBytes > 0 ? -Infinity : world.nowMs,
         stalledMs: -Infinity,
       };
       if (kind === 'gone') ofMachine.delete(connection);
