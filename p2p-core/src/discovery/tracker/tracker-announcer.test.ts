@@ -193,8 +193,21 @@ test('a thousand idle seeds neither flood a tracker, nor delay a download or the
   await fake.runTo(14_000);
   await stopped;
   expect(count('event=stopped left=100')).toBe(1);
-  expect(count('event=stopped left=0')).toBeLessThanOrEqual(60);
+  expect(count('event=stopped left=0')).toBe(250);
   expect([count('event=started'), fake.timerCount]).toEqual([251, 0]);
+});
+
+test('a tracker that has gone silent gets 24 final announces, and delays the shutdown by 3 s', async () => {
+  const fake = new FakeHost();
+  fake.responses.set('a', { interval: 600, peers: new Uint8Array() });
+  const limit = new AnnounceLimit(fake.host.clock);
+  const all = Array.from({ length: 100 }, () => announcerOn(fake, [['http://a/announce']], { limit }));
+  await fake.runTo(10_000);
+  fake.responses.set('a', 'hang');
+  const stopped = Promise.all(all.map(({ announcer }) => announcer.stop()));
+  await fake.runTo(13_000);
+  await stopped;
+  expect(fake.transcript.filter((line) => line.includes('event=stopped'))).toHaveLength(24);
 });
 
 test('a silent tracker gets eight announces at a time', async () => {

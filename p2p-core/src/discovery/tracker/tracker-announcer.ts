@@ -98,7 +98,8 @@ export class TrackerAnnouncer {
       return this.#announce(due, TIMEOUT_MS, signal);
     };
     this.#queued = due;
-    const outcome = await this.#limited(due, () => !signal.aborted, send);
+    const outcome = await (this.#options.limit?.run(this.#queueOf(due), () => !signal.aborted, send) ??
+      send());
     if (outcome === undefined || this.#stopped !== undefined) return;
     const now = this.#host.clock.now();
     if (outcome instanceof TrackerError) this.#schedule.failed(due, now);
@@ -125,23 +126,21 @@ export class TrackerAnnouncer {
     await Promise.all([...finalAnnounces.values()].map((announces) => this.#sendFinalAnnounces(announces)));
   }
 
-  /** Sends in order and stops at the first failure, because the next announce would probably fail too. */
+  /** Sends in order and stops when the tracker does not answer, because the next announce would probably fail too. */
   async #sendFinalAnnounces(announces: readonly Announce[]): Promise<void> {
-    const { clock } = this.#host;
     for (const due of announces) {
-      const giveUpMs = clock.now() + STOP_TIMEOUT_MS;
-      const send = () => this.#announce(due, STOP_TIMEOUT_MS);
-      const outcome = await this.#limited(due, () => clock.now() < giveUpMs, send);
-      if (outcome === undefined || outcome instanceof TrackerError) return;
+      const send = async () => {
+        const outcome = await this.#announce(due, STOP_TIMEOUT_MS);
+        return !(outcome instanceof TrackerError) || outcome.code === 'refused';
+      };
+      if (!(await (this.#options.limit?.runFinal(this.#queueOf(due), STOP_TIMEOUT_MS, send) ?? send())))
+        return;
     }
   }
 
   /** Idle seeds have a queue of their own, so that thousands of them do not delay a download. */
-  #limited<T>({ url }: Announce, isWanted: () => boolean, send: () => Promise<T>): Promise<T | undefined> {
-    const { limit, counts } = this.#options;
-    if (limit === undefined) return send();
-    const isIdle = Object.values(counts()).every((bytes) => bytes === 0);
-    return limit.run(`${redactUrl(url)} ${isIdle}`, isWanted, send);
+  #queueOf({ url }: Announce): string {
+    return `${redactUrl(url)} ${Object.values(this.#options.counts()).every((bytes) => bytes === 0)}`;
   }
 
   async #announce(
