@@ -106,7 +106,8 @@ async function main(): Promise<void> {
   const kernel = config.shapesInKernel && (await (await import('./kernel/connect.ts')).connectKernel(config));
   await claim(host.files, configPath);
   const attacks = config.attack && (await import('./attacking-node.ts'));
-  const startStrategy = config.strategy && (await import('./strategy/index.ts')).strategyStarter();
+  const startStrategy =
+    (config.strategy ?? config.baseStrategy) && (await import('./strategy/index.ts')).strategyStarter();
   const programs = { programs: nodePrograms, groupPrograms: config.image ? imagePrograms() : nodePrograms };
   const setHosts = config.hostsFile === undefined ? undefined : hostsWriter(config.hostsFile);
   const device = process.env.SKEP_INSTANCE_DEVICE;

@@ -17,6 +17,7 @@ export {
   type TrackerStatus,
   type WebSeedStatus,
 } from './torrent/index.ts';
+export * from './torrent/upload/block-policy.ts';
 export {
   type ChokePeer,
   type ChokePolicy,

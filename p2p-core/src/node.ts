@@ -9,6 +9,7 @@
  *
  * A node's torrents share its port (TCP, and UDP for the DHT and uTP), peer id, rate limits, reputation and DHT.
  */
+
 import { concatBytes, fromHex, toHex } from './bytes.ts';
 import { createDht, type Dht, type DhtOptions } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';
@@ -42,6 +43,7 @@ import { createSharedLimits, type SharedLimits } from './torrent/shared-limits.t
 import { TorrentError } from './torrent/status.ts';
 import { type FileFilter, filterOf } from './torrent/storage/selection.ts';
 import { Torrent } from './torrent/torrent.ts';
+import { type BlockPolicy, defaultBlockPolicy } from './torrent/upload/block-policy.ts';
 import { type ChokePolicy, defaultChokePolicy } from './torrent/upload/choke-policy.ts';
 import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
 import { version } from './version.ts';
@@ -83,6 +85,8 @@ export interface NodeOptions {
   readonly piecePolicy?: PiecePolicy;
   /** Chooses the peers to upload to. @default defaultChokePolicy */
   readonly chokePolicy?: ChokePolicy;
+  /** Chooses the next block to send, and the pieces to suggest. @default defaultBlockPolicy */
+  readonly blockPolicy?: BlockPolicy;
   /** Gives each peer the priority that `chokePolicy` sees. Bans apply under every policy. @default 'shares' */
   readonly reputation?: ReputationPolicyName | ReputationPolicy;
   /** Names the group of an IP address. The peers of one group count as one party. @default the /24 or /48 */
@@ -356,6 +360,7 @@ class TorrentNode implements Node {
         extensions: this.#extensions,
         piecePolicy: this.#options.piecePolicy ?? defaultPiecePolicy,
         chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
+        blockPolicy: this.#options.blockPolicy ?? defaultBlockPolicy,
         reputation: this.reputation,
         portsFor: (peer) => this.#portsFor(peer),
         priorityOf: (peer) => this.#priorityOf(peer),

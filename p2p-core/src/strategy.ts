@@ -1,12 +1,13 @@
 /** The types of a strategy file. See docs/reference/strategies.md. */
 import type { ReputationPolicy } from './reputation/policy.ts';
 import type { PiecePolicy } from './torrent/download/piece-policy.ts';
+import type { BlockPolicy } from './torrent/upload/block-policy.ts';
 import type { ChokePolicy } from './torrent/upload/choke-policy.ts';
 
 /** The decisions that a strategy can replace. */
-export type Decisions = PiecePolicy & ChokePolicy & Pick<ReputationPolicy, 'rate' | 'onReport'>;
+export type Decisions = PiecePolicy & ChokePolicy & BlockPolicy & Pick<ReputationPolicy, 'rate' | 'onReport'>;
 
-/** One peer's strategy. Skep's default makes each decision that it leaves out. */
+/** One peer's strategy. The cluster's strategy makes each decision that it leaves out. */
 export type Strategy = Partial<Decisions>;
 
 /** The argument of a strategy file's default export, which is called once for each peer and returns a `Strategy`. */
@@ -20,6 +21,6 @@ export interface StrategySetup {
    * ends in `Ms`, `Bytes`, `BytesPerSecond` or `Share` has that unit.
    */
   record(name: string, value: number | string): void;
-  /** Skep's own decisions, with the cluster's reputation policy. */
+  /** The decisions of the cluster's strategy, which is Skep's own or `textbook`, with its reputation policy. */
   readonly defaults: Decisions;
 }

@@ -67,6 +67,7 @@ export const AgentConfig = z
     /** Set if this peer attacks its cluster. The `attack` command names its targets. */
     attack: AttackConfig.optional(),
     strategy: StrategyConfig.optional(),
+    baseStrategy: z.literal('textbook').optional(),
     watches: Watches.optional(),
     /** The NAT in front of this peer. */
     nat: NatKind.optional(),

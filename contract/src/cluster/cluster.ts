@@ -65,6 +65,13 @@ export const ClusterSpec = z
       'Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. ' +
         'The remaining peers form the group `others`.',
     ),
+    strategy: z
+      .enum(['skep', 'textbook'])
+      .optional()
+      .describe(
+        'The rules of all honest peers that run Skep, and the base of each group’s strategy. `textbook` is ' +
+          'BitTorrent without Skep’s additions. By default, `skep`.',
+      ),
     sources: Sources.optional().describe(
       'The text of each strategy file, by its path. The `skep` command fills this in.',
     ),

@@ -15,7 +15,7 @@ export const strategyLimits = {
 export const StrategyFile = z
   .string()
   .max(200)
-  .regex(/^.+\.ts$/, 'Write the path of a file whose name ends in .ts.');
+  .regex(/^.+\.ts$/, 'Write the path of a file whose name ends in .ts. For textbook, set cluster.strategy.');
 
 export const StrategyParams = z.record(
   z.string().max(60),

@@ -6,6 +6,7 @@ import type { NodeEvent, StrategyConfig, StrategyStatus } from '@skep/contract';
 import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
 import {
   type Decisions,
+  defaultBlockPolicy,
   defaultChokePolicy,
   defaultPiecePolicy,
   type NodeOptions,
@@ -14,8 +15,18 @@ import {
 } from '@skep/p2p-core';
 import type { Random } from '@skep/p2p-core/host';
 import type { ReputationPolicy } from '@skep/p2p-core/reputation';
-import { checkPiece, checkPlan, checkRating, demand, guard, show } from './results.ts';
+import {
+  checkPiece,
+  checkPlan,
+  checkRating,
+  checkRequest,
+  checkSuggestions,
+  demand,
+  guard,
+  show,
+} from './results.ts';
 import { compile, describeError, evaluate, isTimeout, withTimeLimit } from './sandbox.ts';
+import textbook from './textbook.ts';
 
 export { syntaxErrorIn } from './sandbox.ts';
 
@@ -23,21 +34,31 @@ export interface StrategyComponents {
   readonly random: Random;
   /** The policy of the cluster. */
   readonly reputation: ReputationPolicy;
+  /** The cluster's strategy. By default, Skep's own. */
+  readonly base?: 'textbook' | undefined;
   readonly emit: (event: NodeEvent) => void;
   /** Receives all values after each change, and before each report. */
   readonly onMetrics?: (values: StrategyStatus['metrics']) => void;
 }
 
 export interface RunningStrategy {
-  /** Has only the policies that the strategy replaces. */
-  readonly policies: Pick<NodeOptions, 'piecePolicy' | 'chokePolicy' | 'reputation'>;
+  readonly policies: Pick<NodeOptions, 'piecePolicy' | 'chokePolicy' | 'blockPolicy' | 'reputation'>;
   status(): StrategyStatus;
 }
 
-/** Never throws. A failure shows in the status. */
-export type StartStrategy = (components: StrategyComponents, config: StrategyConfig) => RunningStrategy;
+/** Never throws. A failure shows in the status. Without `config`, the cluster's strategy decides alone. */
+export type StartStrategy = (components: StrategyComponents, config?: StrategyConfig) => RunningStrategy;
 
-const decisionNames = ['pickPiece', 'choosePeers', 'rate', 'onReport'];
+const decisionNames = [
+  'pickPiece',
+  'choosePeers',
+  'pickRequest',
+  'suggestPieces',
+  'rate',
+  'onReport',
+  'onPiece',
+  'onComplete',
+];
 /** More lines would push other events out of the journal. */
 const MAX_LOG_LINES = 50;
 
@@ -47,8 +68,8 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
   /** Failures by file. Without this, each simulated peer would wait for the same endless loop in turn. */
   const timeouts = new Map<string, string>();
 
-  return ({ random, reputation, emit, onMetrics }, config) => {
-    const { file } = config;
+  return ({ random, reputation, base, emit, onMetrics }, config) => {
+    const file = config?.file ?? '';
     const metrics = new Map<string, OwnValue>();
     let failure: string | undefined;
     let lines = 0;
@@ -101,14 +122,18 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
       return { metrics: values, failure };
     }
 
+    const inherited = base ? textbook() : {};
     const defaults: Decisions = {
       ...defaultPiecePolicy,
       ...defaultChokePolicy,
+      ...defaultBlockPolicy,
+      ...inherited,
       rate: (peer, evidence) => reputation.rate(peer, evidence),
       onReport: (witness, shares) => reputation.onReport?.(witness, shares),
     };
     const own =
       attempt('The setup', () => {
+        if (config === undefined) return {};
         if (!scripts.has(file)) scripts.set(file, compile(config));
         const create = evaluate(scripts.get(file)!, { random: () => random.float(), log });
         return setUp(create, config.params, { record, defaults });
@@ -131,6 +156,21 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
       const answer = attempt('choosePeers', () => checkPlan(ask('choosePeers', view), round));
       return answer?.value ?? defaults.choosePeers(round);
     };
+    const pickRequest: Decisions['pickRequest'] = (choice) => {
+      const requests = choice.requests.map((request) => guard({ ...request, peer: guard(request.peer) }));
+      const view = guard({ ...choice, requests: [...requests] });
+      const answer = attempt('pickRequest', () => checkRequest(ask('pickRequest', view), requests));
+      return answer ? choice.requests[answer.value] : defaults.pickRequest(choice);
+    };
+    const suggestPieces: Decisions['suggestPieces'] = (choice) => {
+      const view = guard({ ...choice, peer: guard(choice.peer) });
+      const answer = attempt('suggestPieces', () =>
+        checkSuggestions(ask('suggestPieces', view), choice.pieceCount),
+      );
+      return answer?.value ?? defaults.suggestPieces(choice);
+    };
+    const hook = (name: 'onPiece' | 'onComplete') =>
+      own[name] && ((progress: object) => void attempt(name, () => ask(name, guard(progress))));
     const rate: Decisions['rate'] = (peer, evidence) =>
       attempt('rate', () => checkRating(ask('rate', peer, guard(evidence))))?.value ??
       defaults.rate(peer, evidence);
@@ -138,8 +178,18 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
       void attempt('onReport', () => ask('onReport', ...args));
 
     const policies = {
-      ...(own.pickPiece && { piecePolicy: { pickPiece } }),
-      ...(own.choosePeers && { chokePolicy: { choosePeers } }),
+      piecePolicy: {
+        pickPiece: own.pickPiece ? pickPiece : defaults.pickPiece,
+        ...{ onPiece: hook('onPiece'), onComplete: hook('onComplete') },
+      },
+      blockPolicy: {
+        pickRequest: own.pickRequest ? pickRequest : defaults.pickRequest,
+        suggestPieces: own.suggestPieces ? suggestPieces : defaults.suggestPieces,
+      },
+      // Only Skep's own policy can explain its choices, so it stays unless another replaces it.
+      ...((own.choosePeers ?? base) && {
+        chokePolicy: { choosePeers: own.choosePeers ? choosePeers : defaults.choosePeers },
+      }),
       ...((own.rate ?? own.onReport) && {
         reputation: { ...reputation, name: 'strategy', rate, ...(own.onReport && { onReport }) },
       }),

@@ -45,9 +45,22 @@ export function checkPiece(index: number | undefined, candidates: readonly numbe
 /** The plan names the guarded views of the round's peers. The copy names the peers. */
 export function checkPlan(plan: UploadPlan, round: ChokeRound): UploadPlan {
   demand(Array.isArray(plan?.queue), 'choosePeers returned no queue. Return { queue: [...] }.');
-  const unknown = Object.keys(plan).find((key) => !['queue', 'slots', 'limits'].includes(key));
-  demand(unknown === undefined, `choosePeers returned ${unknown}. Return only queue, slots and limits.`);
-  const [queue, slots] = [[...plan.queue], plan.slots];
+  const unknown = Object.keys(plan).find(
+    (key) => !['queue', 'slots', 'limits', 'roundMs', 'isStrict'].includes(key),
+  );
+  demand(
+    unknown === undefined,
+    `choosePeers returned ${unknown}. Return only queue, slots, limits, roundMs and isStrict.`,
+  );
+  const [queue, { slots, roundMs, isStrict }] = [[...plan.queue], plan];
+  demand(
+    roundMs === undefined || (typeof roundMs === 'number' && roundMs >= 1_000),
+    `choosePeers returned a round of ${show(roundMs)} ms. Return at least 1000.`,
+  );
+  demand(
+    typeof (isStrict ?? false) === 'boolean',
+    'choosePeers returned an invalid isStrict. Return true or false.',
+  );
   const peers = new Map(round.peers.map((peer) => [guard(peer), peer]));
   demand(
     queue.every((peer) => peers.has(peer)) && new Set(queue).size === queue.length,
@@ -65,7 +78,26 @@ export function checkPlan(plan: UploadPlan, round: ChokeRound): UploadPlan {
     demand(peers.has(peer) && typeof rate === 'number' && rate > 0, advice);
     limits.set(peers.get(peer)!, rate);
   }
-  return { queue: queue.map((peer) => peers.get(peer)!), slots, limits };
+  return { queue: queue.map((peer) => peers.get(peer)!), slots, limits, roundMs, isStrict };
+}
+
+/** Returns the position of the request, or -1 for undefined. */
+export function checkRequest(request: unknown, requests: readonly unknown[]): number {
+  const isValid = request === undefined || requests.includes(request);
+  demand(
+    isValid,
+    'pickRequest returned an invalid request. Return an object from choice.requests, or undefined.',
+  );
+  return requests.indexOf(request);
+}
+
+export function checkSuggestions(pieces: readonly number[], pieceCount: number): number[] {
+  demand(
+    Array.isArray(pieces) &&
+      pieces.every((index) => Number.isInteger(index) && index >= 0 && index < pieceCount),
+    'suggestPieces returned invalid pieces. Return a list of whole numbers below pieceCount.',
+  );
+  return [...pieces];
 }
 
 export function checkRating(rating: Rating): Rating {

@@ -1,4 +1,5 @@
 /** Constructor arguments of `Torrent`. */
+
 import type { Connector } from '../encryption/connector.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
@@ -10,6 +11,7 @@ import type { Extension } from './extensions/extension.ts';
 import type { PeerSourceKind } from './peers/peer-source.ts';
 import type { SharedLimits } from './shared-limits.ts';
 import type { FileFilter } from './storage/selection.ts';
+import type { BlockPolicy } from './upload/block-policy.ts';
 import type { ChokePolicy } from './upload/choke-policy.ts';
 
 /** Dependencies that the node provides. */
@@ -27,6 +29,7 @@ export interface TorrentComponents extends SharedLimits {
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;
+  readonly blockPolicy: BlockPolicy;
   readonly piecePolicy: PiecePolicy;
   readonly reputation: Reputation;
   /** The ports at which `peer` can reach us. `dhtPort` is undefined without a DHT. */

@@ -245,6 +245,7 @@ export class Torrent implements PeerSwarm {
       info,
       store,
       chokePolicy: this.#parts.chokePolicy,
+      blockPolicy: this.#parts.blockPolicy,
       piecePolicy: this.#parts.piecePolicy,
       reputation: this.#parts.reputation,
       suggests: this.#options.suggests,

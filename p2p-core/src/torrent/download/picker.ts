@@ -262,6 +262,7 @@ export class Picker<Owner> {
       nowMs: this.#parts.clock.now(),
       random: () => this.#parts.random.float(),
       pieceCount: this.#have.size,
+      haveCount: this.#have.count,
       isFromSeed: peer.has.isFull,
       has: (index) => this.#have.has(index),
       availability: (index) => this.#order.availability(index),

@@ -9,6 +9,8 @@ export interface PieceChoice {
   /** Returns a number in [0, 1). It repeats with the seed of a simulated run. */
   readonly random: () => number;
   readonly pieceCount: number;
+  /** The number of pieces that we have verified. */
+  readonly haveCount: number;
   /** Whether the peer has every piece. */
   readonly isFromSeed: boolean;
   /** Whether we have verified the piece. */
@@ -25,12 +27,24 @@ export interface PieceChoice {
   readonly rarest: () => number | undefined;
 }
 
+/** The state of a download just after a piece was verified and stored. */
+export interface PieceProgress extends Pick<PieceChoice, 'nowMs' | 'pieceCount' | 'haveCount' | 'has'> {
+  /** That piece. */
+  readonly index: number;
+  /** When the node had the torrent's metadata and had checked its files. */
+  readonly startedMs: number;
+}
+
 export interface PiecePolicy {
   /**
    * Returns one of `choice.candidates()`, or undefined to ask this peer for nothing now. The node then asks again
    * within 2 s. Once every block is requested, the end game takes over.
    */
   pickPiece(choice: PieceChoice): number | undefined;
+  /** Called for each piece that the node has downloaded. */
+  onPiece?(progress: PieceProgress): void;
+  /** Called after `onPiece` for the last piece. */
+  onComplete?(progress: PieceProgress): void;
 }
 
 /** Groups pieces of similar availability: 0 peers, 1, 2 to 3, 4 to 7, and so on. */

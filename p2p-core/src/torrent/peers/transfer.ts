@@ -15,6 +15,7 @@ import type { RateLimit } from '../rate.ts';
 import type { TorrentError } from '../status.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
 import { dataLengths } from '../storage/stored-pieces.ts';
+import type { BlockPolicy } from '../upload/block-policy.ts';
 import type { ChokePolicy } from '../upload/choke-policy.ts';
 import { Choker, type UploadLoad } from '../upload/choker.ts';
 import type { LongQueues } from '../upload/request-queue.ts';
@@ -48,6 +49,7 @@ export interface TransferComponents {
   readonly info: TorrentInfo;
   readonly store: PieceStore;
   readonly chokePolicy: ChokePolicy;
+  readonly blockPolicy: BlockPolicy;
   readonly piecePolicy: PiecePolicy;
   readonly reputation: Reputation;
   /** Whether to suggest pieces while seeding. */
@@ -70,6 +72,7 @@ export class Transfer {
   readonly #parts: TransferComponents;
   readonly #choker: Choker<Peer>;
   readonly #haves: Haves;
+  readonly #startedMs: number;
   #nextCheckMs = 0;
 
   constructor(components: TransferComponents) {
@@ -77,6 +80,7 @@ export class Transfer {
     const { clock, random, payload } = host;
     const budget = components.pieceBudget;
     this.#parts = components;
+    this.#startedMs = clock.now();
     this.info = info;
     this.store = store;
     const allocate = (dataBytes: number, index: number) => {
@@ -105,6 +109,8 @@ export class Transfer {
       store,
       availability: (index) => picker.availability(index),
       neighbours: (peer) => this.#choker.neighbours(peer),
+      viewOf: (peer) => this.#choker.viewOf(peer),
+      policy: components.blockPolicy,
       suggests,
       limit: uploadLimit,
       longQueues: components.longQueues,
@@ -134,7 +140,8 @@ export class Transfer {
         random,
         subnetOf,
         policy: components.chokePolicy,
-        setChoked: (peer, isChoked) => (isChoked ? this.uploads.choke(peer) : this.#unchoke(peer)),
+        setChoked: (peer, isChoked) =>
+          isChoked ? this.uploads.choke(peer, !this.#choker.isStrict) : this.#unchoke(peer),
         setLimit: (peer, bytesPerSecond) => this.uploads.setLimit(peer, bytesPerSecond),
       },
       this.#uploadLoad(clock.now()),
@@ -189,11 +196,10 @@ export class Transfer {
       this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
       this.downloads.tick(nowMs);
       // `not-interested` is delayed until here, because most peers soon have a new piece.
-      for (const peer of this.#parts.peers) {
-        this.downloads.updateInterest(peer);
-        this.uploads.trackReads(peer, nowMs);
-      }
+      for (const peer of this.#parts.peers) this.downloads.updateInterest(peer);
     }
+    // This comes before each look for free slots, or a peer that reads again would still look idle.
+    for (const peer of this.#parts.peers) this.uploads.trackReads(peer, nowMs);
     this.#haves.tick(nowMs);
     const load = this.#uploadLoad(nowMs);
     if (this.#choker.tick(load, nowMs)) {
@@ -237,10 +243,17 @@ export class Transfer {
   }
 
   #onVerified(index: number): void {
-    const { peers, events } = this.#parts;
+    const { peers, events, piecePolicy, host } = this.#parts;
+    const { have } = this.store;
+    const progress = () => ({
+      ...{ nowMs: host.clock.now(), startedMs: this.#startedMs, index },
+      ...{ pieceCount: have.size, haveCount: have.count, has: (each: number) => have.has(each) },
+    });
     this.#haves.add(index);
+    piecePolicy.onPiece?.(progress());
     events.onPiece();
     if (!this.picker.isComplete) return;
+    piecePolicy.onComplete?.(progress());
     for (const peer of peers) this.downloads.updateInterest(peer);
     this.#haves.flush(peers);
     events.onComplete();

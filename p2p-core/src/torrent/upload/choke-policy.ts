@@ -53,10 +53,17 @@ export interface UploadPlan {
   readonly slots?: number;
   /** Upload limits for single peers, in bytes per second and above 0. @default none */
   readonly limits?: ReadonlyMap<ChokePeer, number>;
+  /** The time until the next round, at least 1 s. @default 3 s, or 10 s if the node has no upload limit */
+  readonly roundMs?: number;
+  /**
+   * Slots as in BEP 3. An interested peer keeps its slot even while it asks for nothing, and a choked peer may not
+   * finish its piece. @default false
+   */
+  readonly isStrict?: boolean;
 }
 
 export interface ChokePolicy {
-  /** Called for each torrent every 3 s, or every 10 s if the node has no upload limit. */
+  /** Called for each torrent at the start of each round. */
   choosePeers(round: ChokeRound): UploadPlan;
 }
 

@@ -26,7 +26,7 @@ export class UploadState implements UploadView {
   readonly meter: RateMeter;
   readonly requests = new RequestQueue();
   amChoking = true;
-  /** The peer's next request waits until another peer has the piece. */
+  /** The policy has chosen not to serve the peer's next request yet. */
   isHeldBack = false;
   /** The size of the last block in usual blocks, minus one. */
   extraBlocks = 0;

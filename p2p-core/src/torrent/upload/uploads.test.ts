@@ -8,6 +8,8 @@ import { Peer, type PeerSwarm } from '../peers/peer.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';
 import { byteRate, RateLimit } from '../rate.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
+import { defaultBlockPolicy } from './block-policy.ts';
+import type { ChokePeer } from './choke-policy.ts';
 import { LongQueues } from './request-queue.ts';
 import type { UploadState } from './upload-state.ts';
 import { type UploadComponents, Uploads } from './uploads.ts';
@@ -23,6 +25,8 @@ function makeUploads(changes: Partial<UploadComponents<Peer>> = {}): Uploads<Pee
     random: { float: () => 0 } as Random,
     availability: () => 0,
     neighbours: () => 0,
+    viewOf: ({ unchokePriority }) => ({ priority: unchokePriority }) as ChokePeer,
+    policy: defaultBlockPolicy,
     suggests: false,
     longQueues: new LongQueues(64),
     ...changes,
@@ -92,6 +96,8 @@ test.each([
     random: { float: () => 0 } as Random,
     availability: () => 0,
     neighbours: () => 0,
+    viewOf: ({ unchokePriority }) => ({ priority: unchokePriority }) as ChokePeer,
+    policy: defaultBlockPolicy,
     suggests: false,
     longQueues: new LongQueues(64),
   });

@@ -10,6 +10,8 @@ import { BLOCK_LENGTH } from '../download/picks.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';
 import { byteRate, RateLimit, RateMeter, type RateReading } from '../rate.ts';
 import type { PieceStore } from '../storage/piece-store.ts';
+import type { BlockPolicy } from './block-policy.ts';
+import type { ChokePeer } from './choke-policy.ts';
 import type { LongQueues } from './request-queue.ts';
 import { Suggestions } from './suggestions.ts';
 import type { UploadState, UploadView } from './upload-state.ts';
@@ -23,17 +25,12 @@ const BUFFERED_BYTES = 16 * BLOCK_LENGTH;
 const MIN_SUGGESTIONS = 3;
 const MIN_SUGGESTED_BYTES = 8 * BLOCK_LENGTH;
 const SUGGEST_AHEAD_S = 0.5;
-/** A peer that has waited this long for a block goes first. Otherwise it would give up on us. */
-const STARVED_MS = 15_000;
-/** For a peer without credit, a seed acts as if it had sent this many more copies of the piece. */
-const NO_CREDIT_COPIES = 1;
 
 /** The part of a peer that `Uploads` uses. */
 export interface UploadPeer {
   readonly connection: PeerConnection;
   readonly upload: UploadView;
   readonly download: { readonly meter: RateReading };
-  readonly unchokePriority: number;
   readonly isInterested: boolean;
   readonly isSeed: boolean;
   uploadRate(nowMs: number): number;
@@ -52,6 +49,9 @@ export interface UploadComponents<P> {
   readonly availability: (index: number) => number;
   /** Number of other connected peers in the subnet of a peer. */
   readonly neighbours: (peer: P) => number;
+  /** The object that stands for a peer in the policies. */
+  readonly viewOf: (peer: P) => ChokePeer;
+  readonly policy: BlockPolicy;
   /** Whether a seed suggests pieces. */
   readonly suggests: boolean;
   readonly onSent: (peer: P, bytes: number) => void;
@@ -85,9 +85,9 @@ export class Uploads<P extends UploadPeer> {
   }
 
   /** Call this only for a peer that is currently unchoked. */
-  choke(peer: P): void {
+  choke(peer: P, mayFinishPiece = true): void {
     stateOf(peer).amChoking = true;
-    this.#allowToFinish(peer);
+    if (mayFinishPiece) this.#allowToFinish(peer);
     peer.connection.send({ type: 'choke' });
     this.drop(peer);
   }
@@ -119,7 +119,7 @@ export class Uploads<P extends UploadPeer> {
     peer.connection.send({ type: 'unchoke' });
   }
 
-  /** Records whether the peer reads our data. Call it every few seconds. */
+  /** Records whether the peer reads our data. Call it every second. */
   trackReads(peer: P, nowMs: number): void {
     stateOf(peer).trackReads(peer.connection.tcp.queuedBytes, nowMs);
   }
@@ -168,13 +168,14 @@ export class Uploads<P extends UploadPeer> {
 
   /** While seeding, suggests the pieces that the peer should request next. */
   #suggest(peer: P): void {
-    const { clock, info, store, suggests } = this.#parts;
+    const { clock, info, store, suggests, policy, availability } = this.#parts;
     if (!suggests || !store.have.isFull || !peer.connection.isFast || peer.isSeed) return;
     const nowMs = clock.now();
     const least = Math.max(MIN_SUGGESTIONS, Math.floor(MIN_SUGGESTED_BYTES / info.pieceLength));
     const count = least + Math.floor((peer.uploadRate(nowMs) * SUGGEST_AHEAD_S) / info.pieceLength);
-    for (const index of this.#suggestions.advise(peer, count, nowMs))
-      peer.connection.send({ type: 'suggest', index });
+    const unsent = () => this.#suggestions.advise(peer, count, nowMs);
+    const choice = { nowMs, peer: this.#viewOf(peer), pieceCount: info.pieceCount, availability, unsent };
+    for (const index of policy.suggestPieces(choice)) peer.connection.send({ type: 'suggest', index });
   }
 
   cancel(peer: P, block: Block): void {
@@ -195,9 +196,7 @@ export class Uploads<P extends UploadPeer> {
     if (!this.#parts.limit.isUnlimited || state.limit !== undefined) this.#serveWithinLimits();
     else
       while (isReady(peer)) {
-        state.isHeldBack =
-          this.#suggestions.slowsFirstCopy(peer, state.requests.oldest!.index) &&
-          this.#parts.clock.now() - this.#waiting.get(peer)! < STARVED_MS;
+        state.isHeldBack = this.#pick([peer], false) === undefined;
         if (state.isHeldBack) break;
         this.#send(peer, BATCH_BLOCKS);
         state.drainMs = (1_000 * BUFFERED_BYTES) / this.meter.bytesPerSecond(this.#parts.clock.now());
@@ -209,47 +208,64 @@ export class Uploads<P extends UploadPeer> {
     for (const peer of [...this.#waiting.keys()]) this.pump(peer);
   }
 
-  /** Under a limit, all peers share one queue. The next block goes to the peer with the lowest cost. */
+  /** Under a limit, all peers share one queue, and the policy chooses the peer for each block. */
   #serveWithinLimits(): void {
     const { clock, limit } = this.#parts;
     const nowMs = clock.now();
     this.#limitTimer?.cancel();
     for (;;) {
-      let next: { peer: P; waitMs: number; cost: number } | undefined;
       const sharedWaitMs = limit.waitMs(nowMs);
-      for (const [peer, sinceMs] of this.#waiting) {
+      const due: P[] = [];
+      let leastWaitMs = Infinity;
+      for (const peer of this.#waiting.keys()) {
         if (!isReady(peer)) continue;
         const waitMs = Math.max(sharedWaitMs, stateOf(peer).limit?.waitMs(nowMs) ?? 0);
-        const cost = waitMs > 0 ? 0 : this.#costOf(peer, nowMs - sinceMs);
-        if (next === undefined || (waitMs - next.waitMs || cost - next.cost) < 0)
-          next = { peer, waitMs, cost };
+        if (waitMs > 0) leastWaitMs = Math.min(leastWaitMs, waitMs);
+        else due.push(peer);
       }
-      if (next === undefined) return;
-      if (next.waitMs > 0) {
-        this.#limitTimer = clock.setTimer(next.waitMs, () => this.#serveWithinLimits());
+      const next = due.length > 0 ? this.#pick(due, true) : undefined;
+      if (next === undefined) {
+        if (leastWaitMs < Infinity)
+          this.#limitTimer = clock.setTimer(leastWaitMs, () => this.#serveWithinLimits());
         return;
       }
       // A peer pays for a large block by moving to the back, as in deficit round robin. Otherwise it would win more bytes.
-      if (stateOf(next.peer).extraBlocks-- > 0) this.#requeue(next.peer, nowMs);
-      else stateOf(next.peer).extraBlocks = this.#send(next.peer, 1) / BLOCK_LENGTH - 1;
+      if (stateOf(next).extraBlocks-- > 0) this.#requeue(next, nowMs);
+      else stateOf(next).extraBlocks = this.#send(next, 1) / BLOCK_LENGTH - 1;
     }
   }
 
-  /**
-   * A leech serves the peer that owes it least. A seed serves the piece that it has sent least, and finishes it
-   * first, but prefers peers with credit.
-   */
-  #costOf(peer: P, waitedMs: number): number {
-    const { info, store, neighbours } = this.#parts;
-    const { index, begin } = stateOf(peer).requests.oldest!;
-    if (waitedMs > STARVED_MS) return -waitedMs;
-    const debt = (peer.upload.meter.total - peer.download.meter.total) / info.pieceLength;
-    const copies = Math.floor(this.#suggestions.sentBytes(index) / info.pieceLength);
-    const penalty = peer.unchokePriority > 0 ? 0 : NO_CREDIT_COPIES;
-    const forSeed = copies + penalty - (0.9 * begin) / info.pieceLength;
-    // A debt of less than one piece is free, so that a newcomer gets something to trade.
-    // Neighbours cost extra, or an attacker would collect that piece with each of its identities.
-    return (store.have.isFull ? forSeed : debt < 1 ? 0 : debt) + neighbours(peer);
+  /** Asks the policy which of these waiting peers to serve. */
+  #pick(peers: readonly P[], isLimited: boolean): P | undefined {
+    const { clock, info, store, neighbours, policy } = this.#parts;
+    const [nowMs, { pieceLength }] = [clock.now(), info];
+    const requests = peers.map((peer) => {
+      const { index, begin } = stateOf(peer).requests.oldest!;
+      return {
+        peer: this.#viewOf(peer),
+        piece: index,
+        begin,
+        waitedMs: nowMs - this.#waiting.get(peer)!,
+        copiesSent: Math.floor(this.#suggestions.sentBytes(index) / pieceLength),
+        slowsFirstCopy: this.#suggestions.slowsFirstCopy(peer, index),
+        neighbours: neighbours(peer),
+      };
+    });
+    const random = () => this.#parts.random.float();
+    const picked = policy.pickRequest({
+      nowMs,
+      random,
+      isSeeding: store.have.isFull,
+      pieceLength,
+      isLimited,
+      requests,
+    });
+    return picked && peers[requests.indexOf(picked)];
+  }
+
+  #viewOf(peer: P): ChokePeer {
+    const bytes = { uploadedBytes: peer.upload.meter.total, downloadedBytes: peer.download.meter.total };
+    return Object.assign(this.#parts.viewOf(peer), bytes);
   }
 
   #requeue(peer: P, nowMs: number): void {

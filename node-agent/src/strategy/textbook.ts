@@ -1,0 +1,74 @@
+// BitTorrent as BEP 3 and Cohen ("Incentives Build Robustness in BitTorrent", 2003) describe it, without Skep's
+// additions. `strategy: textbook` in a cluster selects it. It is an ordinary strategy file, so you can also copy it.
+import type { ChokePeer, ChokeRound, Strategy } from '@skep/p2p-core';
+
+/** Three peers are chosen by their rate, and one optimistically. */
+const SLOTS = 4;
+const ROUND_MS = 10_000;
+const OPTIMISTIC_MS = 30_000;
+const RATE_WINDOW_MS = 20_000;
+/** A peer counts as new for this long. It is three times as likely to become the optimistic one. */
+const NEW_MS = 30_000;
+
+interface History {
+  /** The byte counts at the last rounds, oldest first. */
+  counts: { atMs: number; downloadedBytes: number; uploadedBytes: number }[];
+  /** A random number that breaks ties. It changes with the optimistic peer. */
+  lot: number;
+  optimisticUntilMs: number;
+}
+
+export default function textbook(): Strategy {
+  const histories = new WeakMap<ChokePeer, History>();
+
+  function historyOf(peer: ChokePeer, { random }: ChokeRound): History {
+    const counts = [{ atMs: peer.connectedMs, downloadedBytes: 0, uploadedBytes: 0 }];
+    if (!histories.has(peer)) histories.set(peer, { counts, lot: random(), optimisticUntilMs: -Infinity });
+    return histories.get(peer)!;
+  }
+
+  /** The average of the last 20 s. A seed receives nothing, so it uses the rate of its own upload. */
+  function measureRate(peer: ChokePeer, round: ChokeRound): number {
+    const { counts } = historyOf(peer, round);
+    const { nowMs, isSeeding } = round;
+    while (counts.length > 1 && nowMs - counts[1]!.atMs >= RATE_WINDOW_MS) counts.shift();
+    counts.push({ atMs: nowMs, downloadedBytes: peer.downloadedBytes, uploadedBytes: peer.uploadedBytes });
+    const key = isSeeding ? 'uploadedBytes' : 'downloadedBytes';
+    return (peer[key] - counts[0]![key]) / Math.max(1, nowMs - counts[0]!.atMs);
+  }
+
+  return {
+    pickPiece({ started, candidates, rarest, haveCount, random }) {
+      // Strict priority: finish a piece before starting another.
+      const [partial] = started();
+      if (partial !== undefined) return partial;
+      if (haveCount > 0) return rarest();
+      // Random first piece: a rare piece would arrive slowly, and a newcomer needs something to trade.
+      const pieces = candidates();
+      return pieces[Math.floor(random() * pieces.length)];
+    },
+
+    choosePeers(round) {
+      const { peers, nowMs, random } = round;
+      const of = (peer: ChokePeer) => historyOf(peer, round);
+      const kept = peers.find((peer) => of(peer).optimisticUntilMs > nowMs);
+      if (kept === undefined) for (const peer of peers) of(peer).lot = random();
+      // A peer that snubs us has the rate 0, so it gets only a slot that no other peer has earned.
+      const rates = new Map(peers.map((peer) => [peer, measureRate(peer, round)]));
+      const ranked = peers.toSorted((a, b) => rates.get(b)! - rates.get(a)! || of(a).lot - of(b).lot);
+      const tickets = ranked
+        .slice(SLOTS - 1)
+        .flatMap((peer) => (nowMs - peer.connectedMs < NEW_MS ? [peer, peer, peer] : [peer]));
+      const optimistic = kept ?? tickets[Math.floor(random() * tickets.length)];
+      if (optimistic !== undefined && kept === undefined)
+        of(optimistic).optimisticUntilMs = nowMs + OPTIMISTIC_MS;
+      const queue = ranked.filter((peer) => peer !== optimistic);
+      if (optimistic !== undefined) queue.splice(SLOTS - 1, 0, optimistic);
+      return { queue, slots: SLOTS, roundMs: ROUND_MS, isStrict: true };
+    },
+
+    // The unchoked peers take turns, whatever they ask for.
+    pickRequest: ({ requests }) => requests[0],
+    suggestPieces: () => [],
+  };
+}
