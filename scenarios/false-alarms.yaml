@@ -2,15 +2,11 @@
 name: false-alarms
 question: How long may a living leader pause before the ring replaces it?
 description: >
-  The leader of five pauses and then continues, on links that lose up to 5 % of their packets. The grace period is 6 s.
-
-  The study leaves out 20 % loss, where Skep misses its goal. Leaders then keep losing their lease, healing can take
-  more than a minute, and some runs give no result because the nodes' reports stall. To see it, add
-  `--vary network.lossRate=0.2`.
+  The leader of five pauses and then continues, on links that lose up to 20 % of their packets. The grace period is 6 s.
 
 vary:
   timeline.0.fault.for: [2s, 5s, 10s]
-  network.lossRate: [0, 0.05]
+  network.lossRate: [0, 0.05, 0.2]
 repeats: 10
 measure: [redeployments, elections]
 

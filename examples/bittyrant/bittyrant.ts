@@ -3,9 +3,6 @@
 // BitTorrent?" (NSDI 2007), figure 9.
 import type { ChokePeer, Strategy, StrategySetup } from '@skep/p2p-core';
 
-/** The paper's rounds take 10 s. Skep may ask every 3 s, so prices do not change at every call. */
-const ROUND_MS = 9_000;
-
 interface Deal {
   /** The rate that we expect from the peer, in bytes per second. */
   gain: number;
@@ -20,7 +17,6 @@ export default function bitTyrant({ param, record, defaults }: StrategySetup): S
   const cut = param('cut', 0.1);
   const patience = param('patience', 3);
   const deals = new WeakMap<ChokePeer, Deal>();
-  let dueMs = 0;
   let [rounds, partnerCount] = [0, 0];
 
   function update(deal: Deal, peer: ChokePeer): void {
@@ -33,17 +29,16 @@ export default function bitTyrant({ param, record, defaults }: StrategySetup): S
 
   return {
     choosePeers(round) {
-      const { capacity, nowMs } = round;
+      const { capacity } = round;
       if (round.isSeeding || capacity === 0) return defaults.choosePeers(round);
       // The paper guesses a new peer's rates from its `have` messages. We assume that it is like us.
       const guess = capacity / round.slots;
       const offers = round.peers.map((peer) => {
         const deal = deals.get(peer) ?? { gain: guess, price: guess, goodRounds: 0 };
         deals.set(peer, deal);
-        if (nowMs >= dueMs) update(deal, peer);
+        update(deal, peer);
         return { peer, price: deal.price, value: deal.gain / deal.price };
       });
-      if (nowMs >= dueMs) dueMs = nowMs + ROUND_MS;
 
       const limits = new Map<ChokePeer, number>();
       let spent = 0;
@@ -54,7 +49,7 @@ export default function bitTyrant({ param, record, defaults }: StrategySetup): S
       }
       partnerCount += limits.size;
       record('partners', partnerCount / ++rounds);
-      return { queue: [...limits.keys()], slots: limits.size, limits };
+      return { queue: [...limits.keys()], slots: limits.size, limits, roundMs: 10_000 };
     },
   };
 }

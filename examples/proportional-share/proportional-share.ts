@@ -7,7 +7,7 @@ export default function proportionalShare({ param, record, defaults }: StrategyS
   // The part of the upload that goes to a random peer, to find new partners.
   const optimisticShare = param('optimisticShare', 0.2);
   // The weight of the newest round in a peer's average. The paper averages four rounds of 10 s.
-  const weight = param('weight', 0.15);
+  const weight = param('weight', 0.4);
   const averages = new WeakMap<ChokePeer, number>();
   const bidOf = (peer: ChokePeer) => averages.get(peer) ?? 0;
   let [rounds, partnerCount] = [0, 0];
@@ -29,7 +29,7 @@ export default function proportionalShare({ param, record, defaults }: StrategyS
       }
       partnerCount += limits.size;
       record('partners', partnerCount / ++rounds);
-      return { queue: [...limits.keys()], slots: limits.size, limits };
+      return { queue: [...limits.keys()], slots: limits.size, limits, roundMs: 10_000 };
     },
   };
 }

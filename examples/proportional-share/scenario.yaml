@@ -1,41 +1,36 @@
 # yaml-language-server: $schema=../../docs/reference/scenario.schema.json
 name: proportional-share
-question: Does proportional share beat Skep’s choice of peers?
+question: Does proportional share beat the choking of textbook BitTorrent?
 
 vary:
-  - { name: default, set: { cluster.groups.sharers.strategy: null } }
-  - { name: few }
-  - { name: all, set: { cluster.groups.sharers.count: 14 } }
+  - { name: textbook }
+  - { name: fast-only, set: { cluster.groups.fast.strategy: ./proportional-share.ts } }
+  - { name: all, set: { cluster.groups.fast.strategy: ./proportional-share.ts, cluster.groups.slow.strategy: ./proportional-share.ts } }
 repeats: 5
-measure: [downloadMedian, sharersDownload, othersDownload]
+measure: [fastDownload, slowDownload, fastUpload]
 
 cluster:
+  strategy: textbook
   bootstrap: 1
   peers: 15
+  # Only the seeder is in no group.
+  upload: 24 KiB/s
+  groups:
+    fast: { count: 3, upload: 32 KiB/s }
+    slow: { count: 11, upload: 8 KiB/s }
   # Leeches leave when they are done, so only trade counts.
   seedFor: 0s
-  groups:
-    sharers: { count: 3, strategy: ./proportional-share.ts }
   # Rare reports save processor time.
   reportInterval: 20s
   grace: 1m
   lease: 1m
   watchdog: 3m
-network:
-  latency: 20ms
-  links:
-    byRole:
-      peer: { up: 24 KiB/s }
-    # The seeder and the last three leeches are fast. In the variant "few", those leeches have the strategy.
-    bySlot:
-      peer-1: &fast { up: 96 KiB/s }
-      peer-13: *fast
-      peer-14: *fast
-      peer-15: *fast
+network: { latency: 20ms }
+# The seeder needs more than 30 rounds for one copy.
 content:
-  - { name: film.bin, bytes: 3 MiB, pieceSize: 32 KiB }
+  - { name: film.bin, bytes: 7.5 MiB, pieceSize: 64 KiB }
 
 expect:
-  downloads: { within: 20m }
+  downloads: { within: 1h }
 sampleInterval: 20s
-limit: 20m
+limit: 1h

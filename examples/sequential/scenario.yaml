@@ -11,18 +11,22 @@ repeats: 5
 measure: [streamers.firstQuarterMs, streamersDownload, othersDownload]
 
 cluster:
+  strategy: textbook
   bootstrap: 1
   peers: 15
+  upload: 16 KiB/s
   groups:
     streamers: { count: 4, strategy: ./sequential.ts }
   # Rare reports save processor time.
-  reportInterval: 5s
-network:
-  latency: 20ms
-  links: { byRole: { peer: { up: 64 KiB/s } } }
+  reportInterval: 20s
+  grace: 1m
+  lease: 1m
+  watchdog: 3m
+network: { latency: 20ms }
 content:
-  - { name: film.bin, bytes: 3 MiB, pieceSize: 64 KiB, seeders: 3 }
+  - { name: film.bin, bytes: 6 MiB, pieceSize: 64 KiB, seeders: 3 }
 
 expect:
-  downloads: { within: 10m }
-sampleInterval: 5s
+  downloads: { within: 1h }
+sampleInterval: 20s
+limit: 1h

@@ -5,18 +5,17 @@ import type { Strategy, StrategySetup } from '@skep/p2p-core';
 
 export default function sequential({ param, record, defaults }: StrategySetup): Strategy {
   const inOrderShare = param('inOrderShare', 1);
-  let startMs: number | undefined;
   let playablePieces = 0;
 
   return {
-    pickPiece(choice) {
-      // The time from the first request until a player has the first quarter of the file. A strategy runs only
-      // when the node picks a piece, so the last value is a little too low.
-      startMs ??= choice.nowMs;
-      while (playablePieces < choice.pieceCount && choice.has(playablePieces)) playablePieces++;
-      if (playablePieces < choice.pieceCount / 4) record('firstQuarterMs', choice.nowMs - startMs);
+    pickPiece: (choice) =>
+      choice.random() < inOrderShare ? choice.candidates()[0] : defaults.pickPiece(choice),
 
-      return choice.random() < inOrderShare ? choice.candidates()[0] : defaults.pickPiece(choice);
+    // Records the time until a player has the first quarter of the file.
+    onPiece({ has, pieceCount, nowMs, startedMs }) {
+      if (playablePieces >= pieceCount / 4) return;
+      while (playablePieces < pieceCount && has(playablePieces)) playablePieces++;
+      record('firstQuarterMs', nowMs - startedMs);
     },
   };
 }

@@ -6,7 +6,7 @@
  *
  * Source: Kumar and Ross, Peer-Assisted File Distribution: The Minimum Distribution Time, HotWeb 2006.
  */
-import { linkOf, type NetworkSpec, type ScenarioPlan } from '@skep/contract';
+import { linkOf, type NetworkSpec, type ScenarioPlan, uploadLimitOf } from '@skep/contract';
 
 export interface SwarmRates {
   /** Total for all seeders. Infinity if unlimited. */
@@ -38,7 +38,7 @@ export function slotRates(
 ): { upBytesPerSecond: number; downBytesPerSecond: number } {
   const link = (network && linkOf(network, cluster, slot)) ?? {};
   return {
-    upBytesPerSecond: Math.min(link.upBytesPerSecond ?? Infinity, cluster.uploadBytesPerSecond || Infinity),
+    upBytesPerSecond: Math.min(link.upBytesPerSecond ?? Infinity, uploadLimitOf(cluster, slot) || Infinity),
     downBytesPerSecond: Math.min(
       link.downBytesPerSecond ?? Infinity,
       cluster.downloadBytesPerSecond || Infinity,

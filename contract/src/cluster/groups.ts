@@ -46,6 +46,11 @@ const Group = z
         'A TypeScript file that replaces decisions of the engine. The path is relative to this file.',
       ),
       params: StrategyParams.optional().describe('Parameters of the strategy: numbers, booleans or texts.'),
+      uploadBytesPerSecond: z
+        .int()
+        .min(2_048)
+        .optional()
+        .describe('Replaces the cluster’s upload limit for these peers.'),
       client: ClientName.optional().describe('The BitTorrent client that these peers run.'),
       ...commandFields,
       ...programFields,
@@ -79,6 +84,11 @@ const Group = z
         'Skep starts this client itself: set client to custom, or remove this field',
       ],
       [isProgram(group) && (strategy || attack), 'command', 'a program has no strategy or attack: remove it'],
+      [
+        group.uploadBytesPerSecond && (isProgram(group) || client === 'custom'),
+        'upload',
+        'this limit would not reach your command: use network.links instead',
+      ],
       [group.env && !command && !image, 'env', 'there is no command to pass these to: add command or image'],
       [group.files && !command && !image, 'files', 'no command would use these: add command or image'],
       ...(['ready', 'scrape', 'after'] as const).map(
@@ -241,6 +251,14 @@ export function memberOf(spec: Grouping, slot: string): Member | undefined {
   return Object.hasOwn(spec.groups!, group)
     ? { ...spec.groups![group], attack: undefined, group }
     : undefined;
+}
+
+/** The upload limit of a slot's BitTorrent client, in bytes per second. 0 means none. */
+export function uploadLimitOf(
+  spec: Grouping & { readonly uploadBytesPerSecond: number },
+  slot: string,
+): number {
+  return memberOf(spec, slot)?.uploadBytesPerSecond ?? spec.uploadBytesPerSecond;
 }
 
 /** A slot's attack, or undefined if it is honest. */

@@ -240,12 +240,12 @@ export const runMetrics = {
 
 /** `GROUP.NAME` for a metric that the group's program or strategy records. `.max` and the like may follow. */
 export type OwnMetric = `${string}.${string}`;
-export type GroupMetricName = `${string}Download` | `${string}Upload` | OwnMetric;
+export type GroupMetricName = `${string}${'Download' | 'Upload' | 'Clustering'}` | OwnMetric;
 const GROUP = '([a-z][a-zA-Z0-9]{0,29})';
 const combinations = ['min', 'max', 'mean', 'median', 'sum', 'distinct', 'p50', 'p90', 'p99'] as const;
 const OWN = `\\.[a-z]\\w{0,39}(?:\\.(?:${combinations.join('|')}))?`;
 export const ownMetricPattern = new RegExp(`^${GROUP}${OWN}$`);
-export const groupMetricPattern = new RegExp(`^${GROUP}(Download|Upload|${OWN})$`);
+export const groupMetricPattern = new RegExp(`^${GROUP}(Download|Upload|Clustering|${OWN})$`);
 export const GROUP_METRIC_HINT = `a metric of a group, such as othersDownload or store.delayMs. One of .${combinations.join(', .')} may follow the latter`;
 
 export const isOwnMetric = (name: string): name is OwnMetric => ownMetricPattern.test(name);
@@ -270,7 +270,7 @@ export function isRunMetric(name: string): name is RunMetricName {
   return Object.hasOwn(runMetrics, name) || groupMetricPattern.test(name);
 }
 
-/** Splits the name of a group's metric. `figure` is `Download`, `Upload` or `.NAME`. Undefined for other names. */
+/** Splits the name of a group's metric. `figure` is `Download`, `Upload`, `Clustering` or `.NAME`. Undefined for other names. */
 export function parseGroupMetric(name: string): { group: string; figure: string } | undefined {
   const match = Object.hasOwn(catalogue, name) ? null : groupMetricPattern.exec(name);
   return match ? { group: match[1]!, figure: match[2]! } : undefined;
@@ -289,6 +289,13 @@ export function groupFigure(figure: string): Metric {
       'bytes',
       'neither',
       'Mean upload of the group’s leeches until the run ended.',
+    );
+  if (figure === 'Clustering')
+    return metric(
+      'Clustering',
+      'share',
+      'neither',
+      'Share of the upload slots of the group’s leeches that its own peers held.',
     );
   const { name, combination = 'median', percent } = parseOwnMetric(figure as OwnMetric);
   const label = figure.slice(1) + (figure === `.${name}` ? ' (median of nodes)' : '');

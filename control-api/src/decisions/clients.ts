@@ -8,6 +8,7 @@ import {
   packsOf,
   type RunClient,
   type ServeTracker,
+  uploadLimitOf,
 } from '@skep/contract';
 import { addressedSlots, addressOf, isKept } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
@@ -52,7 +53,7 @@ export function clientCommands(state: ClusterState, slot: SlotRow, host: string)
       listen: { host, port: slot.addresses.ringPort },
       tracker,
       ...(!isKept(first.addresses) && { trackerMoves: true }),
-      upBytesPerSecond: lowerLimit(spec.uploadBytesPerSecond, link?.upBytesPerSecond),
+      upBytesPerSecond: lowerLimit(uploadLimitOf(spec, slot.slot), link?.upBytesPerSecond),
       downBytesPerSecond: lowerLimit(spec.downloadBytesPerSecond, link?.downBytesPerSecond),
     },
   ];

@@ -6,14 +6,18 @@ import {
   memberOf,
   type RunningClient,
   type RunRecord,
+  type RunSample,
+  type ScenarioPlan,
 } from '@skep/contract';
 import { type DownloadTracker, timeQuantile, withoutUndefined } from '../downloads.ts';
+import { namedMetrics } from '../expectations.ts';
 import { mean } from '../statistics/bootstrap.ts';
 import { InconclusiveRun } from '../subject.ts';
 import type { Traffic } from './traffic.ts';
 
 /** The parts of the observer that this module reads. */
 interface Sources {
+  readonly plan: ScenarioPlan;
   readonly view: ClusterView;
   readonly downloads: readonly DownloadTracker[];
   readonly attacks: { readonly riderDownloads: readonly DownloadTracker[] };
@@ -22,6 +26,8 @@ interface Sources {
 
 interface Group {
   client?: RunningClient;
+  /** The upload slots of its leeches in all samples, and those that its own peers held. */
+  readonly slots: { all: number; own: number };
 }
 
 export class GroupWatch {
@@ -39,11 +45,27 @@ export class GroupWatch {
     for (const node of nodes) {
       const { slot, group: name, client, strategy } = node;
       if (name === undefined) continue;
-      const group: Group = this.#groups.get(name) ?? {};
+      const group: Group = this.#groups.get(name) ?? { slots: { all: 0, own: 0 } };
       this.#groups.set(name, group);
       group.client ??= client;
       if (strategy?.failure !== undefined)
         throw new InconclusiveRun(`The strategy of ${name} failed on ${slot}. ${strategy.failure}`);
+    }
+  }
+
+  /** Counts who holds the upload slots. Only some samples have that detail. */
+  countSlots(samples: readonly RunSample[]): void {
+    const { spec } = this.#sources.view;
+    for (const { group = '', torrents } of samples) {
+      const slots = this.#groups.get(group)?.slots;
+      const served = torrents.flatMap(
+        ({ state, detail }) => (state === 'downloading' && detail?.served) || [],
+      );
+      if (slots === undefined) continue;
+      slots.all += served.length;
+      slots.own += served.filter(
+        ([peer]) => typeof peer === 'number' && memberOf(spec, `peer-${peer}`)?.group === group,
+      ).length;
     }
   }
 
@@ -57,9 +79,9 @@ export class GroupWatch {
 
   /** Download and upload count only leeches, so the choice of the seeder does not inflate them. */
   metrics(): Record<GroupMetricName, number | undefined> {
-    const { traffic } = this.#sources;
+    const { traffic, plan } = this.#sources;
     const metrics: Record<GroupMetricName, number | undefined> = {};
-    for (const { name, downloads, settings } of this.#each()) {
+    for (const { name, downloads, settings, slots } of this.#each()) {
       const uploads = downloads.map((each) =>
         traffic.total('uploadedBytes', (slot, infoHash) => slot === each.slot && infoHash === each.infoHash),
       );
@@ -67,6 +89,10 @@ export class GroupWatch {
         downloads.map(({ tookMs }) => tookMs),
         0.5,
       );
+      // This figure would crowd each summary, so a scenario must name it.
+      const clustering = `${name}Clustering` as const;
+      if (namedMetrics(plan).includes(clustering) && slots.all > 0)
+        metrics[clustering] = slots.own / slots.all;
       // A custom command has no API, so its upload is unknown.
       if (settings?.client !== 'custom') metrics[`${name}Upload`] = mean(uploads);
     }

@@ -157,6 +157,7 @@ export class Observer {
     this.#sampledAtMs = atMs;
     const samples = samplesOf(this.#view.nodes, atMs);
     this.#parts.details.addTo(samples);
+    this.groups.countSlots(samples);
     for (const sample of samples) this.#store((collector) => collector.onSample(sample));
     if (this.plan.timeline.some(({ churn }) => churn !== undefined)) {
       for (const metric of ['leeches', 'seeders'] as const)

@@ -23,6 +23,9 @@ function use(source: string, params = {}, start = strategyStarter()) {
   const { policies, status } = start(components, { file: './a.ts', source, params });
   const piece = policies.piecePolicy?.pickPiece(choice);
   policies.chokePolicy?.choosePeers(round);
+  policies.blockPolicy?.pickRequest({ requests: [{ peer: {} }] } as never);
+  policies.blockPolicy?.suggestPieces({ peer: {}, pieceCount: 5, unsent: () => [] } as never);
+  policies.piecePolicy?.onPiece?.({ index: 0 } as never);
   const rating = (policies.reputation as ReputationPolicy | undefined)?.rate('peer', evidence);
   return { piece, rating, ...status() };
 }
@@ -59,6 +62,10 @@ it.each([
     './a.ts:2: There is no field downloadrate',
   ],
   [returning('choosePeers({ peers }) { peers[0].downloadRate = 2 }'), './a.ts:2: Cannot set downloadRate'],
+  [returning('choosePeers: () => ({ queue: [], roundMs: 10 })'), 'a round of 10 ms'],
+  [returning('pickRequest: ({ requests }) => requests[0].peer'), 'invalid request'],
+  [returning('suggestPieces: () => [5]'), 'invalid pieces'],
+  [returning('onPiece: (progress) => progress.piece'), 'There is no field piece'],
   [returning('rate: () => ({ direct: NaN, witnesses: [] })'), 'invalid rating'],
   [returning('pickPeice() {}'), 'never calls pickPeice'],
   ['export const other = 1;', 'export default'],

@@ -1,4 +1,5 @@
 /** Checks that a node unchokes interested peers while it has free upload slots. */
+import { uploadLimitOf } from '@skep/contract';
 import type { FleetMachine } from './fleet.ts';
 import type { Invariant } from './invariants.ts';
 import type { PeerMessage } from './peer-wire.ts';
@@ -60,12 +61,13 @@ export function freeUploadSlotsAreGiven(): Invariant {
       return undefined;
     },
     assert(world) {
-      const slots = world.spec.uploadBytesPerSecond > 0 ? uploadSlots.limited : uploadSlots.unlimited;
       for (const [machine, ofMachine] of peers) {
         if (machine.state !== 'alive') {
           peers.delete(machine);
           continue;
         }
+        const slots =
+          uploadLimitOf(world.spec, machine.ref.slot) > 0 ? uploadSlots.limited : uploadSlots.unlimited;
         const interested: PeerState[] = [];
         for (const [{ queuedBytes }, peer] of ofMachine) {
           trackReads(peer, queuedBytes, world.nowMs);

@@ -12,7 +12,7 @@ const STRATEGY = `// A strategy for Skep. Its docs/reference/strategies.md lists
 // Only editors read this import. Skep runs the file without node_modules.
 import type { Strategy, StrategySetup } from '@skep/p2p-core';
 
-// Skep calls this function once for each peer of the group.
+// Skep calls this function once for each peer of the group. \`defaults\` has the decisions of textbook BitTorrent.
 export default function strategy({ param, record, defaults }: StrategySetup): Strategy {
   // The scenario can set this in \`params\`.
   const randomShare = param('randomShare', 1);
@@ -21,7 +21,7 @@ export default function strategy({ param, record, defaults }: StrategySetup): St
   return {
     // Returns the piece to request from one peer. This example picks at random.
     // \`choice\` has candidates(), started(), suggested(), rarest(), has(index), availability(index),
-    // pieceCount, isFromSeed, nowMs and random().
+    // pieceCount, haveCount, isFromSeed, nowMs and random().
     pickPiece(choice) {
       // The report shows this metric for the group.
       record('picks', ++picks);
@@ -31,17 +31,17 @@ export default function strategy({ param, record, defaults }: StrategySetup): St
       return pieces[Math.floor(choice.random() * pieces.length)];
     },
 
-    // You can also add choosePeers(round) to decide who gets the upload, or rate(peer, evidence) to give credit.
+    // Add choosePeers(round) or pickRequest(choice) to decide who gets the upload, or onPiece(progress) to measure.
   };
 }
 `;
 
 const scenarioText = (name: string) => `name: ${name}
-question: Does ${name} download faster than Skep's default?
+question: Does ${name} download faster than textbook BitTorrent?
 
 # The first variant is the baseline, in which the group has no strategy.
 vary:
-  - name: default
+  - name: textbook
   - name: ${name}
     set:
       cluster.groups.mine.strategy: ./${name}.ts
@@ -50,6 +50,8 @@ repeats: 5
 measure: [mineDownload, othersDownload]
 
 cluster:
+  # All peers start from these rules. Remove this line to compete with Skep's own, which are faster.
+  strategy: textbook
   bootstrap: 1
   peers: 13
   upload: 256 KiB/s
@@ -72,7 +74,7 @@ export function newCommand(perform: Perform): Command {
       .addHelpText('after', `\nIt never overwrites a file.\n${EXIT_CODE_HELP}`);
   const strategy = subcommand(
     'strategy',
-    'Write a working strategy, NAME.ts, and a scenario that compares it with the default, NAME.yaml',
+    'Write a working strategy, NAME.ts, and a scenario that compares it with textbook BitTorrent, NAME.yaml',
   )
     .argument('<name>', NAME_HELP, parseName)
     .action((name: string, flags: { json?: boolean }) =>

@@ -29,3 +29,18 @@ test('fills the link again after its delay has risen', () => {
   download(10);
   expect(download(400)).toBeGreaterThan(400 / 5);
 });
+
+test('keeps half of its peak while other connections delay the responses', () => {
+  const pipeline = new RequestPipeline();
+  let nowMs = 0;
+  const respondAfter = (tookMs: number) => {
+    const { depth } = pipeline;
+    pipeline.asked(depth, depth, nowMs);
+    nowMs += tookMs;
+    for (let block = 0; block < depth; block++) pipeline.blockArrived(nowMs);
+  };
+  while (pipeline.depth < 64) respondAfter(10);
+  const peak = pipeline.depth;
+  for (let round = 0; round < 10; round++) respondAfter(300);
+  expect(pipeline.depth).toBe(Math.floor(peak / 2));
+});

@@ -96,6 +96,8 @@ test.each([
 
 test('a seed without a limit opens more slots once it has sent a copy', () => {
   expect(slotsFor({ ...load, limit: Infinity, hasSentCopy: true })).toBe(10);
+  // Slow leeches leave most of a fast link idle, so its measured rate is low.
+  expect(slotsFor({ ...load, limit: Infinity, hasSentCopy: true, measured: 1.25e6 })).toBeGreaterThan(26);
 });
 
 test.each([
