@@ -8,7 +8,8 @@ export default function rotation(): Strategy {
   return {
     choosePeers({ peers, nowMs, random }) {
       const choked = peers.filter(({ isUnchoked }) => !isUnchoked);
-      if (++rounds % 3 > 0 && choked.length > 0) unchokedMs.set(choked[Math.floor(random() * choked.length)]!, nowMs);
+      if (++rounds % 3 > 0 && choked.length > 0)
+        unchokedMs.set(choked[Math.floor(random() * choked.length)]!, nowMs);
       const queue = peers.toSorted((a, b) => (unchokedMs.get(b) ?? -1) - (unchokedMs.get(a) ?? -1));
       return { queue, slots: 4, roundMs: 10_000, isStrict: true };
     },

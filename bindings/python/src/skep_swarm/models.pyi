@@ -707,6 +707,10 @@ class ClusterFileGroups(TypedDict):
     """
     Parameters of the strategy: numbers, booleans or texts.
     """
+    upload: NotRequired[float | str]
+    """
+    Replaces the cluster’s upload limit for these peers.
+    """
     client: NotRequired[
         Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
     ]
@@ -841,6 +845,10 @@ class ClusterFile(TypedDict):
     """
     Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
     """
+    strategy: NotRequired[Literal['skep', 'textbook']]
+    """
+    The rules of all honest peers that run Skep, and the base of each group’s strategy. `textbook` is BitTorrent without Skep’s additions. By default, `skep`.
+    """
     sources: NotRequired[dict[str, str]]
     """
     The text of each strategy file, by its path. The `skep` command fills this in.
@@ -941,6 +949,10 @@ class ClusterSpecGroups(TypedDict):
     params: NotRequired[dict[str, float | bool | str]]
     """
     Parameters of the strategy: numbers, booleans or texts.
+    """
+    uploadBytesPerSecond: NotRequired[int]
+    """
+    Replaces the cluster’s upload limit for these peers.
     """
     client: NotRequired[
         Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
@@ -1424,6 +1436,10 @@ class ClusterSpec(TypedDict):
     groups: NotRequired[dict[str, ClusterSpecGroups]]
     """
     Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
+    """
+    strategy: NotRequired[Literal['skep', 'textbook']]
+    """
+    The rules of all honest peers that run Skep, and the base of each group’s strategy. `textbook` is BitTorrent without Skep’s additions. By default, `skep`.
     """
     sources: NotRequired[dict[str, str]]
     """
