@@ -4,9 +4,9 @@ name: clustering
 question: Do peers trade within their own class, and do fast uploaders finish sooner?
 
 vary:
-  - { name: fast-seeder }
-  - { name: slow-seeder, set: { cluster.groups.source.upload: 20 KiB/s } }
-  - { name: textbook-seeder, set: { cluster.groups.source.strategy: null } }
+  - { name: fast-seeder, set: { cluster.upload: 240 KiB/s } }
+  - { name: equal-seeder }
+  - { name: slow-seeder, set: { cluster.upload: 20 KiB/s } }
 repeats: 5
 measure: [fastDownload, mediumDownload, slowDownload, fastClustering, mediumClustering, slowClustering]
 
@@ -14,9 +14,9 @@ cluster:
   strategy: textbook
   bootstrap: 1
   peers: 41
+  # Only the seeder is in no group.
+  upload: 80 KiB/s
   groups:
-    # The first group has peer-1, which is the seeder.
-    source: { upload: 80 KiB/s, strategy: ./rotation.ts }
     slow: { count: 13, upload: 8 KiB/s }
     medium: { count: 14, upload: 20 KiB/s }
     fast: { count: 13, upload: 80 KiB/s }
