@@ -38,6 +38,8 @@ interface Comparison {
 
 const [KiB, MiB] = [2 ** 10, 2 ** 20];
 const base = { name: 'hive', bootstrap: 3, network: { latencyMs: 20 } };
+/** A lesson about a rule of BitTorrent must not show the gain of Skep's own rules. */
+const textbook = { ...base, strategy: 'textbook' } as const;
 const film = (bytes: number, pieceSize: number, seeders = 1) => ({ name: 'film', bytes, pieceSize, seeders });
 
 const sybilSetup = (reputation: 'none' | 'shares'): PlaygroundSetup => ({
@@ -48,19 +50,20 @@ const sybilSetup = (reputation: 'none' | 'shares'): PlaygroundSetup => ({
   file: film(2 * MiB, 32 * KiB, 3),
 });
 
-const eclipseSetup = (identities: number): PlaygroundSetup => ({
+const lookupSetup = (isAttacked: boolean): PlaygroundSetup => ({
   cluster: {
     // Rare reports save processor time.
     ...{ ...base, peers: 64, reportIntervalMs: 3_000, uploadBytesPerSecond: 256 * KiB },
-    groups: { fakes: { attack: 'eclipse', count: 1, identities } },
+    ...(isAttacked && { groups: { fakes: { attack: 'eclipse', count: 1, identities: 8 } } }),
   },
   file: {
     ...film(2 * MiB, 64 * KiB),
-    // The attacker learns the key as a leech.
+    // The attacker, which is the last peer, learns the key as a leech.
     leeches: ['peer-14', 'peer-64'],
+    // The attacker acts first, then the seed announces itself, and then peer-14 searches.
     faults: [
-      { kind: 'pause', nodes: ['peer-1', 'peer-14'], forMs: 2_000 },
-      { kind: 'pause', nodes: ['peer-13'], forMs: 4_000 },
+      { kind: 'pause', nodes: ['peer-1'], forMs: 2_000 },
+      { kind: 'pause', nodes: ['peer-14'], forMs: 5_000 },
     ],
   },
 });
@@ -78,7 +81,13 @@ const oneSeed: PlaygroundSetup = {
   file: film(3 * MiB, 64 * KiB),
 };
 
-const inOrder = 'export default () => ({ pickPiece: (choice) => choice.candidates()[0] });';
+const textbookSeed: PlaygroundSetup = { ...oneSeed, cluster: { ...oneSeed.cluster, ...textbook } };
+
+/** Like textbook, it finishes started pieces and starts with a random one. Only rarest first is replaced. */
+const inOrder = `export default ({ defaults }) => ({
+  pickPiece: (choice) =>
+    choice.haveCount === 0 || choice.started().length > 0 ? defaults.pickPiece(choice) : choice.candidates()[0],
+});`;
 const nearlyInOrder = `const WINDOW = 4;
 
 export default () => ({
@@ -96,21 +105,21 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   spread: {
     title: 'How a file spreads',
     isLesson: true,
-    opening: { seconds: 20, picture: 'swarm' },
+    opening: { seconds: 7, picture: 'swarm' },
     setup: {
-      cluster: { ...base, peers: 19, uploadBytesPerSecond: 512 * KiB },
+      cluster: { ...textbook, peers: 19, uploadBytesPerSecond: 512 * KiB },
       file: film(24 * MiB, 128 * KiB),
     },
     text: [
-      'One seed, peer-1, has the file, and 18 other peers are downloading it. Each hexagon is a peer, and each line is an upload.',
+      'One seed, peer-1, has the file, and 18 other peers are downloading it. Each hexagon is a peer, and each line is an upload. The first downloaders already pass pieces on.',
       'The seed needs 48 s to upload one copy. As a web server, it would need 14 minutes for all 18.',
       'BitTorrent cuts the file into pieces. A peer that has one piece passes it on at once, so every downloader adds its own upload to the swarm.',
     ],
     tries: [
-      ['Watch the hexagons fill.', 'All 18 copies take about a minute, not much longer than one.'],
+      ['Watch the hexagons fill.', 'All 18 copies take about 70 s, not much longer than one.'],
       [
         'Select peer-1, and then another peer. Compare their “Out”.',
-        'A downloader uploads about as fast as the seed.',
+        'A downloader uploads more than half as much as the seed.',
       ],
       [
         'Drag the timeline back to 0:20. Select peer-1, and choose “Slow down”.',
@@ -122,18 +131,18 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     title: 'Rarest first',
     isLesson: true,
     opening: { seconds: 22, picture: 'pieces' },
-    setup: withStrategy(oneSeed, inOrder),
-    comparison: { labels: ['In order', 'Rarest first'], setup: oneSeed, seconds: 80 },
+    setup: withStrategy(textbookSeed, inOrder),
+    comparison: { labels: ['In order', 'Rarest first'], setup: textbookSeed, seconds: 100 },
     text: [
       'One seed has all 48 pieces, and 10 peers must choose which piece to ask for next.',
-      'In order, all peers ask for the same pieces. The seed prefers to send a piece that it has not sent yet, so the peer that got ahead first stays ahead. The others wait for it, and have nothing to trade.',
-      'A peer can lack piece 1 because it still waits for the seed to send it. Meanwhile, it gets later pieces from others.',
-      'With rarest first, a peer asks for the piece that the fewest of its neighbours have. Skep’s seed helps, by suggesting pieces that it has sent to nobody. Every peer then has something to give, and the swarm finishes in half the time.',
+      'In order, all peers ask for the same pieces. The seed sends each piece several times, and the peers have little to trade.',
+      'With rarest first, a peer asks for the piece that the fewest of its neighbours have. Every peer then has something to give, and the swarm finishes in half the time.',
+      'Both sides run BitTorrent as its specification describes it. Only this one rule differs.',
     ],
     tries: [
       [
         'Switch to “Rarest first”.',
-        'Each new piece quickly reaches all rows, so no peer is far ahead. Many full columns are neighbours, because the seed suggests its pieces in turn, from a random start.',
+        'The peers ask the seed for different pieces, so the full columns are scattered. Each new piece quickly reaches all rows.',
       ],
       [
         'With rarest first, drag the timeline back to 0:14. Select peer-1 and kill it.',
@@ -147,21 +156,21 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     opening: { seconds: 50, picture: 'swarm' },
     setup: {
       cluster: {
-        ...{ ...base, peers: 35, seedForMs: 0, uploadBytesPerSecond: 40 * KiB },
+        ...{ ...textbook, peers: 35, seedForMs: 0, uploadBytesPerSecond: 40 * KiB },
         groups: { riders: { attack: 'free-ride', count: 10 } },
       },
-      file: film(3 * MiB, 64 * KiB, 3),
+      file: film(6 * MiB, 32 * KiB, 3),
     },
     text: [
       'Ten of these 35 peers are free riders: they download, but never upload.',
-      'At this speed, a peer uploads to about five others at a time. It makes the rest wait, which is called choking.',
-      'Four of the five places go to the peers that send it the most, so free riders rarely get one. The fifth goes to a random peer, so that newcomers can start.',
+      'A peer uploads to four others at a time. It makes the rest wait, which is called choking.',
+      'Three of the four places go to the peers that send it the most, so free riders rarely get one. The fourth goes to a random peer, so that newcomers can start.',
       'Every downloader leaves when it has the file.',
     ],
     tries: [
       [
-        'Set the speed to 4×, and watch the free riders until 1:20.',
-        'They have about a fifth of the file, and the others about four fifths. They get only random places, unused places, and a share of the seeds’ upload.',
+        'Set the speed to 4×, and watch the free riders until 2:00.',
+        'They have about a third of the file, and the others about two thirds. They still get the random places, and a share of the seeds’ upload.',
       ],
       [
         'Select peer-26, a free rider. Then select peer-5.',
@@ -238,26 +247,18 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     title: 'How a lookup finds a file',
     isLesson: true,
     opening: { seconds: 12, picture: 'dht', node: 'peer-14' },
-    setup: eclipseSetup(8),
-    comparison: { labels: ['8 fakes', '4 fakes'], setup: eclipseSetup(4), seconds: 30 },
+    setup: lookupSetup(false),
+    comparison: { labels: ['No attack', '8 fakes'], setup: lookupSetup(true), seconds: 30 },
     text: [
-      'peer-14 wants a file, and needs 3 hops to reach the nodes that should know who has it.',
+      'peer-14 wants a file, and needs 2 hops to reach the nodes that know who has it.',
       'No server lists the peers of a file. In the DHT, a distributed hash table, each node has a random id and each file has a key. The 8 nodes whose ids share the most leading bits with the key keep the list. Each answer names nearer nodes.',
-      'But a node chooses its own id. Here, an attacker has placed 8 fakes next to the key, while the seed was paused. They hold the whole list, and never name a peer. This is an eclipse attack.',
-      'The counters show two downloaders. The second is the attacker, peer-64, which joined to learn the key.',
+      'But a node chooses its own id. An attacker that learns the key early can place 8 fakes next to it. They then hold the whole list, and never name a peer. This is an eclipse attack.',
     ],
     tries: [
+      ['Choose “Replay slowly”.', 'The yellow bars grow with each hop.'],
       [
-        'Choose “Replay slowly”.',
-        'The yellow bars grow with each hop. peer-13 is paused, and the lookup goes on without its answer.',
-      ],
-      [
-        'Choose a later search of peer-14.',
+        'Switch to “8 fakes”. The attacker is peer-64.',
         'Every search ends at the fakes, so peer-14 never finds the seed.',
-      ],
-      [
-        'Switch to “4 fakes”, and choose the second search.',
-        'Four of the 8 nearest nodes are honest. They name the seed, and the download finishes.',
       ],
     ],
   },

@@ -117,7 +117,9 @@ it('kills the leader once if K is pressed twice', async () => {
 });
 
 it('shows a lookup hop by hop, and lets the viewer choose another', async () => {
-  tab = await Tab.open(browser, `${url}#scenario=lookup&t=10`);
+  tab = await Tab.open(browser, `${url}#scenario=lookup&t=12`);
+  await tab.sees('h1', /^peer-14 found \d peers? in 2 hops/);
+  await tab.click('8 fakes');
   await tab.sees('h1', 'peer-14 found no peer in 3 hops');
   await tab.click('Hop 2');
   await tab.sees('h1', 'closes in: hop 2');

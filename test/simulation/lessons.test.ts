@@ -60,26 +60,29 @@ async function open(id: string, setup = scenarios[id]!.setup) {
 const leaderOf = ({ lease }: ClusterView) => lease.holder!.split('@')[0]!;
 const followerOf = (view: ClusterView) => view.nodes.find(({ slot }) => slot !== leaderOf(view))!.slot;
 
-test('18 copies take about a minute, and a downloader uploads about as fast as the seed', async () => {
+test('18 copies take about 70 s, and a downloader uploads more than half as much as the seed', async () => {
   const run = await open('spread');
   expect(await run.opening()).toEqual({ seeds: 1, downloading: 18 });
+  const [, ...early] = await run.uploadsAt(0);
+  expect(early.filter((bytes) => bytes > 0).length).toBeGreaterThan(2);
   const [seed, ...others] = await run.uploadsAt(40);
-  expect(mean(others) / seed!).toBeGreaterThan(0.7);
-  expect(await run.doneAt()).toBeLessThan(70);
+  expect(mean(others) / seed!).toBeGreaterThan(0.5);
+  // The file appears after about 4 s.
+  expect(await run.doneAt()).toBeLessThan(80);
 });
 
 test('a slow seed slows the whole swarm down', async () => {
   const run = await open('spread');
   await run.at(20);
   run.inject({ kind: 'degrade', nodes: ['peer-1'], forMs: 30_000, delayMs: 200, upBytesPerSecond: 125_000 });
-  expect(mean((await run.sharesAt(40)).slice(1))).toBeLessThan(0.55);
+  expect(mean((await run.sharesAt(40)).slice(1))).toBeLessThan(0.4);
 });
 
-test('in order, most peers have few pieces, and rarest first takes half the time', async () => {
+test('in order, all peers have the same pieces, and rarest first takes half the time', async () => {
   const run = await open('rarest');
   expect(await run.opening()).toEqual({ seeds: 1, downloading: 10 });
-  const ahead = (await run.sharesAt(0)).slice(1).filter((share) => share > 0.2);
-  expect([1, 2]).toContain(ahead.length);
+  const shares = (await run.sharesAt(0)).slice(1);
+  expect(Math.max(...shares) - Math.min(...shares)).toBeLessThan(0.1);
   const rarestFirst = await open('rarest', scenarios.rarest!.comparison!.setup);
   expect((await rarestFirst.doneAt()) / (await run.doneAt())).toBeCloseTo(0.5, 1);
 });
@@ -94,14 +97,14 @@ test('without the seed, the downloads stop at less than half', async () => {
   expect(shares[0]).toBeLessThan(0.5);
 });
 
-test('ten free riders upload nothing, and have a fifth when the others have four fifths', async () => {
+test('ten free riders upload nothing, and have a third when the others have two thirds', async () => {
   const run = await open('choking');
   expect(await run.opening()).toEqual({ seeds: 3, downloading: 32 });
-  const uploads = await run.uploadsAt(80);
+  const uploads = await run.uploadsAt(120);
   expect(uploads.map((bytes) => bytes > 0)).toEqual([...Array(25).fill(true), ...Array(10).fill(false)]);
-  const shares = await run.sharesAt(80);
-  expect(mean(shares.slice(25))).toBeCloseTo(0.2, 1);
-  expect(mean(shares.slice(3, 25))).toBeCloseTo(0.8, 1);
+  const shares = await run.sharesAt(120);
+  expect(mean(shares.slice(25))).toBeCloseTo(1 / 3, 1);
+  expect(mean(shares.slice(3, 25))).toBeCloseTo(2 / 3, 1);
 });
 
 test('each edit of the strategy has the effect that the lesson promises', async () => {
@@ -160,7 +163,7 @@ test('with reputation, the honest peers finish in less than a minute, about twic
   expect(defended / (await run.doneAt())).toBeCloseTo(0.5, 1);
 });
 
-test('a lookup closes in on the key in 3 hops, and 8 fakes hide the seed, but 4 do not', async () => {
+test('a lookup closes in on the key in 2 hops, and 8 fakes hide the seed', async () => {
   const { setup, opening, comparison } = scenarios.lookup!;
   async function outcomeOf(each: typeof setup) {
     const run = await open('lookup', each);
@@ -172,20 +175,18 @@ test('a lookup closes in on the key in 3 hops, and 8 fakes hide the seed, but 4 
     );
     return { shown, share, searches };
   }
-  const { shown, share, searches } = await outcomeOf(setup);
-  expect(sentencesOf(shown, Infinity).join()).toMatch(/^peer-14 found no peer in 3 hops.*All 8 nodes/);
-  const rows = rowsAt(shown, Infinity);
-  const bits = rows.map((row) => row.bits);
+  const honest = await outcomeOf(setup);
+  expect(sentencesOf(honest.shown, Infinity).join()).toMatch(/^peer-14 found \d peers? in 2 hops/);
+  const bits = rowsAt(honest.shown, Infinity).map((row) => row.bits);
   expect(bits).toEqual(bits.toSorted((a, b) => a - b));
-  expect(rows.filter(({ state }) => state !== 'answered').map(({ node }) => node.slot)).toEqual(['peer-13']);
+  expect(honest.share).toBe(1);
+
+  const { shown, share, searches } = await outcomeOf(comparison!.setup);
+  expect(sentencesOf(shown, Infinity).join()).toMatch(/^peer-14 found no peer in 3 hops.*All 8 nodes/);
   expect(searches.length).toBeGreaterThan(3);
   for (const { asked } of searches)
     expect(asked.filter(({ isNearest, slot }) => isNearest && slot)).toEqual([]);
   expect([share, ...searches.map(({ peers }) => peers)].filter(Boolean)).toEqual([]);
-
-  const withFour = await outcomeOf(comparison!.setup);
-  expect(sentencesOf(withFour.searches[1]!, Infinity).join()).toMatch(/found 1 peer.*4 of the 8 nodes/);
-  expect(withFour.share).toBe(1);
 });
 
 test('the control API replaces a ring that has lost its majority', async () => {

@@ -3,6 +3,7 @@
  * adds a leech that knows only the replacement. Last, it replaces an index node and searches through the new one.
  * Each step has a timeout.
  */
+
 import {
   type ApiClient,
   ApiError,
@@ -16,6 +17,7 @@ import { inOrderOfTime, storyOf } from '@skep/contract/events/story';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
 import { pageAddress } from '../daemon/connect.ts';
 import { followEvents } from '../daemon/event-stream.ts';
 import { refusalCheck } from '../daemon/refusals.ts';
@@ -103,6 +105,7 @@ const LOOKUP_MS = 30_000;
 const DOWNLOAD_BASE_MS = 120_000;
 const SLOWEST_BYTES_PER_MS = 1_000;
 const POLL_MS = 150;
+const WATCH_EVERY_MS = 5_000;
 /** Short enough for smooth progress bars. */
 const REPORT_INTERVAL_MS = 400;
 const SEED_SLOT = 'peer-1';
@@ -151,7 +154,7 @@ export class Demo {
       // Ignore errors here. If the event stream fails, the step that waits for events times out.
       events.catch(() => undefined);
       await this.#awaitServing();
-      await this.#spread();
+      await this.#spread(AbortSignal.any([signal, following.signal]));
       const replaced = await this.#killLeader();
       if (stage.reachesNodes) await this.#lookUp(replaced);
       await this.#serveNewcomer(replaced);
@@ -231,7 +234,7 @@ export class Demo {
     this.#print(`All nodes are serving after ${formatDuration(this.#now() - this.#createdMs)}`);
   }
 
-  async #spread(): Promise<void> {
+  async #spread(untilDone: AbortSignal): Promise<void> {
     const { session, cluster } = this.#stage;
     const { metainfo } = this.#content;
     const offered = this.#offered;
@@ -256,12 +259,23 @@ export class Demo {
       }
       return true;
     });
+    // A failure only leaves a gap in the replay.
+    this.#watchPieces(untilDone).catch(() => undefined);
     const leeches = this.#nodes
       .filter((node) => node.role === 'peer' && node.slot !== SEED_SLOT)
       .map((node) => node.slot);
     const seed = 'upload' in offered ? 'the control API' : SEED_SLOT;
     this.#print(`Seeding from ${seed}; the leeches start with only the magnet link`);
     await this.#awaitDownloads(leeches);
+  }
+
+  /** The control API records pieces and transfers only while a caller watches them. The replay needs them. */
+  async #watchPieces(signal: AbortSignal): Promise<void> {
+    const { session, cluster } = this.#stage;
+    for (;;) {
+      await session.api.listLinks({ params: { cluster, infoHash: this.#infoHash }, signal });
+      await sleep(this.#parts.host.clock, WATCH_EVERY_MS, signal);
+    }
   }
 
   async #awaitDownloads(slots: readonly string[]): Promise<void> {

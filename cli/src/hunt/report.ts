@@ -117,6 +117,8 @@ export class HuntReport {
         lines: this.#tried(),
       },
     ];
+    // A hunt that has ended at its first run has tried nothing.
+    if (results.length === 1 && problems.length > 0) blocks.pop();
     for (const { lines } of blocks) for (const line of ['', ...lines]) output.line(printable(line));
     const warnings = assertionWarnings(results.map(({ record }) => record));
     for (const warning of warnings) output.line(printable(`  ! ${warning}`));

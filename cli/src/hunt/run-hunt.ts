@@ -183,7 +183,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
     // A run that was no longer needed may have finished before it could be cancelled.
     for (const path of unused) rmSync(path, { recursive: true });
     if (readdirSync(folder).length === 0) rmSync(folder, { recursive: true });
-    board.show([]);
+    if (output.progress.isTTY) board.show([]);
     board.settle();
     if (hunt.results.length > 0) report.print(output, isComplete);
   }

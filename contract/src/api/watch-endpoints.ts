@@ -92,6 +92,14 @@ export const watchEndpoints = {
     params: clusterTorrent,
     response: z.array(Link),
   }),
+  listMoments: endpoint({
+    ...read,
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/moments',
+    summary:
+      'Lists up to 300 past states of the pieces and transfers, from the times at which any caller watched them.',
+    params: clusterTorrent,
+    response: z.array(z.object({ atMs: z.number(), pieces: z.array(NodePieces), links: z.array(Link) })),
+  }),
   getMetrics: endpoint({
     ...read,
     path: '/metrics',

@@ -20,11 +20,15 @@ import type { Liveness } from './liveness.ts';
 const WATCH_MS = 15_000;
 const MAX_FIRST_WAIT_MS = 3_000;
 const MAX_LINKS = 500;
+/** A torrent keeps at most this many past moments, and this many details of nodes in all of them. */
+const [MAX_MOMENTS, MAX_PAST_DETAILS] = [300, 5_000];
 
 interface Watch {
   readonly readyMs: number;
   readonly untilMs: number;
   readonly hasQueues: boolean;
+  /** Oldest first. They let a page replay the time before it was opened. */
+  readonly moments: { readonly atMs: number; readonly details: SlotDetail[] }[];
 }
 
 export type SlotDetail = TorrentDetail & { readonly slot: string };
@@ -38,11 +42,21 @@ export class SwarmWatch {
     this.#parts = components;
   }
 
-  /** The torrents whose detail the nodes should report. */
+  /** The torrents whose detail the nodes should report. Call this for each report, because it also records them. */
   wanted(record: ClusterRecord): { wantsDetail?: string[]; wantsQueues?: true } {
-    const nowMs = this.#parts.clock.now();
+    const [nowMs, atMs] = [this.#parts.clock.now(), this.#parts.clock.wallTime()];
     const watches = [...(this.#watches.get(record) ?? [])].filter(([, { untilMs }]) => untilMs > nowMs);
     if (watches.length === 0) return {};
+    for (const [infoHash, { moments }] of watches) {
+      if (atMs - (moments.at(-1)?.atMs ?? -Infinity) < record.about.spec.reportIntervalMs) continue;
+      const details = this.#latest(record, infoHash);
+      if (details.length === 0) continue;
+      moments.push({ atMs, details });
+      moments.splice(
+        0,
+        moments.length - Math.min(MAX_MOMENTS, Math.floor(MAX_PAST_DETAILS / details.length)),
+      );
+    }
     const wantsDetail = watches.map(([infoHash]) => infoHash);
     return { wantsDetail, ...(watches.at(-1)![1].hasQueues && { wantsQueues: true }) };
   }
@@ -55,8 +69,18 @@ export class SwarmWatch {
     return linksOf(record, await this.#details(record, infoHash));
   }
 
+  /** The moments at which any caller has watched the torrent. */
+  past(record: ClusterRecord, infoHash: string) {
+    const { moments = [] } = this.#watches.get(record)?.get(infoHash) ?? {};
+    return moments.map(({ atMs, details }) => ({
+      atMs,
+      pieces: piecesOf(record, details),
+      links: linksOf(record, details),
+    }));
+  }
+
   async #details(record: ClusterRecord, infoHash: string): Promise<SlotDetail[]> {
-    const { clock, liveness, wakeups } = this.#parts;
+    const { clock, wakeups } = this.#parts;
     if (!record.torrents.has(infoHash))
       throw new ProblemError({
         code: 'not-found',
@@ -73,11 +97,17 @@ export class SwarmWatch {
     const peers = [...record.slots.values()].filter(({ slot }) => isTorrentPeer(slot));
     watches.set(infoHash, {
       readyMs,
+      moments: known?.moments ?? [],
       untilMs: nowMs + WATCH_MS,
       hasQueues: peers.length <= MAX_PICTURED_PEERS,
     });
     if (watches.size > MAX_DETAILED_TORRENTS) watches.delete(watches.keys().next().value!);
     await wakeups.wait([], readyMs - nowMs);
+    return this.#latest(record, infoHash);
+  }
+
+  #latest(record: ClusterRecord, infoHash: string): SlotDetail[] {
+    const { liveness } = this.#parts;
     return [...record.slots.values()].flatMap((row) => {
       const detail = liveness.of(record.uid, row)?.report.details?.find((each) => each.infoHash === infoHash);
       return detail === undefined ? [] : [{ ...detail, slot: row.slot }];

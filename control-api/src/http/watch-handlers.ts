@@ -27,6 +27,7 @@ export function createWatchHandlers(
     listSamples: async ({ params, query }) =>
       liveness.history(find(params.cluster).uid)?.after(query.after, query.limit, query.step) ?? [],
     listPieces: async ({ params }) => swarmWatch.pieces(find(params.cluster), params.infoHash),
+    listMoments: async ({ params }) => swarmWatch.past(find(params.cluster), params.infoHash),
     listLinks: async ({ params }) => swarmWatch.links(find(params.cluster), params.infoHash),
   };
 }

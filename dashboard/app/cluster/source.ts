@@ -32,6 +32,8 @@ export class LiveSource implements Source {
   onOutdated: (() => void) | undefined;
   readonly #params: { cluster: string };
   readonly #uid: string;
+  /** The torrents whose moments from before the page opened are in the recording. */
+  readonly #hasPast = new Set<string>();
   readonly #closing = new AbortController();
   /** The control API's clock minus `performance.now`. */
   #offsetMs: number | undefined;
@@ -69,6 +71,12 @@ export class LiveSource implements Source {
   /** Records the pieces and transfers of a torrent. */
   async refreshDetail(infoHash: string): Promise<void> {
     const params = { ...this.#params, infoHash };
+    // The playground records all moments itself.
+    if (!this.#hasPast.has(infoHash) && !this.simulation)
+      for (const moment of await api.listMoments({ params }))
+        this.recording.addDetail({ ...moment, infoHash });
+    this.#hasPast.add(infoHash);
+    this.#redrawSoon();
     const [pieces, links] = await Promise.all([api.listPieces({ params }), api.listLinks({ params })]);
     this.recording.addDetail({ atMs: this.nowMs(), infoHash, pieces, links });
     this.#redrawSoon();

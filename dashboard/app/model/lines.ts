@@ -56,7 +56,7 @@ export function linesOf(
     isFirst: (key) => told.size < told.add(key).size,
     forget: (key) => told.delete(key),
   };
-  return events.map((event) => {
+  return withElectionsInOrder(events).map((event) => {
     const words = wordsOf(event, context);
     const [sign, text] = words ?? ['ok', rawText(event)];
     return { atMs: event.atMs, sign, text, isDetail: words === undefined };
@@ -188,4 +188,20 @@ function faultLine(kind: string, slots: readonly string[], forMs: number, hitLea
 export function faultLabel({ slots, kind, hitLeader }: Story['faults'][number]): string {
   const subject = slots.length > 1 ? countOf(slots.length, 'node') : hitLeader ? 'Leader' : slots[0];
   return `${subject} ${faultWords[kind] ?? kind}`;
+}
+
+const electionSteps: readonly string[] = ['election-started', 'vote-granted', 'elected'];
+
+/**
+ * The steps of one election are milliseconds apart, and their times are not that exact. This sorts them by their Lamport
+ * time, so that a vote never comes before the request for it. Each place in the list keeps its time.
+ */
+function withElectionsInOrder(events: readonly StoryEvent[]): StoryEvent[] {
+  type Step = StoryEvent & { readonly lamport?: number; readonly data: { readonly term?: number } };
+  const isStep = (event: StoryEvent): event is Step => electionSteps.includes(event.kind);
+  const steps = events.filter(isStep).sort((one, other) => (one.lamport ?? 0) - (other.lamport ?? 0));
+  const byTerm = Map.groupBy(steps, ({ data }) => data.term);
+  return events.map((event) =>
+    isStep(event) ? { ...byTerm.get(event.data.term)!.shift()!, atMs: event.atMs } : event,
+  );
 }

@@ -199,7 +199,7 @@ export class Recording {
       this.#details = this.#details.slice(Math.floor(this.#details.length / 4));
   }
 
-  /** The pieces and transfers at a time. In a live cluster, only for times at which the page watched the torrent. */
+  /** The pieces and transfers at a time. In a live cluster, only for times at which any caller watched the torrent. */
   detailAt(infoHash: string | undefined, timeMs: number): Detail | undefined {
     const detail = this.#details.findLast((each) => each.atMs <= timeMs && each.infoHash === infoHash);
     return detail && (!this.isLive || timeMs - detail.atMs < DETAIL_LIFE_MS) ? detail : undefined;

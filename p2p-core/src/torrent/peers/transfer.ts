@@ -19,7 +19,7 @@ import type { BlockPolicy } from '../upload/block-policy.ts';
 import type { ChokePolicy } from '../upload/choke-policy.ts';
 import { Choker, type UploadLoad } from '../upload/choker.ts';
 import type { LongQueues } from '../upload/request-queue.ts';
-import { Uploads } from '../upload/uploads.ts';
+import { BUFFERED_BYTES, Uploads } from '../upload/uploads.ts';
 import { Haves } from './haves.ts';
 import type { Peer } from './peer.ts';
 
@@ -215,7 +215,8 @@ export class Transfer {
       limit: this.#parts.uploadLimit.rateBytesPerSecond,
       measured: this.uploads.meter.bytesPerSecond(nowMs),
       isSeeding: this.picker.isComplete,
-      hasSentCopy: this.store.have.isFull && this.uploads.meter.total >= this.info.length,
+      // More slots would slow down the end of the first copy while it still waits in the kernel.
+      hasSentCopy: this.store.have.isFull && this.uploads.meter.total >= this.info.length + BUFFERED_BYTES,
     };
   }
 

@@ -20,7 +20,7 @@ import type { UploadState, UploadView } from './upload-state.ts';
 export const MAX_QUEUED_REQUESTS = 2048;
 const BATCH_BLOCKS = 64;
 /** What the kernel's send buffers typically hold together on a slow link. */
-const BUFFERED_BYTES = 16 * BLOCK_LENGTH;
+export const BUFFERED_BYTES = 16 * BLOCK_LENGTH;
 /** Suggestions cover a short request pipeline and `SUGGEST_AHEAD_S` of upload. A leech without any picks at random. */
 const MIN_SUGGESTIONS = 3;
 const MIN_SUGGESTED_BYTES = 8 * BLOCK_LENGTH;
