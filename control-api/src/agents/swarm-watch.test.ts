@@ -19,5 +19,13 @@ it.each([
   await Promise.all([admin.listPieces({ params: { ...params, infoHash } }), world.advance(4_000)]);
   const answer = await agent.report();
   expect([answer.wantsDetail, answer.wantsQueues]).toEqual([[infoHash], wantsQueues]);
+
+  // A page that opens later gets what the first caller has watched.
+  const pieces = { pieceCount: 1, bitfield: 'gA==' };
+  await world.advance(2_000);
+  await agent.report({ details: [{ infoHash, pieces, sources: [] }] });
+  await world.advance(60_000);
+  const moments = await admin.listMoments({ params: { ...params, infoHash } });
+  expect(moments).toEqual([{ atMs: expect.any(Number), pieces: [{ slot: 'peer-1', ...pieces }], links: [] }]);
   await Promise.all([world.api.stop(), world.advance(2_000)]);
 });
