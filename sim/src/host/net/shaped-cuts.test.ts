@@ -146,9 +146,13 @@ describe('HTTP', () => {
         async (request) => new Response(await request.text()),
       );
       const url = `http://${B}:${server.local.port}/`;
+      const openingMs = now();
+      await (await a.http.fetch(url)).text();
       const plainMs = now();
       await (await a.http.fetch(url, { method: 'POST', body: 'hello' })).text();
       const takenMs = now() - plainMs;
+      // Only the first request needs a handshake, because the connection stays open.
+      expect(takenMs).toBeCloseTo((plainMs - openingMs) / 2, 0);
       a.setConditions({ paths: [{ with: [B], delayMs: 100 }] });
       b.setConditions({ paths: [{ with: [A], delayMs: 30 }] });
       const startMs = now();
