@@ -42,7 +42,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        project: [system, interop]
+        project: [system, interop, kubernetes]
     steps:
       - uses: actions/checkout@v5
+      - if: matrix.project == 'kubernetes'
+        uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none }
       - run: .ci/run ${{ matrix.project }}

@@ -1,6 +1,8 @@
 # The image of the control API and of all nodes. Build it from Skep's Dockerfile. Default: skep:VERSION.
 image: ""
-imagePullPolicy: IfNotPresent
+# Default: Always if the image's name has a slash, so that an old tag cannot run old code. Other names belong to
+# images that you copy to the Kubernetes nodes yourself, and get IfNotPresent.
+imagePullPolicy: ""
 # For the other images of groups. Use Never for an image that you copy to the Kubernetes nodes yourself.
 groupImagePullPolicy: Always
 # For example: [{ name: my-registry }]
@@ -13,8 +15,25 @@ offline: false
 # when it installs the chart itself.
 uninstallWhenIdle: false
 
+# The time that an autoscaler gets to make room for a pod, up to 900. Use 0 in a cluster without an autoscaler.
+scheduleTimeoutSeconds: 600
+
+# Tests the paths between pods and to the control API before each cluster starts. That takes a few seconds.
+testNetwork: true
+
+# Adds policies that let the nodes reach each other, the control API and DNS, and nothing else.
+networkPolicy: false
+
+# For clusters and unfinished studies that an earlier installation left on the volume: refuse, resume or delete.
+oldClusters: refuse
+
 # The pods of Skep's nodes. A node takes its memory limit as its memory budget.
 nodes:
+  labels: {}
+  annotations: {}
+  priorityClassName: ""
+  # The size of each of a node's volumes, such as 2Gi. Kubernetes evicts a pod that exceeds it. Default: no limit.
+  diskLimit: ""
   nodeSelector: {}
   tolerations: []
   resources:
@@ -22,6 +41,9 @@ nodes:
     limits: { cpu: "1", memory: 512Mi }
 
 controlApi:
+  labels: {}
+  annotations: {}
+  priorityClassName: ""
   nodeSelector: {}
   tolerations: []
   resources:
@@ -30,6 +52,7 @@ controlApi:
 
 # The volume for the state of the clusters and the results of studies. `helm uninstall` keeps it.
 storage:
-  size: 10Gi
-  # Default: the default storage class of the Kubernetes cluster.
+  # Default: the size of the existing volume, or 10Gi.
+  size: ""
+  # Default: the class of the existing volume, or the default storage class of the Kubernetes cluster.
   className: ""

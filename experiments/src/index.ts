@@ -29,7 +29,6 @@ export {
   planStudy,
   type StudyOptions,
   type StudyPlan,
-  shellCommand,
 } from './study/plan.ts';
 export {
   inconclusiveRecord,
@@ -43,6 +42,7 @@ export {
   ScenarioError,
   ScenarioSource,
 } from './study/scenario-source.ts';
+export { shellCommand } from './study/shell-command.ts';
 export { toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';
 export { type Workload, workloadOf } from './study/workload.ts';

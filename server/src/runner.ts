@@ -11,11 +11,16 @@ import * as z from 'zod';
 import { builtFile } from './built-file.ts';
 import { secretFile } from './directory-home.ts';
 import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
+import type { Installation } from './old-clusters.ts';
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
   /** Overrides the join timeout for machines that start more slowly than processes or containers. */
   readonly joinTimeoutMs?: number;
+  /** See `ExperimentOptions.slowMachines`. */
+  readonly slowMachines?: boolean;
+  /** Implemented if the state can outlive an installation. Call `start` first. */
+  installation?(): Installation;
   /**
    * Call this after the server is listening and before the control API starts. Rejects if a prerequisite is
    * missing.
@@ -131,19 +136,28 @@ async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promi
 
 async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Runner> {
   const { KubernetesLauncher, PodSettings } = await import('@skep/control-api/launchers/kubernetes');
-  const Settings = z.strictObject({ namespace: z.string(), release: z.string(), pod: PodSettings });
+  const Settings = z.strictObject({
+    namespace: z.string(),
+    release: z.string(),
+    pod: PodSettings,
+    scheduleTimeoutSeconds: z.number(),
+    testNetwork: z.boolean(),
+    oldClusters: z.enum(['refuse', 'resume', 'delete']),
+  });
+  const { oldClusters, ...settings } = jsonIn(env, 'SKEP_KUBERNETES', Settings);
   const port = Number(required(env, 'KUBERNETES_SERVICE_PORT'));
   const launcher = new KubernetesLauncher(
     { host },
     {
-      ...jsonIn(env, 'SKEP_KUBERNETES', Settings),
+      ...settings,
       server: `https://${formatAddress({ host: required(env, 'KUBERNETES_SERVICE_HOST'), port })}`,
       credentials: '/var/run/secrets/kubernetes.io/serviceaccount',
       image: required(env, 'SKEP_IMAGE'),
       environment: env.SKEP_OFFLINE === undefined ? {} : { SKEP_OFFLINE: env.SKEP_OFFLINE },
     },
   );
-  return { launcher, start: () => launcher.start() };
+  const installation = () => ({ id: launcher.installation, oldClusters });
+  return { launcher, slowMachines: true, installation, start: () => launcher.start() };
 }
 
 async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Promise<Runner> {
@@ -162,7 +176,7 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
       onError,
     },
   );
-  return { launcher, joinTimeoutMs: INSTANCE_JOIN_MS, start: async () => undefined };
+  return { launcher, joinTimeoutMs: INSTANCE_JOIN_MS, slowMachines: true, start: async () => undefined };
 }
 
 /** Returns the IPv4 ranges of this computer's network interfaces. */

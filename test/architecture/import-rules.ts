@@ -30,7 +30,7 @@ export const directIo = [
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
   '^experiments/src/node/',
-  '^control-api/src/launchers/(process/|aws/freezer|docker/engine|kubernetes/api)',
+  '^control-api/src/launchers/(process/|aws/freezer|docker/engine|kubernetes/(api|network-test))',
   '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
   '^lambdas/src/node-containers\\.ts$',

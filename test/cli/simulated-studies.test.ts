@@ -22,12 +22,14 @@ const state = mkdtempSync(join(tmpdir(), 'skep-studies-'));
 const skep = (...args: string[]) => runCli(args, state);
 const patience = { timeout: 50_000 };
 let api: ApiClient;
+let viewer: ApiClient;
 let daemon: number;
 
 async function up(): Promise<void> {
   expect(await skep('up', '--bootstrap', '1', '--peers', '0')).toMatchObject({ code: 0 });
   const { url, token, process } = readDaemonRecord(state)!;
   api = createApiClient({ baseUrl: url, token, fetch });
+  viewer = createApiClient({ baseUrl: url, token: (await api.getViewerToken({})).token!, fetch });
   daemon = process.pid;
 }
 
@@ -57,7 +59,8 @@ it('writes the same bundles as `skep run`, and serves the answer and the replay'
   const study = await api.createStudy({ body: { id: 'a', scenario: SCENARIO, runner: 'sim' } });
   expect(study).toMatchObject({ runner: 'sim', question: 'How fast is it?' });
   const answer = () => api.getStudyAnswer({ params: { study: 'a' } });
-  expect(await answer()).toMatchObject({ verdict: 'inconclusive', warnings: [] });
+  expect(await answer()).toMatchObject({ verdict: 'inconclusive', warnings: [], scenario: SCENARIO });
+  expect(await viewer.getStudyAnswer({ params: { study: 'a' } })).toMatchObject({ scenario: '' });
   writeFileSync(join(state, 'small.yaml'), SCENARIO);
   await skep('run', join(state, 'small.yaml'), '--jobs', '1', '--out', join(state, 'out'));
   await reaches('a-2', { state: 'finished', record: { runner: 'sim', verdict: 'passed' } });

@@ -1,40 +1,87 @@
 /** The chart and the `skep` command, on a real cluster. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync, existsSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync } from 'node:fs';
 import { runCli } from 'skep/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { chart } from './cluster.ts';
-import { openLab } from './lab.ts';
+import { parseAllDocuments } from 'yaml';
+import { chart, run } from './cluster.ts';
+import { openLab, patiently } from './lab.ts';
+
+type Lab = Awaited<ReturnType<typeof openLab>>;
+
+const doctor = (lab: Lab, ...args: string[]) =>
+  runCli(['doctor', 'kubernetes', '--namespace', lab.name, '--timeout', '120', ...args], lab.at('state'), {
+    SKEP_OFFLINE: '',
+    KUBECONFIG: [lab.at('kubeconfig'), process.env.KUBECONFIG].join(':'),
+  });
+
+/** Adds the context `user` for the doctor. It may use an installed chart, and nothing else. */
+async function addUser({ kubectl, name, write }: Lab) {
+  const role = ['--verb=get,list', '--resource=pods,deployments,persistentvolumeclaims,secrets'];
+  await kubectl('create', 'role', 'read', ...role);
+  await kubectl('create', 'role', 'forward', '--verb=create', '--resource=pods/portforward');
+  for (const each of ['read', 'forward'])
+    await kubectl('create', 'rolebinding', each, `--role=${each}`, `--serviceaccount=${name}:default`);
+  const users = [{ name: 'user', user: { token: await kubectl('create', 'token', 'default') } }];
+  const contexts = [{ name: 'user', context: { cluster: 'test', user: 'user' } }];
+  write('kubeconfig', JSON.stringify({ apiVersion: 'v1', kind: 'Config', users, contexts }));
+}
 
 describe('on Kubernetes', { timeout: 400_000 }, () => {
   it('the doctor and the installation say why a pod cannot start', async () => {
     const lab = await openLab();
-    const doctor = (...args: string[]) =>
-      runCli(
-        ['doctor', 'kubernetes', '--namespace', lab.name, '--timeout', '120', ...args],
-        lab.at('state'),
-        {
-          SKEP_OFFLINE: '',
-        },
-      );
-    const values = lab.write('values.yaml', 'controlApi: { nodeSelector: { no: node } }');
-    const [up, ready, missing] = await Promise.all([
-      lab.skep('up', ...lab.flags, '--values', values),
-      doctor('--image', lab.image, '--values', lab.write('any.yaml', 'controlApi: {}')),
-      doctor('--image', 'localhost:1/none', '--values', lab.at('any.yaml')),
+    const values = (name: string, text: string) => ['--values', lab.write(`${name}.yaml`, text)];
+    const [ready, missing, noClass, misspelt] = await Promise.all([
+      doctor(lab, '--image', lab.image),
+      doctor(lab, '--image', 'localhost:1/none'),
+      doctor(lab, '--namespace', 'default', '--image', lab.image),
+      doctor(lab, '--context', 'test', ...values('misspelt', 'nodes: { lables: {} }')),
     ]);
     expect(ready.code, ready.stdout).toBe(0);
     expect(missing.stdout).toMatch(/missing +an image.*\n.*(ErrImagePull|ImagePullBackOff)/);
+    expect(missing.stdout).toContain(`skep doctor kubernetes --image IMAGE --namespace ${lab.name}`);
+    expect(noClass.stdout).toMatch(/missing +a volume.*\n.*no default storage class/);
+    expect(misspelt.stdout).toMatch(/missing +valid values.*lables/s);
+    const nowhere = values(
+      'nowhere',
+      'controlApi: { nodeSelector: { no: node } }\nscheduleTimeoutSeconds: 0',
+    );
+    const up = await lab.skep('up', ...lab.flags, ...nowhere);
     expect(up.stderr).toMatch(/cannot start .*didn't match Pod's node affinity/);
     await lab.expectNothingLeft();
+  });
+
+  it("the chart pulls a registry's image again, and applies the operator's settings", async () => {
+    const render = (values: object) =>
+      run('helm', ['template', 'skep', chart, '--values=-'], JSON.stringify(values));
+    const controlApi = { labels: { team: 'a' }, annotations: { b: 'c' }, priorityClassName: 'low' };
+    const text = await render({ image: 'registry/skep:1', controlApi, networkPolicy: true });
+    const objects = parseAllDocuments(text).map((each) => each.toJS());
+    expect(objects.find(({ kind }) => kind === 'Deployment').spec.template).toMatchObject({
+      metadata: { labels: { team: 'a' }, annotations: { b: 'c' } },
+      spec: { priorityClassName: 'low', containers: [{ imagePullPolicy: 'Always' }] },
+    });
+    expect(text).not.toContain('IfNotPresent');
+    expect(objects.filter(({ kind }) => kind === 'NetworkPolicy')).toHaveLength(2);
+    expect(await render({})).not.toContain('NetworkPolicy');
   });
 
   it('a cluster survives a restart of the control API, and skep down leaves nothing', async () => {
     const lab = await openLab();
     onTestFinished(async () => void (existsSync(lab.at('state/runner.json')) && (await lab.skep('down'))));
     const { api, cluster } = await lab.json('up', ...lab.flags, '--bootstrap', '1', '--peers', '1');
+    // A stopped kubectl still accepts connections, like one whose network has gone.
+    const tunnel = () => JSON.parse(lab.read('state/control-api.json')).pid;
+    const silent = tunnel();
+    process.kill(silent, 'SIGSTOP');
     const other = await lab.skep('up', ...lab.flags, '--image', 'other:1');
     expect(other.stderr).toContain('another value of image');
+    expect(other.stderr).toContain(`helm uninstall skep --kube-context=test --namespace=${lab.name}`);
+    await addUser(lab);
+    const user = await doctor(lab, '--context', 'user');
+    expect(user.code, user.stdout).toBe(0);
+    expect((await doctor(lab, '--image', 'other:1')).stdout).toContain('another value of image');
+    await expect.poll(tunnel, patiently).not.toBe(silent);
 
     await lab.restartControlApi();
     expect(await lab.json('up')).toMatchObject({ api, cluster: { uid: cluster.uid } });
@@ -49,7 +96,13 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
   it('the demo uses an installed chart, and helm uninstall removes the nodes too', async () => {
     const lab = await openLab();
     const token = () => lab.kubectl('get', 'secret', 'skep', '--output', 'jsonpath={.data.token}');
-    await lab.helm('install', 'skep', chart, '--set', `image=${lab.image},offline=true`);
+    await lab.helm(
+      'install',
+      'skep',
+      chart,
+      '--set',
+      `image=${lab.image},offline=true,networkPolicy=true,storage.size=5Gi`,
+    );
     const before = await token();
     await lab.helm('upgrade', 'skep', chart, '--reuse-values');
     expect(await token()).toBe(before);
@@ -75,5 +128,13 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     await lab.expectNothingLeft();
     expect((await lab.skep('status')).stderr).toMatch(/no control API/i);
     expect(existsSync(lab.at('state/runner.json'))).toBe(false);
+
+    // The volume is still there, with its size and its cluster.
+    const up = (values: string) => lab.skep('up', ...lab.flags, '--values', lab.write('lab.yaml', values));
+    expect((await up('storage: { size: 1Gi }')).stderr).toMatch(/earlier installation has .*5Gi/);
+    const guide = readFileSync(`${chart}/../../docs/how-to/use-kubernetes.md`, 'utf8');
+    const { stderr } = await up(/```yaml\n([^`]*)/.exec(guide)![1]!);
+    expect(stderr).toMatch(/cannot start .*An earlier installation left cluster \w+ on the volume/s);
+    await lab.expectNothingLeft();
   });
 });

@@ -1,4 +1,7 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -9,10 +12,11 @@ import {
   type KubernetesLauncherOptions,
 } from '../../control-api/src/launchers/kubernetes/launcher.ts';
 import { fixtureWorld, requestFor } from '../../control-api/src/launchers/testing/fixture-machine.ts';
-import type { MachineExit, MachineRef } from '../../control-api/src/ports/launcher.ts';
+import { type MachineExit, type MachineRef, machineRef } from '../../control-api/src/ports/launcher.ts';
 import { clusterUid, describeLauncher } from '../../control-api/src/ports/launcher-compliance.ts';
 import { fixtureImage } from '../containers/image.ts';
 import { chart, createNamespace, loadImage, type Namespace, run } from './cluster.ts';
+import { patiently } from './lab.ts';
 
 const resources = { requests: { cpu: '10m', memory: '32Mi' }, limits: { cpu: '1', memory: '256Mi' } };
 const restricted = {
@@ -45,6 +49,8 @@ beforeAll(async () => {
     image,
     pod: { resources },
     fenceMs,
+    scheduleTimeoutSeconds: 0,
+    testNetwork: false,
   };
 }, 900_000);
 
@@ -169,6 +175,40 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     });
     await world.restart().stop(second.machine, { graceMs: 0 });
     expect(await namespace.kubectl('get', 'pods', '--output', 'name')).toBe('');
+  });
+
+  it('names the path that a firewall blocks', async () => {
+    const world = await worldOfTest({ testNetwork: true });
+    const request = await requestFor(world);
+    const launch = (clusterUid: string, port: number) => {
+      const config = { ...request.config, apiUrl: `https://10.200.0.1:${port}` };
+      const machine = machineRef(world.compute, { ...request.machine, clusterUid });
+      return expect.poll(
+        () => world.launcher.launch({ ...request, machine, config }).catch(String),
+        patiently,
+      );
+    };
+    // Other tests share the Kubernetes nodes, so only the pods that contact this control API lose their UDP.
+    const firewall = (action: string, source: string) => {
+      const rule = `iptables ${action} FORWARD -p udp -s ${source} -j DROP`.split(' ');
+      for (const node of ['1', '2']) execFileSync('on-node', [node, ...rule]);
+    };
+    const sources: string[] = [];
+    const api = createServer((socket) => {
+      const source = socket.resume().on('error', () => undefined).remoteAddress!;
+      firewall('-I', source);
+      sources.push(source);
+    }).listen(0, '10.200.0.1');
+    await once(api, 'listening');
+    onTestFinished(() => {
+      api.close();
+      for (const source of sources) firewall('-D', source);
+    });
+    const { port } = api.address() as AddressInfo;
+    await Promise.all([
+      launch('a'.repeat(32), port).toMatch(/blocks UDP between pods .*(node1 and node2|node2 and node1)/),
+      launch('b'.repeat(32), 1).toMatch(/blocks TCP to the control API at 10.200.0.1:1 /),
+    ]);
   });
 
   it('refuses with the reason of Kubernetes', async () => {

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Starts a real Kubernetes cluster for tests. It needs root and cgroup v1, and pulls no image.
+# Starts a real Kubernetes cluster for tests. It needs root, and pulls no image.
 #
 #   start-kubernetes.sh DIRECTORY [NODES]
 #   . DIRECTORY/env               sets KUBECONFIG and PATH
@@ -90,11 +90,26 @@ END
   ip -n "$hub" route add "$services" via 10.200.0.11
 }
 
+# With cgroup v2, a cgroup other than the kernel's root passes on its controllers only if it has no processes.
+delegate_controllers() {
+  local root=/sys/fs/cgroup pid attempts=0
+  mkdir -p "$root/init"
+  until sed -E 's/[a-z_]+/+&/g' "$root/cgroup.controllers" >"$root/cgroup.subtree_control"; do
+    for pid in $(<"$root/cgroup.procs"); do echo "$pid" >"$root/init/cgroup.procs" || true; done
+    [ $((++attempts)) -lt 20 ]
+  done 2>/dev/null
+}
+
 # Runs a function as process 1 of new namespaces. Killing that process ends everything that it started.
 boot() {
   local machine=$1 controller parent
   mkdir -p "$machine"
   (
+    if [ -z "$controllers" ]; then
+      mkdir "/sys/fs/cgroup/$name-$machine"
+      echo "/sys/fs/cgroup/$name-$machine" >>cgroups
+      echo "$BASHPID" >"/sys/fs/cgroup/$name-$machine/cgroup.procs"
+    fi
     for controller in $controllers; do
       parent=/sys/fs/cgroup/$controller$(awk -F: -v c="$controller" '$2 == c { print $3 }' /proc/self/cgroup)
       mkdir -p "$parent/$name-$machine"
@@ -131,6 +146,7 @@ run_node() {
   mount -t tmpfs tmpfs /run
   for directory in lib log; do mkdir -p "var/$directory" && mount --bind "var/$directory" "/var/$directory"; done
   mount -t tmpfs tmpfs /sys/fs/cgroup
+  if [ -z "$controllers" ]; then mount -t cgroup2 cgroup2 /sys/fs/cgroup; delegate_controllers; fi
   for controller in $controllers; do
     mkdir "/sys/fs/cgroup/$controller"
     mount -t cgroup -o "$controller" cgroup "/sys/fs/cgroup/$controller"
@@ -185,7 +201,8 @@ is_ready() {
     [ -z "$(kubectl get nodes -o 'jsonpath={..taints}')" ] && kubectl get serviceaccount default
 }
 
-[ -d /sys/fs/cgroup/memory ] || fail 'This script needs cgroup v1.'
+# Only cgroup v1 has a hierarchy for each controller.
+if [ -e /sys/fs/cgroup/cgroup.controllers ]; then controllers=; delegate_controllers; fi
 [ -z "$(ls -A "$state")" ] || fail "$state is not empty. Run stop-kubernetes.sh first."
 cd "$state"
 echo "$name" >name
@@ -193,7 +210,7 @@ write_credentials
 write_commands
 write_busybox_image
 create_network
-export -f run_control run_node
+export -f run_control run_node delegate_controllers
 boot control run_control
 for n in $(seq "$nodes"); do boot "node$n" run_node "$n"; done
 SECONDS=0

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root } from '../../tools/current-build.ts';
 import { runRumours } from '../cli/rumours.ts';
+import { run } from './cluster.ts';
 import { openLab, patiently } from './lab.ts';
 
 const readProject = (path: string) => readFileSync(join(root, path), 'utf8');
@@ -39,8 +40,14 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     const etcd = join(root, 'examples/etcd/scenario.yaml');
     // Both runs share one installation of the chart.
     const flags = [...lab.flags, '--values', lab.write('values.yaml', 'uninstallWhenIdle: false')];
-    const run = await lab.json('run', etcd, ...flags, '--out', lab.at('runs'));
-    expect(run).toMatchObject({ verdict: 'passed', runner: 'kubernetes' });
+    const { child, finished } = lab.start('run', etcd, ...flags, '--out', lab.at('runs'), '--json');
+    let notes = '';
+    child.stderr!.on('data', (text) => (notes += text));
+    await expect.poll(() => notes, patiently).toContain('The control API has this as study');
+    // The tunnel dies silently.
+    process.kill(Number(await run('pgrep', ['--parent', String(child.pid), 'kubectl'])), 'SIGSTOP');
+    const { stdout } = await finished;
+    expect(JSON.parse(stdout), notes).toMatchObject({ verdict: 'passed', runner: 'kubernetes' });
     const { images } = await runRumours(lab.at('runs'), (args) => lab.skep(...args, ...flags));
     expect(images).toEqual({ [lab.image]: [expect.stringMatching(/^sha256:[0-9a-f]{64}$/)] });
     await lab.helm('uninstall', 'skep');

@@ -1,6 +1,9 @@
 {{- $image := .Values.image | default (printf "skep:%s" .Chart.AppVersion) }}
-{{- $pod := merge (pick .Values "imagePullPolicy" "groupImagePullPolicy" "imagePullSecrets") .Values.nodes }}
-{{- $launcher := dict "namespace" .Release.Namespace "release" .Release.Name "pod" $pod -}}
+{{- $policy := .Values.imagePullPolicy | default (contains "/" $image | ternary "Always" "IfNotPresent") }}
+{{- $pod := merge (dict "imagePullPolicy" $policy) (pick .Values "groupImagePullPolicy" "imagePullSecrets") .Values.nodes }}
+{{- $launcher := pick .Values "scheduleTimeoutSeconds" "testNetwork" "oldClusters" }}
+{{- $_ := merge $launcher (dict "namespace" .Release.Namespace "release" .Release.Name "pod" $pod) }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace .Release.Name -}}
 apiVersion: v1
 kind: PersistentVolumeClaim
 {{ include "skep.metadata" . }}
@@ -8,8 +11,8 @@ kind: PersistentVolumeClaim
   annotations: { helm.sh/resource-policy: keep }
 spec:
   accessModes: [ReadWriteOnce]
-  resources: { requests: { storage: {{ .Values.storage.size | quote }} } }
-  {{- with .Values.storage.className }}
+  resources: { requests: { storage: {{ .Values.storage.size | default (dig "spec" "resources" "requests" "storage" "10Gi" $claim) | quote }} } }
+  {{- with .Values.storage.className | default (dig "spec" "storageClassName" "" $claim) }}
   storageClassName: {{ quote . }}
   {{- end }}
 ---
@@ -32,13 +35,15 @@ spec:
     matchLabels: {{- include "skep.labels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "skep.labels" . | nindent 8 }}
+      labels: {{ merge (include "skep.labels" . | fromYaml) .Values.controlApi.labels | toJson }}
+      annotations: {{ toJson .Values.controlApi.annotations }}
     spec:
       serviceAccountName: {{ .Release.Name | quote }}
       enableServiceLinks: false
       # The control API needs up to 30 s to delete the cluster of a run.
       terminationGracePeriodSeconds: 40
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      priorityClassName: {{ quote .Values.controlApi.priorityClassName }}
       nodeSelector: {{ toJson .Values.controlApi.nodeSelector }}
       tolerations: {{ toJson .Values.controlApi.tolerations }}
       securityContext:
@@ -51,7 +56,7 @@ spec:
       containers:
         - name: control-api
           image: {{ quote $image }}
-          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          imagePullPolicy: {{ $policy }}
           args: [control-api]
           env:
             - { name: SKEP_RUNNER, value: kubernetes }

@@ -31,7 +31,7 @@ import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import { type CliError, usageError } from '../failure.ts';
 import { describeTarget } from '../kubernetes/target.ts';
-import { openTunnel, responds } from '../kubernetes/tunnel.ts';
+import { endSilentTunnels, openTunnel, responds } from '../kubernetes/tunnel.ts';
 import { builtFile } from '../programs.ts';
 import { RunnerChoice, runnerEnvironment } from '../runners/choice.ts';
 import { startControlApi, stopControlApi } from './control-api-process.ts';
@@ -157,7 +157,8 @@ export function superviseDaemon(directory: string, clock: Clock, signal: AbortSi
     restart: () => restartDaemon(directory, clock, signal),
     onError: (message: string) => console.error(`${new Date(clock.wallTime()).toISOString()} ${message}`),
   };
-  return supervise(daemon, clock, signal);
+  const tunnel = () => readRunner(directory)?.kubernetes && readDaemonRecord(directory);
+  return Promise.race([supervise(daemon, clock, signal), endSilentTunnels(tunnel, clock, signal)]);
 }
 
 /** Starts the supervisor process unless it is already running. */

@@ -2,9 +2,21 @@
 import type { ApiClient, NodeView } from '@skep/contract';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { printable } from '../terminal/format.ts';
+
+/** Returns a function that tells the user each new reason why a node has not started. */
+export function obstacleNotes(note: (text: string) => void) {
+  let last: string | undefined;
+  return (obstacle: string | undefined): void => {
+    if (obstacle === undefined || obstacle === last) return;
+    last = obstacle;
+    note(`A node has not started yet. ${printable(obstacle)}`);
+  };
+}
 
 /** Returns a check for the cluster's latest nodes, which throws `CliError`. `advice` ends its message. */
-export function refusalCheck(api: ApiClient, cluster: string, advice = '') {
+export function refusalCheck(api: ApiClient, cluster: string, note: (text: string) => void, advice = '') {
+  const showObstacle = obstacleNotes(note);
   const refusals = new Set<string | undefined>();
   let after = 0;
   return async (nodes: readonly NodeView[]): Promise<void> => {
@@ -21,5 +33,6 @@ export function refusalCheck(api: ApiClient, cluster: string, advice = '') {
         exitCodes.machine,
         `${node.slot} cannot start. ${node.reason}${advice}`,
       );
+    showObstacle(failed[0]!.reason);
   };
 }

@@ -215,7 +215,9 @@ export class Demo {
         .filter((node) => node.state !== 'serving')
         .map((node) => `${node.slot} (${node.state})`)
         .join(', ') || 'the ring to elect its first leader';
-    const checkRefusals = refusalCheck(this.#stage.session.api, this.#stage.cluster);
+    const checkRefusals = refusalCheck(this.#stage.session.api, this.#stage.cluster, (text) =>
+      this.#print(text),
+    );
     await this.#poll(this.#stage.servingMs, waiting, async () => {
       const nodes = await this.#refreshNodes();
       await checkRefusals(nodes);

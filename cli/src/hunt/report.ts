@@ -12,6 +12,7 @@ import {
   type TrialResult,
 } from '@skep/experiments/hunt';
 import { problemOf, type TestCase, writeJunit } from '../junit.ts';
+import { placeOptions } from '../runners/choice.ts';
 import { saving } from '../study/conclusion.ts';
 import { countOf, printable } from '../terminal/format.ts';
 import type { Output } from '../terminal/output.ts';
@@ -142,9 +143,7 @@ export class HuntReport {
 
   #command({ run }: Finding, file: string): string {
     const { runner, flags } = this.#source;
-    const options = (['image', 'context', 'namespace', 'values'] as const).flatMap((key) =>
-      flags[key] ? [`--${key}`, flags[key]] : [],
-    );
+    const options = [...(flags.image ? ['--image', flags.image] : []), ...placeOptions(flags)];
     return shellCommand(['skep', 'run', file, '--runner', runner, '--seed', run.seed, ...options]);
   }
 

@@ -5,14 +5,19 @@ import { CliError } from '../failure.ts';
 import type { KubernetesTarget } from '../runners/choice.ts';
 import { printable } from '../terminal/format.ts';
 import { until } from '../timing.ts';
-import { call, describeTarget, RELEASE } from './target.ts';
+import { call, commandIn, describeTarget, RELEASE } from './target.ts';
 
 type Reason = { readonly reason?: string; readonly message?: string };
 
-/** The fields that Skep reads from pods, volume claims, deployments and events. */
+/** The fields that Skep reads from pods, volumes, claims, deployments and events. */
 export interface Item extends Reason {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string };
+  readonly spec?: {
+    readonly storageClassName?: string;
+    readonly resources?: { readonly requests: { readonly storage: string } };
+    readonly claimRef?: { readonly name: string; readonly namespace: string };
+  };
   readonly status?: {
     readonly phase?: string;
     readonly conditions?: readonly (Reason & { readonly type: string; readonly status: string })[];
@@ -26,12 +31,16 @@ const START_MS = 600_000;
 const PROBLEM_MS = 15_000;
 /** After this time, normal steps are worth a message too, such as a slow pull. */
 const QUIET_MS = 8_000;
+/** The chart's default for `scheduleTimeoutSeconds`. */
+const SCHEDULE_SECONDS = 600;
+
+export const CONTROL_API_SELECTOR = `--selector=app.kubernetes.io/instance=${RELEASE},app.kubernetes.io/component=control-api`;
 
 export async function list(target: KubernetesTarget, query: string[], signal?: AbortSignal): Promise<Item[]> {
   return JSON.parse(await call(target, 'kubectl', ['get', ...query, '--output=json'], { signal })).items;
 }
 
-const conditionOf = (item: Item | undefined, type: string, status: string) =>
+export const conditionOf = (item: Item | undefined, type: string, status: string) =>
   item?.status?.conditions?.find((each) => each.type === type && each.status === status);
 const describe = (found: Reason | undefined) => found && `${found.reason}: ${found.message?.trim()}`;
 
@@ -49,8 +58,8 @@ export function awaitControlApi(
   clock: Clock,
   signal: AbortSignal,
   note?: (text: string) => void,
+  scheduleSeconds = SCHEDULE_SECONDS,
 ): Promise<string> {
-  const selector = `--selector=app.kubernetes.io/instance=${RELEASE},app.kubernetes.io/component=control-api`;
   const subject = `control API in ${describeTarget(target)}`;
   const lastEventOf = async (item: Item | undefined) => {
     if (item?.status?.phase !== 'Pending') return undefined;
@@ -60,31 +69,41 @@ export function awaitControlApi(
   let last: string | undefined;
   const startMs = clock.now();
   let fineAtMs = startMs;
-  const awaited = () => `the ${subject}. Run \`kubectl describe pods ${selector}\` there`;
-  return until({ clock, signal, timeoutMs: START_MS, everyMs: 500, awaited }, async () => {
-    const items = await list(target, ['deployments,persistentvolumeclaims,pods', selector], signal);
-    const [deployment, claim, pod] = ['Deployment', 'PersistentVolumeClaim', 'Pod'].map((kind) =>
-      items.find(
-        (item) => item.kind === kind && !item.metadata.deletionTimestamp && item.status?.phase !== 'Failed',
-      ),
-    );
-    if (deployment === undefined) {
-      const message = `There is no ${subject}. Install it with \`skep up --runner kubernetes\`.`;
-      throw new CliError('not-installed', exitCodes.unreachable, message);
-    }
-    if (conditionOf(pod, 'Ready', 'True')) return pod!.metadata.name;
-    const event = (await lastEventOf(claim)) ?? (await lastEventOf(pod));
-    const problem =
-      describe(conditionOf(deployment, 'ReplicaFailure', 'True')) ??
-      (/^\w*Failed/.test(event ?? '') ? event : problemOf(pod));
-    if (problem === undefined) fineAtMs = clock.now();
-    else if (clock.now() - fineAtMs > PROBLEM_MS) {
-      const message = `The ${subject} cannot start (${problem}). Correct that, or change --image or --values.`;
-      throw new CliError('control-api', exitCodes.failed, message);
-    }
-    const news = problem ?? (clock.now() - startMs > QUIET_MS ? event : undefined);
-    if (news !== undefined && news !== last) note?.(`Waiting for the control API (${printable(news)})`);
-    last = news;
-    return undefined;
-  });
+  const awaited = () =>
+    `the ${subject}. Run \`${commandIn(target, `kubectl describe pods ${CONTROL_API_SELECTOR}`)}\``;
+  return until(
+    { clock, signal, timeoutMs: START_MS + scheduleSeconds * 1_000, everyMs: 500, awaited },
+    async () => {
+      const items = await list(
+        target,
+        ['deployments,persistentvolumeclaims,pods', CONTROL_API_SELECTOR],
+        signal,
+      );
+      const [deployment, claim, pod] = ['Deployment', 'PersistentVolumeClaim', 'Pod'].map((kind) =>
+        items.find(
+          (item) => item.kind === kind && !item.metadata.deletionTimestamp && item.status?.phase !== 'Failed',
+        ),
+      );
+      if (deployment === undefined) {
+        const message = `There is no ${subject}. Install it with \`${commandIn(target, 'skep up --runner kubernetes')}\`.`;
+        throw new CliError('not-installed', exitCodes.unreachable, message);
+      }
+      if (conditionOf(pod, 'Ready', 'True')) return pod!.metadata.name;
+      const event = (await lastEventOf(claim)) ?? (await lastEventOf(pod));
+      const problem =
+        describe(conditionOf(deployment, 'ReplicaFailure', 'True')) ??
+        (/^\w*Failed/.test(event ?? '') ? event : problemOf(pod));
+      const needsRoom = /^(Unschedulable|FailedScheduling)/.test(problem ?? '');
+      const mayGetRoom = needsRoom && clock.now() - startMs + PROBLEM_MS < scheduleSeconds * 1_000;
+      if (problem === undefined || mayGetRoom) fineAtMs = clock.now();
+      else if (clock.now() - fineAtMs > PROBLEM_MS) {
+        const message = `The ${subject} cannot start (${problem}). Correct that, or change --image or --values.`;
+        throw new CliError('control-api', exitCodes.failed, message);
+      }
+      const news = problem ?? (clock.now() - startMs > QUIET_MS ? event : undefined);
+      if (news !== undefined && news !== last) note?.(`Waiting for the control API (${printable(news)})`);
+      last = news;
+      return undefined;
+    },
+  );
 }

@@ -8,8 +8,8 @@ import type { Context } from '../context.ts';
 import { usageError } from '../failure.ts';
 import { builtFile } from '../programs.ts';
 import type { KubernetesTarget, RunnerFlags } from '../runners/choice.ts';
-import { awaitControlApi, list } from './pod-status.ts';
-import { call, describeTarget, RELEASE } from './target.ts';
+import { awaitControlApi, type Item, list } from './pod-status.ts';
+import { call, commandIn, describeTarget, RELEASE } from './target.ts';
 
 type Values = Record<string, unknown>;
 
@@ -41,15 +41,9 @@ export async function ensureRelease(
 ): Promise<void> {
   const wanted = valuesOf(flags);
   const installed = await installedValues(target, signal);
-  if (installed !== undefined) {
-    // An upgrade would restart the control API, which may be running other people's studies.
-    const other = Object.keys(wanted).filter((key) => !contains(installed[key], wanted[key]));
-    if (other.length === 0) return;
-    throw usageError(
-      `Skep is installed in ${describeTarget(target)} with another value of ${other.join(', ')}. ` +
-        `Omit --image and --values, choose another --namespace, or run \`helm uninstall ${RELEASE}\` there.`,
-    );
-  }
+  const conflict = await conflictOf(target, wanted, installed, signal);
+  if (conflict !== undefined) throw usageError(conflict);
+  if (installed !== undefined) return;
   note(`Installing the control API in ${describeTarget(target)}.`);
   const input = { offline: isOffline(env), uninstallWhenIdle: true, ...wanted };
   try {
@@ -57,17 +51,58 @@ export async function ensureRelease(
       signal,
       input,
     });
-    await awaitControlApi(target, host.clock, signal, note);
+    await awaitControlApi(
+      target,
+      host.clock,
+      signal,
+      note,
+      wanted.scheduleTimeoutSeconds as number | undefined,
+    );
   } catch (error) {
     // Another command was faster, so the release is not ours to remove.
     if (/name that is still in use|release: already exists/.test(messageOf(error))) return;
     await uninstall(target).catch(() => undefined);
     // The next attempt could not change the class of a claim that has no volume.
-    const [claim] = await list(target, ['pvc', `--field-selector=metadata.name=${RELEASE}`]).catch(() => []);
+    const claim = await claimIn(target).catch(() => undefined);
     if (claim?.status?.phase === 'Pending') await call(target, 'kubectl', ['delete', 'pvc', RELEASE]);
     throw error;
   }
 }
+
+/** The claim of the control API's volume. It outlives an installation. */
+export async function claimIn(target: KubernetesTarget, signal?: AbortSignal): Promise<Item | undefined> {
+  return (await list(target, ['pvc', `--field-selector=metadata.name=${RELEASE}`], signal))[0];
+}
+
+/** Says why the wanted values do not fit the installed release, or the volume of an earlier one. */
+export async function conflictOf(
+  target: KubernetesTarget,
+  wanted: Values,
+  installed: Values | undefined,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (installed !== undefined) {
+    // An upgrade would restart the control API, which may be running other people's studies.
+    const other = Object.keys(wanted).filter((key) => !contains(installed[key], wanted[key]));
+    if (other.length === 0) return undefined;
+    return (
+      `Skep is installed in ${describeTarget(target)} with another value of ${other.join(', ')}. ` +
+      `Omit --image and --values, choose another --namespace, or run \`${uninstallCommand(target)}\`.`
+    );
+  }
+  const spec = wanted.storage ? (await claimIn(target, signal))?.spec : undefined;
+  if (spec === undefined) return undefined;
+  const actual = { size: spec.resources?.requests.storage, className: spec.storageClassName };
+  const given = Object.entries(wanted.storage as Values).filter(([key, value]) => value && key in actual);
+  if (contains(actual, Object.fromEntries(given))) return undefined;
+  return (
+    `The volume of an earlier installation has ${JSON.stringify(actual)}. Remove \`storage\` from --values, ` +
+    `or delete the volume and its results with \`${deleteClaimCommand(target)}\`.`
+  );
+}
+
+export const uninstallCommand = (target: KubernetesTarget) => commandIn(target, `helm uninstall ${RELEASE}`);
+const deleteClaimCommand = (target: KubernetesTarget) => commandIn(target, `kubectl delete pvc ${RELEASE}`);
 
 function contains(whole: unknown, part: unknown): boolean {
   if (typeof part !== 'object' || Array.isArray(part)) return isDeepStrictEqual(whole, part);
@@ -78,9 +113,9 @@ function contains(whole: unknown, part: unknown): boolean {
 export async function retireRelease(target: KubernetesTarget, signal: AbortSignal): Promise<string> {
   const place = describeTarget(target);
   if (!(await installedValues(target, signal))?.uninstallWhenIdle)
-    return `The control API stays in ${place}. Remove it with \`helm uninstall ${RELEASE}\`.`;
+    return `The control API stays in ${place}. Remove it with \`${uninstallCommand(target)}\`.`;
   await uninstall(target, signal);
-  return `Removed the control API from ${place}. Its results stay until you run \`kubectl delete pvc ${RELEASE}\` there.`;
+  return `Removed the control API from ${place}. Its results stay until you run \`${deleteClaimCommand(target)}\`.`;
 }
 
 /** Helm's own --wait sometimes fails while the deployment is still terminating. */

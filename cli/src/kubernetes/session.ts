@@ -14,9 +14,9 @@ import { describeFailure, isTransient } from '../failure.ts';
 import type { KubernetesTarget, RunnerFlags } from '../runners/choice.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { until } from '../timing.ts';
-import { ensureRelease, retireRelease } from './release.ts';
+import { ensureRelease, retireRelease, uninstallCommand } from './release.ts';
 import { call, RELEASE, resolveTarget } from './target.ts';
-import { openTunnel } from './tunnel.ts';
+import { endSilentTunnels, openTunnel } from './tunnel.ts';
 
 const CLEANUP_MS = 120_000;
 
@@ -71,8 +71,9 @@ export class KubernetesSession {
       restart: () => open(signal),
       onError: (message: string) => signal.aborted || this.#note(message),
     };
-    // The loop rejects only when the session ends.
+    // The loops reject only when the session ends.
     supervise(tunnel, host.clock, signal).catch(() => undefined);
+    endSilentTunnels(() => this.#tunnel, host.clock, signal).catch(() => undefined);
   }
 
   expectCluster(): void {
@@ -112,7 +113,9 @@ export class KubernetesSession {
       if (isIdle) this.#note(await retireRelease(this.#target, hurry));
     } catch (error) {
       const why = describeFailure(error).message;
-      this.#note(`Pods may still be running (${why}). Remove them with \`helm uninstall ${RELEASE}\`.`);
+      this.#note(
+        `Pods may still be running (${why}). Remove them with \`${uninstallCommand(this.#target)}\`.`,
+      );
     }
   }
 }

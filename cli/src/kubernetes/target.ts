@@ -1,6 +1,7 @@
 /** Runs `kubectl` and `helm` in one namespace. They read the user's kubeconfig, so Skep needs no login code. */
 import { execFile } from 'node:child_process';
 import { delimiter, resolve } from 'node:path';
+import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -20,7 +21,7 @@ export async function resolveTarget(
 ): Promise<KubernetesTarget> {
   const paths = env.KUBECONFIG?.split(delimiter).filter(Boolean) ?? [];
   const kubeconfig = paths.map((path) => resolve(path)).join(delimiter);
-  const given = { kubeconfig, context: flags.context ?? '', namespace: '' };
+  const given = { kubeconfig, context: flags.context ?? '', namespace: flags.namespace ?? '' };
   const view = await call(given, 'kubectl', ['config', 'view', '--minify', '--output=json'], { signal });
   const [{ name, context }] = JSON.parse(view).contexts;
   return { kubeconfig, context: name, namespace: flags.namespace ?? context.namespace ?? 'default' };
@@ -28,6 +29,13 @@ export async function resolveTarget(
 
 export const describeTarget = (target: KubernetesTarget) =>
   `the namespace ${target.namespace} of ${target.context}`;
+
+/** A command to suggest to the user. It names the target, because the current context may be another one. */
+export function commandIn({ context, namespace }: KubernetesTarget, command: string): string {
+  const words = [context && `--${command.startsWith('helm') ? 'kube-' : ''}context=${context}`];
+  words.push(namespace && `--namespace=${namespace}`);
+  return `${command} ${shellCommand(words.filter(Boolean))}`.trimEnd();
+}
 
 /** The arguments and the environment that direct a program to the target. */
 export function directTo({ kubeconfig, context, namespace }: KubernetesTarget, program: Program) {
@@ -47,14 +55,14 @@ export function call(
   return new Promise((resolve, reject) => {
     const child = execFile(program, [...args, ...command], options, (error, stdout, stderr) => {
       if (error === null) resolve(stdout);
-      else reject(signal?.aborted ? signal.reason : failureOf(program, error.code, stderr));
+      else reject(signal?.aborted ? signal.reason : failureOf(target, program, error.code, stderr));
     });
     child.stdin!.on('error', () => undefined).end(JSON.stringify(input));
   });
 }
 
-function failureOf(program: Program, code: unknown, stderr: string): CliError {
-  const advice = 'Run `skep doctor kubernetes`.';
+function failureOf(target: KubernetesTarget, program: Program, code: unknown, stderr: string): CliError {
+  const advice = `Run \`${commandIn(target, 'skep doctor kubernetes')}\`.`;
   if (code === 'ENOENT')
     return new CliError('missing-program', exitCodes.machine, `${program} is not on the PATH. ${advice}`);
   // kubectl logs each retry before it prints the error.

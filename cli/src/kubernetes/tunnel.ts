@@ -2,7 +2,13 @@
 import { type StdioOptions, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { Clock } from '@skep/p2p-core/host';
-import { identifyProcess, isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
+import {
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/p2p-core/process-identity';
+import { sleep } from '@skep/p2p-core/timing';
 import { freePort } from '../aws/session-manager.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -22,6 +28,7 @@ export interface TunnelOptions {
 /** The control API's loopback port in its pod. */
 const POD_PORT = 7701;
 const RESPONSE_MS = 10_000;
+const CHECK_MS = 5_000;
 const OPEN_MS = 60_000;
 /** Runs a command, and ends it when the standard input closes. This works even if the parent is killed. */
 const UNTIL_INPUT_CLOSES = 'exec 3<&0; (read _ <&3; kill $$) 2>/dev/null & exec "$@"';
@@ -57,6 +64,22 @@ export async function openTunnel(
   } catch (error) {
     child.kill('SIGKILL');
     throw error;
+  }
+}
+
+/**
+ * Kills each tunnel that stops responding, so that its supervisor opens a new one. That also ends the requests
+ * that hang in it. Rejects when `signal` aborts.
+ */
+export async function endSilentTunnels(
+  current: () => { url: string; process: ProcessIdentity } | undefined,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<never> {
+  for (;;) {
+    await sleep(clock, CHECK_MS, signal);
+    const tunnel = current();
+    if (tunnel && !(await responds(tunnel.url))) signalProcess(tunnel.process, 'SIGKILL');
   }
 }
 

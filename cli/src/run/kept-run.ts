@@ -9,7 +9,9 @@ import { version } from '@skep/p2p-core/version';
 import type { Context } from '../context.ts';
 import { pageAddress } from '../daemon/connect.ts';
 import { deleteCluster } from '../daemon/delete-cluster.ts';
+import { obstacleNotes } from '../daemon/refusals.ts';
 import { connectOrStart } from '../daemon/start.ts';
+import { chosenRunner } from '../runners/registry.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { sendPacks } from './program-files.ts';
 import type { RunOptions } from './run-options.ts';
@@ -20,7 +22,7 @@ const REMOVAL_MS = 60_000;
 export async function runKeeping(
   context: Context,
   plan: ScenarioPlan,
-  { seed, flags, listener }: RunOptions,
+  { seed, flags, listener, note }: RunOptions,
   onKept: (lines: string[]) => void,
 ): Promise<RunRecord> {
   const { host, interrupts, env } = context;
@@ -32,10 +34,16 @@ export async function runKeeping(
   try {
     await sendPacks(host, api, plan.packs, signal);
     const content = generatedContent({ host, api }, { cluster, seed, scratch, signal });
+    const showObstacle = obstacleNotes(note);
+    const onProgress: typeof listener.onProgress = (progress) => {
+      showObstacle(progress.obstacle);
+      listener.onProgress(progress);
+    };
+    const slowMachines = chosenRunner('up', flags).startMs !== undefined;
     const record = await runExperiment(
       plan,
-      { api, clock: host.clock, compute: host.compute, content, listener },
-      { seed, runner: flags.runner!, version, cluster, ephemeral: false, keeps: true, signal },
+      { api, clock: host.clock, compute: host.compute, content, listener: { ...listener, onProgress } },
+      { seed, runner: flags.runner!, version, cluster, ephemeral: false, keeps: true, slowMachines, signal },
     );
     const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
     isKept = record.verdict !== 'passed' && nodes.length > 0;

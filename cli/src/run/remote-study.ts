@@ -11,6 +11,7 @@ import {
 import { type Clock, HostError } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import type { Context } from '../context.ts';
+import { obstacleNotes } from '../daemon/refusals.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, isTransient } from '../failure.ts';
 import { until } from '../timing.ts';
@@ -42,6 +43,7 @@ export class RemoteStudy {
   readonly #parts: RemoteStudyComponents;
   readonly #id: string;
   readonly #seen = new Map<string, RunView>();
+  readonly #showObstacle = obstacleNotes((text) => this.#parts.note(text));
 
   constructor(components: RemoteStudyComponents, id: string) {
     this.#parts = components;
@@ -131,6 +133,7 @@ export class RemoteStudy {
           `The control API restarted, so run ${run.number} began again (attempt ${run.attempts}).`,
         );
       }
+      this.#showObstacle(run.progress?.obstacle);
       if (run.state === 'running') follower.onProgress(run);
       if (run.state === 'finished' && before?.state !== 'finished') await follower.onFinish(run);
     }

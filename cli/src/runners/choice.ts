@@ -10,6 +10,12 @@ export interface RunnerFlags {
   readonly values?: string;
 }
 
+/** The options that a suggested command must repeat, or it would act on another namespace. */
+export const placeOptions = (flags: RunnerFlags): string[] =>
+  (['context', 'namespace', 'values'] as const).flatMap((key) =>
+    flags[key] ? [`--${key}`, flags[key]] : [],
+  );
+
 /** A namespace of a Kubernetes cluster. `kubeconfig` is the value of KUBECONFIG, which may be empty. */
 const KubernetesTarget = z.object({ kubeconfig: z.string(), context: z.string(), namespace: z.string() });
 export type KubernetesTarget = z.infer<typeof KubernetesTarget>;

@@ -1,31 +1,29 @@
 import { join } from 'node:path';
 import { execInContainer } from '@skep/control-api/containers';
+import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../context.ts';
 import { CliError, usageError } from '../failure.ts';
 import type { RunOptions } from '../run/run-options.ts';
-import type { RunnerFlags } from './choice.ts';
+import { placeOptions, type RunnerFlags } from './choice.ts';
 import { estimateOnKubernetes } from './estimates.ts';
 import { remoteRuns } from './remote.ts';
 import { type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
 
-/** Allows time for a Kubernetes node to pull the image. */
-const POD_MS = 300_000;
-const BE_ADMIN = 'kubectl create rolebinding skep-user --clusterrole admin --user USER --namespace NAMESPACE';
-const PUSH_IMAGE = 'docker build -t IMAGE . && docker push IMAGE && skep doctor kubernetes --image IMAGE';
+/** Allows time for an autoscaler to add a Kubernetes node, and for that node to pull the image. */
+const POD_MS = 1_200_000;
 
 export const kubernetesRunner: Runner = {
   name: 'kubernetes',
   nodeIs: 'a pod',
   usesImage: true,
   usesChart: true,
+  startMs: POD_MS,
   estimate: estimateOnKubernetes,
   requirements: (flags) => [
     { name: 'kubectl', fix: 'sudo snap install kubectl --classic', check: succeeds('command -v kubectl') },
     { name: 'helm', fix: 'sudo snap install helm --classic', check: succeeds('command -v helm') },
-    clusterNeed('access', 'access to the namespace', 'kubectl create namespace NAMESPACE', flags),
-    clusterNeed('rights', 'the rights to install the chart', BE_ADMIN, flags),
-    clusterNeed('image', 'an image that the cluster can run', PUSH_IMAGE, flags),
+    ...clusterNeeds(flags),
   ],
   async up({ env, interrupts }, flags) {
     const { resolveTarget } = await import('../kubernetes/target.ts');
@@ -52,7 +50,7 @@ export const kubernetesRunner: Runner = {
       nodeIs: 'a pod',
       howKilled: 'with SIGKILL',
       servingMs: POD_MS,
-      healingMs: POD_MS,
+      healingMs: 300_000,
       orphanMs: 60_000,
       reachesNodes: false,
       async offer({ contentRoot, metainfo: { info } }) {
@@ -71,7 +69,31 @@ async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'fl
   return new KubernetesSession(context, flags, note);
 }
 
-function clusterNeed(id: 'access' | 'rights' | 'image', name: string, fix: string, flags: RunnerFlags) {
+function clusterNeeds(flags: RunnerFlags): Requirement[] {
+  const kubectl = shellCommand(['kubectl', ...placeOptions({ ...flags, values: undefined })]);
+  const doctor = shellCommand(['skep', 'doctor', 'kubernetes', '--image', 'IMAGE', ...placeOptions(flags)]);
+  const beAdmin = `${kubectl} create rolebinding skep-user --clusterrole admin --user USER`;
+  const createNamespace = `${kubectl} create namespace ${shellCommand([flags.namespace ?? 'NAMESPACE'])}`;
+  return [
+    clusterNeed(flags, 'access', 'access to the namespace', createNamespace),
+    clusterNeed(flags, 'rights', 'the rights to install the chart, or to use an installed one', beAdmin),
+    clusterNeed(flags, 'values', 'valid values for the chart'),
+    clusterNeed(flags, 'storage', 'a volume for the control API', `${kubectl} get storageclasses`),
+    clusterNeed(
+      flags,
+      'image',
+      'an image that the cluster can run',
+      `docker build -t IMAGE . && docker push IMAGE && ${doctor}`,
+    ),
+  ];
+}
+
+function clusterNeed(
+  flags: RunnerFlags,
+  id: 'access' | 'rights' | 'values' | 'storage' | 'image',
+  name: string,
+  fix?: string,
+) {
   const check: Requirement['check'] = async (env, signal) => {
     const { isOffline } = await import('@skep/p2p-core/host/node');
     if (isOffline(env)) return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
@@ -85,7 +107,7 @@ function clusterNeed(id: 'access' | 'rights' | 'image', name: string, fix: strin
     } catch (error) {
       if (!(error instanceof CliError) || signal.aborted) throw error;
       const state = id === 'access' && error.code === 'kubernetes' ? 'missing' : 'unknown';
-      return { state, note: error.message.replace(/ Run `skep doctor.*/, '') };
+      return { state, note: checks.withoutAdvice(error) };
     }
   };
   return { name, fix, check };

@@ -31,6 +31,8 @@ export interface Runner {
   readonly usesImage?: boolean;
   /** Whether the runner accepts --context, --namespace and --values. */
   readonly usesChart?: boolean;
+  /** The default of `skep up --timeout`, if machines may need minutes to start. */
+  readonly startMs?: number;
   /** Whether the runner accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */

@@ -8,6 +8,7 @@ import {
   type PlannedRun,
   type PlannedVariant,
   type StudyPlan,
+  shellCommand,
   workloadOf,
 } from '@skep/experiments';
 import { readBundle, StudyFolder } from '@skep/experiments/node';
@@ -16,7 +17,7 @@ import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { usageError } from '../failure.ts';
 import { defaultRunner, loadStudy, runnerIssues } from '../run/scenario-file.ts';
-import type { RunnerFlags } from '../runners/choice.ts';
+import { placeOptions, type RunnerFlags } from '../runners/choice.ts';
 import type { RunEstimate } from '../runners/estimates.ts';
 import { chosenRunner, type RunnerFor } from '../runners/registry.ts';
 import { runsOfShard, type Shard } from './shard.ts';
@@ -95,6 +96,10 @@ export async function assign(context: Context, source: string, given: RunFlags):
   };
 }
 
+/** The command that continues a study's folder, or repeats a bundle, in the same place. */
+export const runCommandFor = (path: string, flags: RunnerFlags): string =>
+  shellCommand(['skep', 'run', path, ...placeOptions(flags)]);
+
 /** The name of a study's folder. */
 export function studyName({ name, manifest }: StudyPlan): string {
   return `${name}-study-${manifest.runner}`;
@@ -110,7 +115,7 @@ function flagsOfBundle(path: string): RunFlags {
 }
 
 function requireCompatible(
-  { trace, keep, fresh, shard, jobs = 1, stack, region, profile }: RunFlags,
+  { trace, keep, fresh, shard, jobs = 1, stack, region, profile, ...flags }: RunFlags,
   runner: RunnerFor<'run'>,
   isSingle: boolean,
 ): void {
@@ -134,7 +139,9 @@ function requireCompatible(
       `The ${runner.name} runner cannot keep a cluster. Use --runner process, docker or kubernetes.`,
     );
   if (keep && !isSingle)
-    throw usageError('--keep needs a single run. Run the study first, then use skep run BUNDLE --keep.');
+    throw usageError(
+      `--keep needs a single run. Run the study first, then use ${runCommandFor('BUNDLE', flags)} --keep.`,
+    );
   if (jobs > 1 && !runner.isSimulated) {
     throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
   }

@@ -9,6 +9,7 @@ import { caseOfRun, problemOf, writeJunit } from '../junit.ts';
 import { studySummaryLines } from '../run/study-summary.ts';
 import { printable } from '../terminal/format.ts';
 import type { Output } from '../terminal/output.ts';
+import { type RunFlags, runCommandFor } from './assignment.ts';
 
 const MAX_LISTED = 20;
 
@@ -17,7 +18,7 @@ export function concludeStudy(
   output: Output,
   folder: StudyFolder,
   runs: readonly PlannedRun[],
-  junit?: string,
+  { junit, ...flags }: RunFlags = {},
 ): number {
   const summary = analyse(saving(() => folder.publish()));
   const { path, study } = folder;
@@ -31,7 +32,7 @@ export function concludeStudy(
   const lines = [
     ...studySummaryLines(summary),
     ...(['failed', 'inconclusive', 'missing'] as const).flatMap((kind) => listRuns(kind, by[kind] ?? [])),
-    ...(hasGaps ? [`To complete the study, run: skep run ${path}`] : []),
+    ...(hasGaps ? [`To complete the study, run: ${runCommandFor(path, flags)}`] : []),
     ...(by.inconclusive
       ? ['That uses saved copies. If you change a file, run the scenario again instead.']
       : []),

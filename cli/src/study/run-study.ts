@@ -10,7 +10,7 @@ import { CliError } from '../failure.ts';
 import type { RunListener, RunWorker, StudyRunOptions } from '../run/run-options.ts';
 import { createBoard } from '../terminal/board.ts';
 import { countOf } from '../terminal/format.ts';
-import type { Assignment } from './assignment.ts';
+import { type Assignment, runCommandFor } from './assignment.ts';
 import { concludeStudy, saving } from './conclusion.ts';
 import { earlierFolder, openFolder } from './resume.ts';
 import { StudyBoard } from './study-board.ts';
@@ -21,7 +21,7 @@ export async function runStudy(context: Context, assignment: Assignment): Promis
     context.output,
     await performStudy(context, assignment),
     assignment.runs,
-    assignment.flags.junit,
+    assignment.flags,
   );
 }
 
@@ -67,7 +67,7 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
     terminal.settle();
     const how = earlierFolder({ ...assignment, flags: { ...flags, fresh: false } })
       ? `Repeat the command${flags.fresh ? ' without --fresh' : ''}`
-      : `Run \`skep run ${folder.path}\`, with any options for the runner,`;
+      : `Run \`${runCommandFor(folder.path, flags)}\`, with any options for the runner,`;
     output.note(`The finished runs are saved. ${how} to continue.`);
     saving(() => folder.publish());
     throw error;

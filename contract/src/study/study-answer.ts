@@ -10,7 +10,7 @@ export const StudyAnswer = z
     sentence: z.string().describe('The answer to the question, in numbers.'),
     warnings: z.array(z.string()).describe('Empty until the study has ended.'),
     expectations: z.array(ExpectationOutcome),
-    scenario: z.string().describe('The text of the scenario file.'),
+    scenario: z.string().describe('The text of the scenario file. Empty for viewers.'),
     command: z.string().describe('The command that runs the study again.'),
     metrics: z
       .array(

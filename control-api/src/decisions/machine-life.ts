@@ -41,8 +41,8 @@ export function decideLaunched(
 }
 
 /**
- * Records the first error of a launch that may have succeeded, and each new refusal. The launch is retried with
- * the same token.
+ * Records the first error of a launch that may have succeeded, and each new refusal. Other errors only update
+ * the reason. The launch is retried with the same token.
  */
 export function decideLaunchError(
   state: ClusterState,
@@ -53,11 +53,13 @@ export function decideLaunchError(
   const { slot, generation, attempt } = effect;
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine?.attempt !== attempt || !state.effects.has(effectKey(effect))) return nothing;
-  const isNewRefusal = isRefused && machine.state === 'failed' && machine.reason !== reason;
-  if (machine.state !== 'launching' && !isNewRefusal) return nothing;
+  const isNew = machine.state === 'failed' && machine.reason !== reason;
+  if (machine.state !== 'launching' && !isNew) return nothing;
+  const changes = [put.machine({ ...machine, state: 'failed', reason })];
+  if (isNew && !isRefused) return { answer: undefined, changes };
   return {
     answer: undefined,
-    changes: [put.machine({ ...machine, state: 'failed', reason })],
+    changes,
     events: [
       {
         kind: 'node-launch-failed',

@@ -25,6 +25,7 @@ import { placementCount } from '../decisions/placement.ts';
 import { type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
 import { ProblemError } from '../http/problems.ts';
 import {
+  FaultDelayed,
   LaunchError,
   type Launcher,
   type LaunchRequest,
@@ -228,9 +229,18 @@ export class Reconciler {
     const host =
       record.slots.get(effect.slot)?.addresses.listen.host ??
       record.machines.get(machineKey(effect.slot, effect.generation))?.host;
-    if (effect.kind === 'kill') await launcher.kill(machine, { power: effect.power ?? false });
-    else if (effect.kind === 'pause') await launcher.pause?.(machine, host);
-    else await launcher.resume?.(machine, host);
+    try {
+      if (effect.kind === 'kill') await launcher.kill(machine, { power: effect.power ?? false });
+      else if (effect.kind === 'pause') await launcher.pause?.(machine, host);
+      else await launcher.resume?.(machine, host);
+    } catch (error) {
+      if (error instanceof FaultDelayed) {
+        const { slot, generation } = effect;
+        const event = { kind: 'fault-delayed', slot, generation, data: { reason: error.message } } as const;
+        await this.#transact(record, () => ({ answer: undefined, events: [event] }));
+      }
+      throw error;
+    }
     await this.#transact(record, (state) => decideDone(state, effect));
   }
 

@@ -7,6 +7,7 @@ import { checkConfiguration } from '@skep/p2p-core/ring';
 import { encodeBencode } from '@skep/p2p-core/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createPages } from '../page/pages.ts';
+import { FaultDelayed, LaunchError } from '../ports/launcher.ts';
 import { StoreError } from '../ports/store.ts';
 import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
@@ -34,6 +35,48 @@ const create = () => world.request('POST', '/v1/clusters', { token: ADMIN_TOKEN,
 it('returns the viewer token only to admins', async () => {
   expect(await world.client(ADMIN_TOKEN).getViewerToken({})).toEqual({ token: VIEWER_TOKEN });
   expect((await world.request('GET', '/v1/viewer-token', { token: VIEWER_TOKEN })).status).toBe(403);
+});
+
+it('shows the env of a group only to admins', async () => {
+  Object.assign(world.launcher, { abilities: { runsPrograms: true } });
+  const groups = { db: { count: 1, command: ['db'], env: { PASSWORD: 'hunter2' } } };
+  const body = JSON.stringify({ name: 'bees', bootstrap: 1, peers: 1, groups });
+  await world.request('POST', '/v1/clusters', { token: ADMIN_TOKEN, body });
+  for (const path of ['/v1/clusters', '/v1/clusters/bees']) {
+    const read = async (token: string) => (await world.request('GET', path, { token })).text();
+    expect(await read(ADMIN_TOKEN)).toContain('hunter2');
+    expect(await read(VIEWER_TOKEN)).toContain('"command"');
+    expect(await read(VIEWER_TOKEN)).not.toContain('hunter2');
+  }
+});
+
+it('shows the latest reason why a launch waits', async () => {
+  let reason = 'Still pulling.';
+  world.launcher.launch = () => Promise.reject(new LaunchError('not-launched', reason));
+  await create();
+  await world.advance(1_000);
+  reason = 'No room.';
+  await world.advance(20_000);
+  expect((await world.client(VIEWER_TOKEN).listNodes({ params }))[0]).toMatchObject({ reason });
+});
+
+it('records a fault that the runner delays, and applies it later', async () => {
+  await create();
+  await (await world.agent('peer-1')).join();
+  let kills = 0;
+  world.launcher.kill = async () => {
+    if (++kills < 3) throw new FaultDelayed('busy');
+  };
+  const admin = world.client(ADMIN_TOKEN);
+  await expect(admin.killNode({ params: { ...params, slot: 'peer-1' } })).rejects.toThrow('busy. Try again.');
+  await admin.injectFault({ params, body: { kind: 'crash', nodes: ['peer-1'] } });
+  await world.until(() => kills === 3);
+  const delayed = expect.objectContaining({
+    kind: 'fault-delayed',
+    slot: 'peer-1',
+    data: { reason: 'busy' },
+  });
+  expect(await admin.listEvents({ params, query: {} })).toContainEqual(delayed);
 });
 
 it('refuses a node’s token at every endpoint for users, and lets viewers only read', async () => {

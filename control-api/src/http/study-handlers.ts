@@ -16,7 +16,11 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
     listStudies: async ({ query }) => pageOf(port?.studies() ?? [], query),
     getStudy: async ({ params }) => studies().study(params.study),
     cancelStudy: async ({ params }) => studies().cancelStudy(params.study),
-    getStudyAnswer: async ({ params }) => studies().answer(params.study),
+    getStudyAnswer: async ({ params, isAdmin }) => ({
+      ...(await studies().answer(params.study)),
+      // The file has the `env` of its groups.
+      ...(!isAdmin && { scenario: '' }),
+    }),
     getStudyReport: async ({ params }) =>
       document('text/html', await studies().studyFile(params.study, 'report')),
     getStudyTable: async ({ params }) =>

@@ -123,6 +123,12 @@ export function clusterView(
   };
 }
 
+/** The view for the viewer token. A group's `env` often holds passwords. */
+export function withoutEnv(view: ClusterView): ClusterView {
+  const groups = Object.entries(view.spec.groups ?? {}).map(([name, { env: _, ...group }]) => [name, group]);
+  return groups.length > 0 ? { ...view, spec: { ...view.spec, groups: Object.fromEntries(groups) } } : view;
+}
+
 export function torrentView({
   infoHash,
   name,

@@ -102,6 +102,9 @@ export class LaunchError extends Error {
   }
 }
 
+/** A kill, pause or resume has not reached its machine yet. The caller records that, and tries again. */
+export class FaultDelayed extends Error {}
+
 export interface Launcher {
   /** The runner's entry in `runnerAbilities`. @default none */
   readonly abilities?: Abilities | undefined;

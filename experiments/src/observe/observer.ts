@@ -192,6 +192,8 @@ export class Observer {
         );
       if (event.kind === 'node-dead' && event.data.isEvicted)
         this.audit.flagCause(`${event.slot} was taken away: ${event.data.evidence}. Repeat the run.`);
+      if (event.kind === 'fault-delayed')
+        this.audit.flagCause(`A fault was late: ${event.data.reason}. Repeat the run.`);
       this.#takeProgramEvent(event, runTimeOf(happenedAtMs ?? atMs));
       if (reporterOf(event) !== 'node')
         this.#events.push({ ...event, atMs: runTimeOf(happenedAtMs ?? atMs) });

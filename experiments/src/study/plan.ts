@@ -16,6 +16,7 @@ import * as z from 'zod';
 import { scenarioWith } from '../hunt/scenario-text.ts';
 import { type HuntPlan, huntIssues } from '../hunt/targets.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
+import { shellCommand } from './shell-command.ts';
 import { type Choice, settingsOf, variantsOf, withSetting } from './variants.ts';
 
 const MAX_RUNS = 100_000;
@@ -148,13 +149,6 @@ export function commandOf({ vary = {}, repeats, variants, seed, runner, image }:
     ...['--seed', seed, '--runner', runner],
     ...(image === undefined ? [] : ['--image', image]),
   ]);
-}
-
-/** Joins words into a command line, with quotes where a shell needs them. */
-export function shellCommand(words: readonly string[]): string {
-  const quoted = (word: string) =>
-    /^[\w.,=%/:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-  return words.map(quoted).join(' ');
 }
 
 interface CheckedVariant {

@@ -333,6 +333,20 @@ describe('a sabotaged run', () => {
       })),
       /peer-1 was taken away: its pod was deleted/,
     ],
+    [
+      'a fault is delayed',
+      withApi((api) => ({
+        listEvents: async (input) =>
+          (await api.listEvents(input)).map((event) => ({
+            ...event,
+            kind: 'fault-delayed',
+            slot: 'peer-1',
+            generation: 1,
+            data: { reason: 'too many requests' },
+          })),
+      })),
+      /A fault was late: too many requests/,
+    ],
     ['a fault is refused', withApi(() => ({ injectFault: refuse })), /could not be injected/],
     ['a fault has no effect', dropFaults, /did not take effect on peer-1/],
     ['samples cannot be stored', { onSample: fullDisk }, /stored: disk full/],

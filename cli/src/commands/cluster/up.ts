@@ -29,7 +29,7 @@ import { packFiles, sendPacks } from '../../run/program-files.ts';
 import { runSetup } from '../../run/setup.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../run/spec-file.ts';
 import type { RunnerFlags } from '../../runners/choice.ts';
-import { withRunnerOptions } from '../../runners/registry.ts';
+import { runnersFor, withRunnerOptions } from '../../runners/registry.ts';
 import { stateDirectory } from '../../state-directory.ts';
 import { type BoardRow, createBoard } from '../../terminal/board.ts';
 import { countOf, printable } from '../../terminal/format.ts';
@@ -37,6 +37,7 @@ import { until } from '../../timing.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
+const START_MS = 120_000;
 
 interface UpFlags extends ApiFlags, RunnerFlags {
   readonly content?: readonly string[];
@@ -46,7 +47,7 @@ interface UpFlags extends ApiFlags, RunnerFlags {
   readonly peers?: number;
   readonly uploadLimit?: number;
   readonly downloadLimit?: number;
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 export function upCommand(perform: Perform): Command {
@@ -70,9 +71,8 @@ export function upCommand(perform: Perform): Command {
     .option('--download-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
     .option(
       '--timeout <seconds>',
-      'maximum time to wait for all nodes to start',
+      'maximum time to wait for all nodes to start (default: 120, or 1200 on kubernetes)',
       parseInteger(1, 86_400),
-      120,
     )
     .addHelpText('after', `\nOptions override the values in the spec file.\n${EXIT_CODE_HELP}`)
     .action((specPath: string | undefined, flags: UpFlags) =>
@@ -87,7 +87,13 @@ export function upCommand(perform: Perform): Command {
         const target = await connectOrStart(context, flags);
         const { connection } = target;
         const wanted = specPath === undefined ? overridesOf(flags) : spec;
-        const cluster = await bringUp(context, target, { spec, wanted }, flags.timeout * 1000);
+        const { startMs = START_MS } = runnersFor('up').find(({ name }) => name === actual) ?? {};
+        const cluster = await bringUp(
+          context,
+          target,
+          { spec, wanted },
+          flags.timeout ? flags.timeout * 1000 : startMs,
+        );
         const { name } = cluster;
         const page = await pageAddress(connection, name);
         context.output.result({ api: connection.url, page: readOnlyAddress(page), cluster });
@@ -194,7 +200,12 @@ async function awaitServing(
   let waiting: string[] = [];
   const startedAtMs = host.clock.wallTime();
   let after = 0;
-  const checkRefusals = refusalCheck(api, name, ` Skep keeps trying until \`skep down ${name}\`.`);
+  const checkRefusals = refusalCheck(
+    api,
+    name,
+    (text) => board.print(text),
+    ` Skep keeps trying until \`skep down ${name}\`.`,
+  );
   try {
     return await until(
       {

@@ -19,6 +19,7 @@ import { loadStudy } from '../../run/scenario-file.ts';
 import { runSetup } from '../../run/setup.ts';
 import { studySummaryLines } from '../../run/study-summary.ts';
 import type { RunnerFlags } from '../../runners/choice.ts';
+import { placeOptions } from '../../runners/choice.ts';
 import {
   chosenRunner,
   hasKubernetesFlags,
@@ -125,6 +126,7 @@ function sideBySide(folders: readonly StudyFolder[], variant: string, flags: Fid
     ...['--runners', runners.join(), '--repeats', String(repeats)],
     ...(flags.variant === undefined ? [] : ['--variant', variant]),
     ...(image === undefined ? [] : ['--image', image]),
+    ...placeOptions(flags),
   ]);
   return { variants, repeats, command };
 }

@@ -7,6 +7,8 @@ import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { jsonOf, messageOf } from '@skep/contract/unknown-values';
+import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 
 export interface KubernetesAccess {
   /** The URL of the API server. */
@@ -20,9 +22,12 @@ export class KubernetesError extends Error {
   override readonly name = 'KubernetesError';
   /** HTTP status, or undefined if there was no response. */
   readonly status: number | undefined;
-  constructor(message: string, status?: number) {
+  /** Whether the API server is busy or away. Such an error says nothing about a pod or its Kubernetes node. */
+  readonly isTemporary: boolean;
+  constructor(message: string, status?: number, isTemporary = temporaryStatuses.includes(status!)) {
     super(message);
     this.status = status;
+    this.isTemporary = isTemporary;
   }
 }
 
@@ -32,11 +37,18 @@ interface Call {
   readonly signal?: AbortSignal;
 }
 
+type Reader<T> = (stream: IncomingMessage | Duplex) => Promise<T>;
+
 const TIMEOUT_MS = 30_000;
 const EXEC_TIMEOUT_MS = 15_000;
 const WATCH_SECONDS = 120;
 const NOT_FOUND = 404;
 const CONFLICT = 409;
+const TOO_MANY_REQUESTS = 429;
+/** 401 occurs while Kubernetes replaces the token. */
+const temporaryStatuses = [401, TOO_MANY_REQUESTS, 502, 503, 504];
+/** A call waits this long for `Retry-After`. After that it fails, so that the caller learns of the delay. */
+const PATIENCE_MS = 2_500;
 /** `exec` needs a WebSocket. The key only detects caching proxies, so it can be constant. */
 const websocket = {
   connection: 'Upgrade',
@@ -50,8 +62,12 @@ const websocket = {
 export class KubernetesApi {
   readonly #access: KubernetesAccess;
   readonly #agent = new Agent({ keepAlive: true, timeout: 5_000 });
+  readonly #clock: Clock;
+  /** The end of the latest `Retry-After`. It applies to all calls. */
+  #notBeforeMs = -Infinity;
 
-  constructor(access: KubernetesAccess) {
+  constructor(clock: Clock, access: KubernetesAccess) {
+    this.#clock = clock;
     this.#access = access;
   }
 
@@ -85,7 +101,7 @@ export class KubernetesApi {
     });
   }
 
-  /** Runs a command in a container and waits for its end. Ignores its output and exit code. */
+  /** Runs a command in a container and waits for its end. Rejects unless it succeeds or is killed. */
   exec(pod: string, container: string, command: readonly string[]): Promise<void> {
     const query = new URLSearchParams({ container, stderr: '1' });
     for (const word of command) query.append('command', word);
@@ -96,7 +112,7 @@ export class KubernetesApi {
       let received = '';
       for await (const chunk of socket) {
         received += chunk;
-        if (/"status":"Success"|NonZeroExitCode/.test(received)) return;
+        if (/"status":"Success"|"ExitCode","message":"137"/.test(received)) return;
       }
       throw new KubernetesError(/"message":"(.*?)",/.exec(received)?.[1] ?? 'exec ended without a status');
     });
@@ -111,11 +127,25 @@ export class KubernetesApi {
     }
   }
 
-  async #call<T>(
+  async #call<T>(method: string, path: string, call: Call, read: Reader<T>): Promise<T> {
+    for (const endMs = this.#clock.now() + PATIENCE_MS; ; ) {
+      const waitMs = this.#notBeforeMs - this.#clock.now();
+      if (this.#notBeforeMs > endMs)
+        throw new KubernetesError('Kubernetes is busy, and asks Skep to wait.', TOO_MANY_REQUESTS);
+      if (waitMs > 0) await sleep(this.#clock, waitMs);
+      try {
+        return await this.#send(method, path, call, read);
+      } catch (error) {
+        if (!(error as KubernetesError).isTemporary || this.#notBeforeMs <= this.#clock.now()) throw error;
+      }
+    }
+  }
+
+  async #send<T>(
     method: string,
     path: string,
     { body, headers, signal = AbortSignal.timeout(TIMEOUT_MS) }: Call,
-    read: (stream: IncomingMessage | Duplex) => Promise<T>,
+    read: Reader<T>,
   ): Promise<T> {
     const { server, namespace, credentials } = this.#access;
     try {
@@ -141,10 +171,15 @@ export class KubernetesApi {
       if (response.statusCode! < 300) return await read(socket ?? response);
       const answer = await text(response);
       const status = jsonOf(answer) as { message?: string } | undefined;
+      const seconds =
+        Number(response.headers['retry-after']) || Number(response.statusCode === TOO_MANY_REQUESTS);
+      if (seconds > 0) this.#notBeforeMs = Math.max(this.#notBeforeMs, this.#clock.now() + seconds * 1_000);
       throw new KubernetesError(status?.message ?? answer, response.statusCode);
     } catch (error) {
       if (error instanceof KubernetesError) throw error;
-      throw new KubernetesError(`Kubernetes did not answer: ${messageOf(signal.reason ?? error)}`);
+      // An `exec` on a dead Kubernetes node times out, so a timeout may not be the API server's fault.
+      const message = `Kubernetes did not answer: ${messageOf(signal.reason ?? error)}`;
+      throw new KubernetesError(message, undefined, !signal.aborted);
     }
   }
 }

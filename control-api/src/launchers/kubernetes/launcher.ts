@@ -14,6 +14,7 @@ import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import {
   calledOffError,
+  FaultDelayed,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
@@ -25,8 +26,10 @@ import { containerName, labels, machineOf } from '../docker/naming.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
 import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
+import { BLOCKED, NETWORK_TEST, NETWORK_TEST_MS, networkTestPod } from './network-test.ts';
 import { PodWatch } from './pod-watch.ts';
 import {
+  agentOf,
   containersOf,
   endingOf,
   hasEnded,
@@ -35,6 +38,7 @@ import {
   isRunning,
   obstacleOf,
   type Pod,
+  whyUnschedulable,
 } from './status.ts';
 
 export { PodSettings } from './manifests.ts';
@@ -42,6 +46,9 @@ export { PodSettings } from './manifests.ts';
 export interface KubernetesLauncherOptions extends KubernetesAccess, PodParts {
   /** The time that a Kubernetes node gets to accept a pod, or to confirm its end after the grace period. */
   readonly fenceMs?: number;
+  /** The time that an autoscaler gets to make room for a pod. */
+  readonly scheduleTimeoutSeconds: number;
+  readonly testNetwork: boolean;
 }
 
 interface Secret {
@@ -53,10 +60,12 @@ interface Watched {
   readonly machine: MachineRef;
   isStopping?: boolean;
   isPaused?: boolean;
+  /** The time since which the pod's Kubernetes node has not delivered a signal. */
+  failingSinceMs?: number | undefined;
 }
 
 const DEFAULT_FENCE_MS = 10_000;
-/** A quota or a Kubernetes node can be full for a moment, while the previous pods go away. */
+/** A quota can be full for a moment, while the previous pods go away. */
 const OBSTACLE_MS = 3_000;
 /** This long after the fence deadline, a launch says that it is slow. The next call continues it. */
 const START_MS = 10_000;
@@ -78,13 +87,15 @@ export class KubernetesLauncher implements Launcher {
   /** Serializes the launches and stops of each token. */
   readonly #queue = new KeyedQueue();
   readonly #logs = new Map<string, Promise<string>>();
+  /** By cluster, the test that is in progress or has passed. */
+  readonly #networkTests = new Map<string, Promise<void>>();
   #ownerUid: string | undefined;
 
   constructor(components: { host: Host }, options: KubernetesLauncherOptions) {
     this.#host = components.host;
     this.#options = options;
     this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
-    this.#api = new KubernetesApi(options);
+    this.#api = new KubernetesApi(components.host.clock, options);
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.#api },
       { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },
@@ -98,6 +109,11 @@ export class KubernetesLauncher implements Launcher {
     if (this.#ownerUid === undefined)
       throw new KubernetesError(`The secret ${release} is missing. Install the Helm chart again.`);
     await this.#pods.start();
+  }
+
+  /** Identifies this installation of the chart. Call `start` first. */
+  get installation(): string {
+    return this.#ownerUid!;
   }
 
   /** Stops watching. The machines keep running. */
@@ -126,17 +142,63 @@ export class KubernetesLauncher implements Launcher {
     await this.start();
     const secret = await this.#api.get<Secret>(`secrets/${name}`);
     if (secret !== undefined && secret.data === undefined) throw calledOffError(machine);
+    if (!secret && this.#options.testNetwork) await this.#requireNetwork(request);
     const created = secret ? undefined : await this.#createPod(request);
     const pod = created ?? (await this.#api.get<Pod>(`pods/${name}`));
     if (pod !== undefined) {
       if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod));
-      if (!(await this.#pods.until(name, Boolean, START_MS + this.#fenceMs)))
-        throw new KubernetesError(
-          `Kubernetes does not report the pod ${name}. Check the right to watch pods.`,
-        );
-      await this.#awaitStart(machine);
+      await this.#awaitStart(name, () => this.#stop(machine, 0));
     }
     return this.#adopt(machine);
+  }
+
+  /** The launches of a cluster share one test. A cluster that has machines passed it before a restart. */
+  async #requireNetwork(request: LaunchRequest): Promise<void> {
+    const { clusterUid } = request.machine;
+    const isMachine = ({ metadata: { labels: own = {} } }: Pod) =>
+      own[labels.cluster] === clusterUid && own[labels.slot] !== NETWORK_TEST;
+    if (!this.#networkTests.has(clusterUid) && !this.#pods.all().some(isMachine)) {
+      const test = this.#testNetwork(request);
+      this.#networkTests.set(clusterUid, test);
+      test.catch(() => this.#networkTests.delete(clusterUid));
+    }
+    await this.#networkTests.get(clusterUid);
+  }
+
+  /** If a pod is slow to start, this rejects, and the next call continues with the same pods. */
+  async #testNetwork(request: LaunchRequest): Promise<void> {
+    const names: string[] = [];
+    const remove = async () => {
+      const selector = `${labels.cluster}=${request.machine.clusterUid},${labels.slot}=${NETWORK_TEST}`;
+      await this.#api.delete(`pods?labelSelector=${selector}&gracePeriodSeconds=0`);
+      for (const name of names) await this.#pods.until(name, (pod) => !pod, this.#fenceMs);
+    };
+    const start = async (peer?: string) => {
+      const pod = networkTestPod(this.#options, request, this.#ownerUid!, this.#pods.silentNodes(), peer);
+      const { name } = pod.metadata;
+      names.push(name);
+      if (!this.#pods.get(name)) await this.#api.create('pods', pod);
+      await this.#awaitStart(name, remove);
+      return this.#pods.get(name)?.status.podIP;
+    };
+    const peer = await start();
+    if (peer) await start(peer);
+    await this.#pods.until(names.at(-1)!, hasEnded, 3 * NETWORK_TEST_MS + this.#fenceMs);
+    const pods = names.map((name) => this.#pods.get(name));
+    const ends = pods.map((pod) => pod && agentOf(pod)?.terminated);
+    await remove();
+    if (ends[1]?.exitCode === 0) return;
+    const blocked = ends.find((end) => end?.exitCode === BLOCKED);
+    if (blocked === undefined) {
+      const why = pods.map((pod) => this.#endingOf(pod)?.evidence).find(Boolean) ?? 'it timed out';
+      throw new LaunchError('refused', `The network test could not be completed: ${why}. Check the image.`);
+    }
+    const nodes = [...new Set(pods.map((pod) => pod?.spec.nodeName))].join(' and ');
+    throw new LaunchError(
+      'refused',
+      `The network of Kubernetes blocks ${blocked.message?.trim()}, tested on ${nodes}. ` +
+        "Allow that in your firewall and network policies. The chart's value `networkPolicy: true` adds such a policy.",
+    );
   }
 
   /** A group's image keeps its own user, unless a policy of the namespace refuses such a pod. */
@@ -150,26 +212,32 @@ export class KubernetesLauncher implements Launcher {
   }
 
   /** Waits until the agent runs or the machine is over. After a refusal, the pod stays and may still start. */
-  async #awaitStart(machine: MachineRef): Promise<void> {
+  async #awaitStart(name: string, discard: () => Promise<void>): Promise<void> {
     const { clock } = this.#host;
-    const name = containerName(machine);
+    if (!(await this.#pods.until(name, Boolean, START_MS + this.#fenceMs)))
+      throw new KubernetesError(`Kubernetes does not report the pod ${name}. Check the right to watch pods.`);
     const startMs = clock.now();
     let unscheduledAtMs = startMs;
     while (!(await this.#pods.until(name, (pod) => this.#endingOf(pod) || isRunning(pod!), CHECK_MS))) {
       const pod = this.#pods.get(name)!;
       const node = pod.spec.nodeName;
       const obstacle = obstacleOf(pod);
-      if (obstacle !== undefined && clock.now() - startMs >= OBSTACLE_MS)
+      if (obstacle !== undefined && clock.now() - startMs >= OBSTACLE_MS) {
+        const { scheduleTimeoutSeconds: seconds } = this.#options;
+        const reason = whyUnschedulable(pod);
+        if (reason && clock.wallTime() - Date.parse(pod.metadata.creationTimestamp!) < seconds * 1_000)
+          throw new LaunchError('not-launched', `${reason} Skep waits up to ${seconds} s for an autoscaler.`);
         throw new LaunchError('refused', obstacle);
+      }
       if (node === undefined) unscheduledAtMs = clock.now();
       // Kubernetes keeps placing pods on a dead node until it notices the death.
       const isIgnored = pod.status.startTime === undefined && clock.now() - unscheduledAtMs > this.#fenceMs;
       if (isIgnored && this.#pods.suspect(node!, clock.now() - this.#fenceMs)) {
-        await this.#stop(machine, 0);
+        await discard();
         throw new LaunchError('no-capacity', `The Kubernetes node ${node} did not accept the pod ${name}.`);
       }
       if (clock.now() - startMs > START_MS + this.#fenceMs)
-        throw new KubernetesError(`The pod is still starting. See \`kubectl describe pod ${name}\`.`);
+        throw new KubernetesError(`The pod ${name} is still starting.`);
     }
   }
 
@@ -228,15 +296,26 @@ export class KubernetesLauncher implements Launcher {
     const name = containerName(machine);
     await this.start();
     const watched = this.#watched.get(machine.token);
-    if (watched !== undefined) watched.isPaused = signal === 'STOP';
+    if (watched !== undefined && signal === 'STOP') watched.isPaused = true;
     try {
       await this.#signal(name, signal);
+      if (watched !== undefined)
+        Object.assign(watched, { isPaused: signal === 'STOP', failingSinceMs: undefined });
     } catch (error) {
       if (!(error instanceof KubernetesError)) throw error;
-      // The slot's replacement waits for this call, so retries on a dead Kubernetes node would block healing.
+      const delayed = new FaultDelayed(`SIG${signal} did not reach the pod ${name} (${error.message})`);
+      if (error.isTemporary) throw delayed;
+      // A kill can end the container before `exec` has reported its status.
       if (await this.#pods.until(name, (pod) => this.#endingOf(pod), OBSTACLE_MS)) return;
-      if (watched !== undefined) watched.isStopping = true;
-      await this.#api.delete(`pods/${name}?gracePeriodSeconds=1`);
+      if (watched === undefined) throw delayed;
+      watched.failingSinceMs ??= this.#host.clock.now();
+      if (this.#host.clock.now() - watched.failingSinceMs < this.#fenceMs) throw delayed;
+      // The slot's replacement waits for this fault, so more retries on a dead Kubernetes node would block healing.
+      watched.isStopping = true;
+      await this.#api.delete(`pods/${name}?gracePeriodSeconds=1`).catch(() => {
+        watched.isStopping = false;
+        throw delayed;
+      });
       const evidence = `its pod was deleted, because SIG${signal} did not reach it (${error.message})`;
       this.#watched.exited(machine, evidence, true);
     }
@@ -280,6 +359,7 @@ export class KubernetesLauncher implements Launcher {
     const selector = `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
     await this.#api.delete(`pods?${selector}&gracePeriodSeconds=0`);
     await this.#api.delete(`secrets?${selector}`);
+    this.#networkTests.delete(clusterUid);
   }
 
   /** Without `stringData`, creates a tombstone. Does nothing if the secret exists. */
@@ -337,5 +417,5 @@ function withAdvice(reason: string): string {
     return `${reason}. Kernel shaping needs NET_ADMIN. Use a namespace with the label ${label}.`;
   }
   if (reason.includes('quota')) return `${reason}. Raise the quota, or use fewer or smaller nodes.`;
-  return `${reason}. Check the chart's values, and run \`skep doctor kubernetes\`.`;
+  return `${reason}. Check the chart's values and the rights of its service account.`;
 }

@@ -8,6 +8,7 @@ import { networkHelperCommand } from '../network-helper.ts';
 import type { Pod } from './status.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
+const Texts = z.record(z.string(), z.string());
 const Amounts = z.record(z.string(), z.coerce.string());
 
 /** The user's settings for the pods of all nodes. Kubernetes checks their details. */
@@ -15,7 +16,11 @@ export const PodSettings = z.strictObject({
   imagePullPolicy: z.string().optional(),
   groupImagePullPolicy: z.string().optional(),
   imagePullSecrets: z.array(z.unknown()).optional(),
-  nodeSelector: z.record(z.string(), z.string()).optional(),
+  labels: Texts.optional(),
+  annotations: Texts.optional(),
+  priorityClassName: z.string().optional(),
+  diskLimit: z.string().optional(),
+  nodeSelector: Texts.optional(),
   tolerations: z.array(z.unknown()).optional(),
   resources: z.strictObject({
     requests: Amounts.optional(),
@@ -88,7 +93,8 @@ export function podOf(
   keepsUser = false,
 ) {
   const { machine, config } = request;
-  const { resources, imagePullPolicy, groupImagePullPolicy, tolerations = [], ...placement } = parts.pod;
+  const { resources, imagePullPolicy, groupImagePullPolicy, tolerations = [], ...rest } = parts.pod;
+  const { labels: ownLabels, annotations, diskLimit, ...placement } = rest;
   const metadata = metadataOf(parts, machine, ownerUid);
   const common = { image: parts.image, imagePullPolicy, resources, securityContext: confined };
   const mount = (name: string, mountPath: string) => ({ name, mountPath });
@@ -164,7 +170,11 @@ export function podOf(
   };
   const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };
   return {
-    metadata: { ...metadata, labels: { ...metadata.labels, ...role, [labels.clusterName]: config.cluster } },
+    metadata: {
+      ...metadata,
+      labels: { ...ownLabels, ...metadata.labels, ...role, [labels.clusterName]: config.cluster },
+      annotations: { ...annotations, ...metadata.annotations },
+    },
     spec: {
       ...placement,
       ...(silentNodes.length > 0 ? avoiding(silentNodes) : spreading(role)),
@@ -181,7 +191,9 @@ export function podOf(
       initContainers: [...(copies.length > 0 ? [setup] : []), ...(config.image ? [program] : [])],
       containers: config.shapesInKernel ? [agent, network] : [agent],
       volumes: agent.volumeMounts.map(({ name }) =>
-        name === 'secret' ? { name, secret: { secretName: metadata.name } } : { name, emptyDir: {} },
+        name === 'secret'
+          ? { name, secret: { secretName: metadata.name } }
+          : { name, emptyDir: { sizeLimit: diskLimit || undefined } },
       ),
     },
   };

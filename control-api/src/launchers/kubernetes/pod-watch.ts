@@ -37,7 +37,13 @@ export class PodWatch {
 
   /** Resolves once the copy is complete. Idempotent. */
   start(): Promise<void> {
-    this.#started ??= this.#list().then(() => void this.#follow());
+    this.#started ??= this.#list().then(
+      () => void this.#follow(),
+      (error) => {
+        this.#started = undefined;
+        throw error;
+      },
+    );
     return this.#started;
   }
 

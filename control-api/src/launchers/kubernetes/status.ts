@@ -31,6 +31,8 @@ export interface Pod {
     readonly uid: string;
     readonly resourceVersion: string;
     readonly annotations?: Labels;
+    readonly labels?: Labels;
+    readonly creationTimestamp?: string;
     readonly deletionTimestamp?: string;
   };
   readonly spec: {
@@ -62,7 +64,7 @@ export function imagesOf(pod: Pod): { name: string; digest: string }[] {
   });
 }
 
-const agentOf = (pod: Pod) => containersOf(pod).find(({ name }) => name === 'agent')?.state;
+export const agentOf = (pod: Pod) => containersOf(pod).find(({ name }) => name === 'agent')?.state;
 const explain = ({ reason, message }: Explained) => [reason, message].filter(Boolean).join(': ');
 
 /** Whether nothing runs in the pod, and nothing can start in it. */
@@ -105,13 +107,19 @@ export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | un
 }
 
 const COPIED_IMAGE =
-  "For a group's image that is in no registry, set `groupImagePullPolicy: Never` in --values.";
+  "For an image that is in no registry, set `imagePullPolicy` or a group's `groupImagePullPolicy` to Never in --values.";
+
+/** Returns the scheduler's reason why no Kubernetes node takes the pod. */
+export function whyUnschedulable(pod: Pod): string | undefined {
+  const condition = pod.status.conditions?.find(({ reason }) => reason === 'Unschedulable');
+  return condition && explain(condition);
+}
 
 /** Returns Kubernetes' reason why the pod cannot start, and what to do. */
 export function obstacleOf(pod: Pod): string | undefined {
-  const unschedulable = pod.status.conditions?.find(({ reason }) => reason === 'Unschedulable');
+  const unschedulable = whyUnschedulable(pod);
   if (unschedulable !== undefined)
-    return `${explain(unschedulable)} Add Kubernetes nodes, or change \`nodes\` in the chart's values.`;
+    return `${unschedulable} Add Kubernetes nodes, or change \`nodes\` in the chart's values.`;
   for (const { waiting = {} } of containersOf(pod).map(({ state }) => state)) {
     // A kubelet limits its pulls per second. Many new pods exceed that, and then succeed.
     if (waiting.message?.includes('QPS exceeded')) continue;
