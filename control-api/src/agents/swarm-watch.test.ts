@@ -23,7 +23,7 @@ it.each([
   // A page that opens later gets what the first caller has watched.
   const pieces = { pieceCount: 1, bitfield: 'gA==' };
   await world.advance(2_000);
-  await agent.report({ details: [{ infoHash, pieces, sources: [] }] });
+  await agent.report('serving', { details: [{ infoHash, pieces, sources: [] }] });
   await world.advance(60_000);
   const moments = await admin.listMoments({ params: { ...params, infoHash } });
   expect(moments).toEqual([{ atMs: expect.any(Number), pieces: [{ slot: 'peer-1', ...pieces }], links: [] }]);
