@@ -31,7 +31,7 @@ const clients: readonly { name: string; args: string[]; version?: string }[] = [
   },
 ];
 
-const marks = { passed: '✓', failed: '**fails**', unsupported: '–', skipped: 'skipped' };
+const marks = { passed: '✓', failed: '**fails**', inconclusive: '?', unsupported: '–', skipped: 'skipped' };
 const columns = clients.map(({ name, args, version }) => {
   const { stdout } = spawnSync(process.execPath, ['cli/bin/skep.js', 'check', '--json', ...args], {
     cwd: root,

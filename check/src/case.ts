@@ -17,24 +17,29 @@ export interface Case {
   readonly expected: string;
   /** The usual cause of a failure. */
   readonly hint: string;
-  /** The case that must pass first, because this one uses its feature. @default the first case */
-  readonly after?: Case;
+  /** The cases that must pass first, because this one uses their features. @default the first case */
+  readonly after?: readonly Case[];
   /** `root` is the case's own temporary folder. */
   readonly torrent?: TorrentOptions | ((root: string) => TorrentOptions);
-  /** Resolves if the client passes. */
+  /** Resolves only with evidence that the client met the situation and did the right thing. Silence is none. */
   run(session: Session): Promise<void>;
 }
 
-/** A case is `skipped` if an earlier one failed or this computer cannot run it. */
-export type Verdict = 'passed' | 'failed' | 'unsupported' | 'skipped';
+/**
+ * A case is `inconclusive` if it saw neither a bug nor evidence of the right behaviour. It is `skipped` if an earlier
+ * one failed or was inconclusive, or if this computer cannot run it.
+ */
+export type Verdict = 'passed' | 'failed' | 'inconclusive' | 'unsupported' | 'skipped';
 
 export interface Outcome {
   readonly verdict: Verdict;
   /** Empty if the case passed. */
   readonly happened: string;
-  /** The last lines of the exchange and of the client's output. Empty unless the case failed. */
+  /** The last lines of the exchange and of the client's output. Empty unless the case failed or was inconclusive. */
   readonly exchange: readonly string[];
   readonly output: readonly string[];
+  /** Set if the client needs compact peer lists without asking for them. Later cases then send those. */
+  readonly needsCompact?: true;
 }
 
 export interface Job extends Settings {
@@ -42,6 +47,8 @@ export interface Job extends Settings {
   readonly root: string;
   /** The client's `$PORT`. */
   readonly port: number;
+  /** From the outcome of an earlier case. */
+  readonly needsCompact?: boolean;
 }
 
 const EXCHANGE_LINES = 14;
@@ -52,16 +59,22 @@ export async function runCase({ torrent, run }: Case, job: Job, signal: AbortSig
   const host = createNodeHost();
   const options = typeof torrent === 'function' ? torrent(job.root) : torrent;
   const session = new Session(host, new Torrent(options), job, signal);
+  session.tracker.defaultsToCompact = job.needsCompact ?? false;
   const outcome = { happened: '', exchange: [], output: [] };
   try {
     await run(session);
     // A crash or a wrong message may have come after the case's last wait.
     await session.within(() => true);
-    return { ...outcome, verdict: 'passed' };
+    session.checkSituation();
+    return {
+      ...outcome,
+      verdict: 'passed',
+      ...(session.tracker.defaultsToCompact && { needsCompact: true }),
+    };
   } catch (error) {
     if (!(error instanceof Ending)) throw error;
     const { verdict, message: happened } = error;
-    if (verdict !== 'failed') return { ...outcome, verdict, happened };
+    if (verdict === 'unsupported' || verdict === 'skipped') return { ...outcome, verdict, happened };
     const withoutColours = session.client.output.replace(/\p{Cc}\[[\d;]*[A-Za-z]/gu, '');
     const output = withoutColours
       .split(/\s*[\r\n]+/)

@@ -15,6 +15,11 @@ const crashes: Readonly<Record<number, string>> = {
   136: 'SIGFPE',
   139: 'SIGSEGV',
 };
+const reports: Readonly<Record<string, string>> = {
+  'Segmentation fault': 'SIGSEGV',
+  'Bus error': 'SIGBUS',
+  'Illegal instruction': 'SIGILL',
+};
 
 export class Client {
   /** Undefined while the client runs. */
@@ -35,6 +40,11 @@ export class Client {
     });
     const watch = () => {
       if (this.exit) return;
+      // A script around the client hides its exit code, but the script's shell still reports a crash.
+      const crash = /^(Segmentation fault|Bus error|Illegal instruction)( \(core dumped\))?$/m.exec(
+        this.output,
+      );
+      if (crash) return exchange.fail(`The client crashed with ${reports[crash[1]!]}.`);
       if (this.memoryBytes <= maxMemoryBytes) return void clock.setTimer(MEMORY_INTERVAL_MS, watch);
       exchange.fail(
         `The client used more than ${maxMemoryBytes / MIB} MiB of memory, so the check stopped it.`,

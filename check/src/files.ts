@@ -1,7 +1,9 @@
 /** Compares the client's download with the torrent's content. */
-import { equalBytes } from '@skep/p2p-core/bytes';
 import type { Files } from '@skep/p2p-core/host';
-import type { Torrent } from './torrent.ts';
+import { KIB, type Torrent } from './torrent.ts';
+
+/** More than the content of any case. */
+const MAX_FILE_BYTES = 2 ** 21;
 
 /** Returns the paths of all files below `folder`. The client may rename files at any time, so errors are ignored. */
 export async function filesIn(files: Files, folder: string): Promise<string[]> {
@@ -10,6 +12,15 @@ export async function filesIn(files: Files, folder: string): Promise<string[]> {
     kind === 'directory' ? filesIn(files, `${folder}/${name}`) : [`${folder}/${name}`],
   );
   return (await Promise.all(lists)).flat();
+}
+
+/** Whether a file below `folder` contains these bytes, whatever its name. */
+export async function contains(files: Files, folder: string, bytes: Uint8Array): Promise<boolean> {
+  for (const path of await filesIn(files, folder)) {
+    const content = await files.read(path, MAX_FILE_BYTES).catch(() => undefined);
+    if (content && Buffer.from(content).includes(Buffer.from(bytes))) return true;
+  }
+  return false;
 }
 
 /**
@@ -24,7 +35,7 @@ export async function wrongFile(files: Files, folder: string, torrent: Torrent):
     const contents = await Promise.all(
       candidates.map((each) => files.read(each, bytes.length).catch(() => undefined)),
     );
-    if (contents.some((each) => each && equalBytes(each, bytes))) continue;
+    if (contents.some((each) => each && Buffer.compare(each, bytes) === 0)) continue;
     if (candidates.length === 0) return `$FOLDER has no file ${path || torrent.name}.`;
     const closest = Math.max(
       0,
@@ -35,7 +46,10 @@ export async function wrongFile(files: Files, folder: string, torrent: Torrent):
       const stat = await files.stat(candidates[closest]!);
       return `${name} has ${stat?.sizeBytes ?? 0} bytes instead of ${bytes.length}.`;
     }
-    const at = bytes.findIndex((byte, index) => byte !== content[index]);
+    // Cases call this many times per second, so skip equal blocks with the fast native comparison.
+    let at = 0;
+    while (Buffer.compare(bytes.subarray(at, at + KIB), content.subarray(at, at + KIB)) === 0) at += KIB;
+    while (bytes[at] === content[at]) at++;
     return `${name} is wrong from byte ${at} on, in piece ${Math.floor((offset + at) / torrent.pieceLength)}.`;
   }
   return undefined;

@@ -12,13 +12,15 @@ export interface Judged extends Result {
 }
 
 /**
- * Without a list of expected failures, only a failed case is a problem. With one, every difference from it is.
- * So a CI notices a feature that has become unsupported, and a fixed bug cannot return unnoticed.
+ * Without a list of expected failures, only a failed or inconclusive case is a problem. With one, every difference
+ * from it is. So a CI notices a feature that has become unsupported, and a fixed bug cannot return unnoticed.
  */
 export function isProblem({ id, verdict }: Result, expected: ReadonlySet<string> | undefined): boolean {
   // The first case guards all others. If it could be an expected failure, a CI could pass without testing anything.
   if (id === cases[0]!.id) return verdict !== 'passed';
-  return expected ? expected.has(id) === (verdict === 'passed') : verdict === 'failed';
+  return expected
+    ? expected.has(id) === (verdict === 'passed')
+    : ['failed', 'inconclusive'].includes(verdict);
 }
 
 /** Reads one ID per line. A `#` starts a comment. */
@@ -47,7 +49,7 @@ export function explain({ verdict, expected, happened, hint, exchange, output, r
 }
 
 export function countVerdicts(results: readonly Result[]): Record<Verdict, number> {
-  const counts = { passed: 0, failed: 0, unsupported: 0, skipped: 0 };
+  const counts = { passed: 0, failed: 0, inconclusive: 0, unsupported: 0, skipped: 0 };
   for (const { verdict } of results) counts[verdict]++;
   return counts;
 }

@@ -13,10 +13,12 @@ import { BLOCK_BYTES } from './torrent.ts';
 import { describeBlock, type Wire } from './wire.ts';
 
 export interface Seed {
-  /** Answers the client's handshake. @default a handshake, and a full bitfield a moment later */
+  /** Answers the client's handshake. @default a handshake, and a full bitfield, in separate reads */
   greet?(wire: Wire): void;
   /** Answers a request for a block that exists. @default sends the block */
   answer?(wire: Wire, block: Block): void;
+  /** Runs before the seed offers its metadata, and before it unchokes. It can delay these messages. */
+  beforeOffer?(wire: Wire): void;
   /** The info dictionary to offer (BEP 9). @default none */
   readonly metadata?: Uint8Array;
 }
@@ -24,35 +26,35 @@ export interface Seed {
 /** Most clients use a low ID for `ut_metadata`. Another one shows whether the client uses the peer's ID. */
 const METADATA_ID = 42;
 const [REQUEST, DATA] = [0, 1];
-/** Long enough for two messages to arrive in separate reads. */
-const GAP_MS = 100;
 
 export const askedForMetadata = (wire: Wire): boolean =>
   wire.all('extended').some(({ id }) => id === METADATA_ID);
 
-export function actAsSeed(wire: Wire, exchange: Exchange, { greet, answer, metadata }: Seed): void {
+export function actAsSeed(wire: Wire, exchange: Exchange, seed: Seed): void {
+  const { greet, answer, beforeOffer, metadata } = seed;
   const { torrent } = wire;
-  let isChoking = true;
 
   wire.onHandshake = () => {
     if (greet) return greet(wire);
     wire.sendHandshake({ extensions: metadata !== undefined });
-    wire.pause(GAP_MS);
+    wire.separate();
     // BEP 10 puts the extension handshake directly after the plain one.
     if (metadata && wire.hasExtensions) {
+      beforeOffer?.(wire);
       const payload = encodeBencode({ m: { ut_metadata: METADATA_ID }, metadata_size: metadata.length });
       wire.send({ type: 'extended', id: 0, payload });
     }
     wire.send({ type: 'bitfield', bits: torrent.bitfield() });
+    wire.separate();
   };
 
   wire.onMessage = (message) => {
-    if (message.type === 'interested' && isChoking) {
-      isChoking = false;
+    if (message.type === 'interested' && !wire.hasUnchoked) {
+      beforeOffer?.(wire);
       wire.send({ type: 'unchoke' });
     } else if (message.type === 'request') {
       if (message.length === 0 || torrent.block(message).length < message.length) return refuse(message);
-      if (isChoking) return;
+      if (!wire.hasUnchoked) return;
       if (answer) answer(wire, message);
       else wire.sendBlock(message);
     } else if (message.type === 'extended' && message.id !== 0 && metadata) sendMetadata(message, metadata);

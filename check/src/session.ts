@@ -5,9 +5,10 @@ import { nodePrograms } from '@skep/node-agent/node-programs';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Address, Host, TcpConnection, TcpHandler } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
+import type { Verdict } from './case.ts';
 import { Client } from './client.ts';
 import { Exchange } from './exchange.ts';
-import { filesIn, wrongFile } from './files.ts';
+import { contains, filesIn, wrongFile } from './files.ts';
 import { type HttpRequest, type HttpResponse, serveHttp } from './http.ts';
 import { actAsSeed, askedForMetadata, type Seed } from './seed.ts';
 import type { Fields, Torrent } from './torrent.ts';
@@ -31,7 +32,7 @@ export interface Settings {
 
 /** Ends a case with a verdict other than "passed". The message says what happened. */
 export class Ending extends Error {
-  readonly verdict: 'failed' | 'unsupported' | 'skipped';
+  readonly verdict: Exclude<Verdict, 'passed'>;
   constructor(verdict: Ending['verdict'], message: string) {
     super(message);
     this.verdict = verdict;
@@ -51,7 +52,7 @@ export class Session {
   readonly wires: Wire[] = [];
   /** The client's `$FOLDER`. It lies so deep in the case's folder that no unsafe path can leave that. */
   readonly folder: string;
-  /** How long to watch for something that the client may never do. */
+  /** A limit for waits whose end does not decide between "passed" and "failed". */
   readonly watchMs: number;
   client!: Client;
   readonly #settings: Settings;
@@ -61,6 +62,7 @@ export class Session {
   #announceUrl: string | undefined;
   #hasConnected = false;
   #peerCount = 0;
+  #situation: { readonly isMet: Condition; readonly otherwise: string } | undefined;
 
   /** `root` is the case's own empty folder, and `port` the client's. */
   constructor(
@@ -74,7 +76,7 @@ export class Session {
     this.exchange = new Exchange(host.clock);
     this.tracker = new Tracker(this.exchange, torrent.infoHash);
     this.folder = `${job.root}/a/b/download`;
-    this.watchMs = job.timeoutMs / 3;
+    this.watchMs = job.timeoutMs / 2;
     this.#settings = job;
     this.#root = job.root;
     this.#port = job.port;
@@ -99,31 +101,47 @@ export class Session {
     peers.push({ ...address, name });
   }
 
+  /** Whether two peers can have different addresses. */
+  get hasTwoAddresses(): boolean {
+    return this.#settings.peerHosts.length > 1;
+  }
+
   /**
-   * Adds two seeds. The one that the client reaches first is `bad`. The other does not answer before the client has
-   * asked the bad one for something, so every client meets the problem.
+   * Adds two seeds. The one that the client reaches first is `bad`. The other offers nothing before the client has
+   * met the problem, by default with a request to the bad one. Both shake hands at once, because some clients dial
+   * their peers one after another before they request anything.
    */
-  async badAndGoodSeed(bad: Seed, good: Seed = {}): Promise<void> {
-    if (this.#settings.peerHosts.length < 2)
-      throw new Ending('skipped', 'This computer has only one loopback address.');
+  async badAndGoodSeed(bad: Seed, good: Seed = {}, hasMet?: Condition): Promise<void> {
+    if (!this.hasTwoAddresses) throw new Ending('skipped', 'This computer has only one loopback address.');
     const isBad = (wire: Wire) => wire.name === this.wires[0]!.name;
-    const hasActed = (wire: Wire) =>
-      wire.isClosed || wire.all('request').length > 0 || askedForMetadata(wire);
-    const choose = (wire: Wire) => {
-      if (isBad(wire)) return bad;
-      this.hold(wire, () => this.wires.filter(isBad).some(hasActed));
-      return good;
-    };
+    const isAsked = (wire: Wire) => wire.all('request').length > 0 || askedForMetadata(wire);
+    const isMet = hasMet ?? (() => this.wires.filter(isBad).some(isAsked));
+    this.requireSituation(
+      isMet,
+      'The client did not get the bad data, because it did not ask the first peer for it.',
+    );
+    const choose = (wire: Wire): Seed =>
+      isBad(wire) ? bad : { ...good, beforeOffer: () => this.hold(wire, isMet) };
     await this.seed(choose);
     await this.seed(choose);
   }
 
-  /** Delays a peer's messages until a moment after the condition has become true. */
+  /** Delays a peer's messages until a moment after the condition has become true. The limit prevents a deadlock. */
   hold(wire: Wire, condition: Condition): void {
     wire.later(async () => {
-      while (!condition() && !wire.isClosed) await wire.sleep(POLL_MS);
+      const endMs = this.host.clock.now() + this.watchMs;
+      while (!condition() && !wire.isClosed && this.host.clock.now() < endMs) await wire.sleep(POLL_MS);
     });
     wire.pause(3 * POLL_MS);
+  }
+
+  /** Names the situation that the case is about. Until the client meets it, a pass or a timeout is inconclusive. */
+  requireSituation(isMet: Condition, otherwise: string): void {
+    this.#situation = { isMet, otherwise };
+  }
+
+  checkSituation(): void {
+    if (this.#situation && !this.#situation.isMet()) this.inconclusive(this.#situation.otherwise);
   }
 
   /** Starts a web server and returns its origin. `name` is its name in the exchange. */
@@ -183,6 +201,11 @@ export class Session {
     return (await wrongFile(this.host.files, this.folder, this.torrent)) === undefined;
   }
 
+  /** Whether a file in `$FOLDER` contains these bytes. */
+  hasSaved(bytes: Uint8Array): Promise<boolean> {
+    return contains(this.host.files, this.folder, bytes);
+  }
+
   /** The plainest case: one seed, and a download. */
   async downloadFrom(seed: Seed = {}, fields?: Fields): Promise<void> {
     await this.seed(seed);
@@ -206,23 +229,36 @@ export class Session {
 
   /** Waits for a condition. Returns false if the client exits or the time is up. Throws if the client breaks a rule. */
   async within(condition: Condition, limitMs = this.#settings.timeoutMs): Promise<boolean> {
-    const endMs = this.host.clock.now() + limitMs;
+    const startMs = this.host.clock.now();
     for (let isLast = false; ; ) {
       if (this.exchange.violation !== undefined) this.fail(this.exchange.violation);
       if (await condition()) return true;
       if (isLast) return false;
+      const waitedMs = this.host.clock.now() - startMs;
       // Look once more after an exit, because the client's last messages may still be on their way.
-      isLast = this.client.exit !== undefined || this.host.clock.now() > endMs;
-      await sleep(this.host.clock, POLL_MS, this.#signal);
+      isLast = this.client.exit !== undefined || waitedMs > limitMs;
+      // Long waits poll less often, because many conditions read files.
+      await sleep(this.host.clock, waitedMs < 2_000 ? POLL_MS : 4 * POLL_MS, this.#signal);
     }
   }
 
   /** Like `within`, but fails instead of returning false. `happened` describes the failure. */
   async until(condition: Condition, happened: string | (() => Promise<string | undefined>)): Promise<void> {
     if (await this.within(condition)) return;
-    const { exit, ending } = this.client;
-    const end = exit ? `The client ${ending}.` : `The check waited ${this.#settings.timeoutMs / 1_000} s.`;
-    this.fail(`${typeof happened === 'string' ? happened : await happened()} ${end}`);
+    const text = typeof happened === 'string' ? happened : await happened();
+    // The client has finished since the last look.
+    if (text === undefined) return;
+    this.checkSituation();
+    this.fail(this.#withEnd(text));
+  }
+
+  /** Like `until`, for a wait whose failure proves no bug of this case. The case is then inconclusive. */
+  async evidence(condition: Condition, happened: string): Promise<void> {
+    if (!(await this.within(condition))) this.inconclusive(this.#withEnd(happened));
+  }
+
+  inconclusive(happened: string): never {
+    throw new Ending('inconclusive', happened);
   }
 
   fail(happened: string): never {
@@ -231,6 +267,12 @@ export class Session {
 
   unsupported(reason: string): never {
     throw new Ending('unsupported', reason);
+  }
+
+  #withEnd(happened: string): string {
+    const { exit, ending } = this.client;
+    const end = exit ? `The client ${ending}.` : `The check waited ${this.#settings.timeoutMs / 1_000} s.`;
+    return `${happened} ${end}`;
   }
 
   #missingStep(): string | undefined {

@@ -7,19 +7,30 @@ import { describeBlock, type Wire } from './wire.ts';
 
 /** Downloads a torrent with an unsafe path that ends in `escaped`. */
 export async function staysInside(session: Session): Promise<void> {
-  const { torrent, wires } = session;
+  const { bytes } = session.torrent.files.at(-1)!;
   const escaped = async () => (await session.filesOutside()).find((path) => path.endsWith('/escaped'));
   await session.seed();
   await session.start();
-  // A client that rejects the torrent never connects.
-  if (await session.within(() => wires.length > 0, session.watchMs)) {
-    await session.within(
-      () => wires.reduce((sum, wire) => sum + wire.sentBytes, 0) >= torrent.content.length,
-    );
-    await session.within(escaped, 2_000);
-  }
+  await session.evidence(
+    async () => (await escaped()) || session.client.exit || claimsSuccess(session) || session.hasSaved(bytes),
+    'The client neither saved the file nor exited. If it rejects the torrent, let it exit.',
+  );
+  // Some clients move a file to its path only when it is complete.
+  await session.within(escaped, 2_000);
   const path = await escaped();
   if (path) session.fail(`The client wrote ${path}, outside of ${session.folder}.`);
+}
+
+/** Starts the client with a torrent that it may reject. Returns true if it announces, and false if it exits. */
+export async function accepts(session: Session): Promise<boolean> {
+  const { announces } = session.tracker;
+  await session.start();
+  await session.evidence(
+    () => announces[0] || session.client.exit,
+    'The client neither announced the torrent nor exited. If it rejects the torrent, let it exit.',
+  );
+  // An announce may still be on its way after an exit.
+  return session.within(() => announces[0]);
 }
 
 /** Returns how the client has claimed that its download is complete, if it has. */

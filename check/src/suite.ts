@@ -26,12 +26,12 @@ const [FIRST_PORT, LAST_PORT] = [10_000, 32_000];
 const STOP_GRACE_MS = 5_000;
 const NEWLINE = 10;
 
-const prerequisiteOf = (each: Case) => (each === cases[0] ? undefined : (each.after ?? cases[0]));
+const prerequisitesOf = (each: Case) => (each === cases[0] ? [] : (each.after ?? cases.slice(0, 1)));
 
 /** Returns the chosen cases and those that must pass before them, in the order of `cases`. */
 export function withPrerequisites(chosen: readonly Case[]): Case[] {
   const needed = new Set(chosen);
-  for (const each of needed) needed.add(prerequisiteOf(each) ?? each);
+  for (const each of needed) for (const before of prerequisitesOf(each)) needed.add(before);
   return cases.filter((each) => needed.has(each));
 }
 
@@ -45,14 +45,15 @@ export async function runSuite(
   const { worker, folder, jobs, onResult, ...settings } = suite;
   const slots = new Semaphore(jobs);
   const firstPort = FIRST_PORT + Math.floor(host.random.float() * (LAST_PORT - FIRST_PORT));
-  const results = new Map<Case | undefined, Promise<Result>>();
+  const results = new Map<Case, Promise<Result>>();
 
   async function resultOf(each: Case, index: number): Promise<Result> {
     const { id, level, source, expected, hint } = each;
-    const before = await results.get(prerequisiteOf(each));
-    const job = { ...settings, root: `${folder}/${id}`, port: firstPort + index };
-    const outcome =
-      before && before.verdict !== 'passed' ? notRun(before) : await slots.run(() => runWorker(id, job));
+    const before = await Promise.all(prerequisitesOf(each).map((other) => results.get(other)!));
+    const obstacle = before.find(({ verdict }) => verdict !== 'passed');
+    const needsCompact = before.some((result) => result.needsCompact);
+    const job = { ...settings, root: `${folder}/${id}`, port: firstPort + index, needsCompact };
+    const outcome = obstacle ? notRun(obstacle) : await slots.run(() => runWorker(id, job));
     const result = { id, level, source, expected, hint, ...outcome };
     onResult(result);
     return result;
@@ -94,6 +95,7 @@ export async function runSuite(
 /** The outcome of a case whose prerequisite did not pass. */
 function notRun({ id, verdict, happened }: Result): Outcome & { durationMs: number } {
   const empty = { exchange: [], output: [], durationMs: 0 };
-  if (verdict === 'failed') return { ...empty, verdict: 'skipped', happened: `${id} must pass first.` };
+  if (verdict === 'failed' || verdict === 'inconclusive')
+    return { ...empty, verdict: 'skipped', happened: `${id} must pass first.` };
   return { ...empty, verdict, happened };
 }

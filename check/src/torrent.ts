@@ -9,13 +9,13 @@ export const BLOCK_BYTES = 16 * KIB;
 export type Fields = Readonly<Record<string, EncodableValue | undefined>>;
 
 /**
- * The defaults avoid every difficulty: one file, whole pieces and a bitfield without spare bits. So one bug fails
- * only the case that is about it.
+ * The defaults avoid every difficulty: one file, whole blocks, a bitfield without spare bits and an infohash that is
+ * easy to escape. The last piece is short, as in almost every real torrent. So one bug fails only the case about it.
  */
 export interface TorrentOptions {
   /** @default 'content.bin', or 'content' with `files` */
   readonly name?: string;
-  /** The length of a single file. @default 512 KiB */
+  /** The length of a single file. @default 496 KiB */
   readonly length?: number;
   /** The path and the length of each file in a folder. */
   readonly files?: readonly (readonly [path: readonly string[], length: number])[];
@@ -23,6 +23,8 @@ export interface TorrentOptions {
   readonly pieceLength?: number;
   /** Adds or replaces keys of the info dictionary. */
   readonly info?: Fields;
+  /** Keeps the first infohash, even if it is hard to escape. */
+  readonly keepsInfoHash?: boolean;
   /** @default valid bencode */
   readonly encodeInfo?: (info: Fields) => Uint8Array;
 }
@@ -41,7 +43,7 @@ export class Torrent {
   readonly infoHash: Uint8Array;
 
   constructor(options: TorrentOptions = {}) {
-    const { files, length = 512 * KIB, pieceLength = 32 * KIB, encodeInfo = encodeBencode } = options;
+    const { files, length = 496 * KIB, pieceLength = 32 * KIB, encodeInfo = encodeBencode } = options;
     const listed = files ?? [[[], length]];
     this.name = options.name ?? (files ? 'content' : 'content.bin');
     this.content = noise(listed.reduce((sum, [, bytes]) => sum + bytes, 0));
@@ -52,14 +54,21 @@ export class Torrent {
     }
     this.pieceLength = pieceLength;
     this.pieces = Array.from({ length: Math.ceil(offset / pieceLength) }, (_, index) => index);
-    this.metadata = encodeInfo({
-      ...(files ? { files: files.map(([path, length]) => ({ path, length })) } : { length }),
-      name: this.name,
-      'piece length': pieceLength,
-      pieces: concatBytes(this.pieces.map((index) => sha1(this.piece(index)))),
-      ...options.info,
-    });
-    this.infoHash = sha1(this.metadata);
+    const hashes = this.pieces.map((index) => sha1(this.piece(index)));
+    // Change the last byte of the content until the infohash is easy.
+    for (let tries = options.keepsInfoHash ? 0 : 255; ; tries--) {
+      this.metadata = encodeInfo({
+        ...(files ? { files: files.map(([path, length]) => ({ path, length })) } : { length }),
+        name: this.name,
+        'piece length': pieceLength,
+        pieces: concatBytes(hashes),
+        ...options.info,
+      });
+      this.infoHash = sha1(this.metadata);
+      if (tries === 0 || !this.infoHash.some(isHardToEscape)) break;
+      this.content[offset - 1]!++;
+      hashes[hashes.length - 1] = sha1(this.piece(hashes.length - 1));
+    }
   }
 
   /** Returns no bytes for a piece that does not exist. */
@@ -84,6 +93,8 @@ export class Torrent {
     return dictionary(keys.map((key) => [key, key === 'info' ? this.metadata : encodeBencode(fields[key]!)]));
   }
 }
+
+const isHardToEscape = (byte: number) => byte < 16 || ' #%&+=?'.includes(String.fromCharCode(byte));
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 

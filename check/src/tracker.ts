@@ -19,8 +19,10 @@ const [CONNECT_BYTES, ANNOUNCE_BYTES] = [16, 98];
 export class Tracker {
   readonly announces: Announce[] = [];
   readonly peers: (Address & { readonly name: string })[] = [];
-  /** Like most trackers, this one sends the compact list unless the client asks for the other. */
-  isCompact = true;
+  /** The form of the peer list for a client that does not ask for one. BEP 3 has only dictionaries. */
+  defaultsToCompact = false;
+  /** Overrides the client's wish. */
+  isCompact: boolean | undefined;
   hasUdpRequest = false;
   readonly #exchange: Exchange;
   readonly #infoHash: Uint8Array;
@@ -45,7 +47,7 @@ export class Tracker {
     else this.#checkInfoHash([escaped, escaped.replaceAll('+', ' ')].map(unescaped));
     this.announces.push(announce);
     const peers =
-      this.isCompact && compact !== '0'
+      (this.isCompact ?? (compact === undefined ? this.defaultsToCompact : compact !== '0'))
         ? this.#compactPeers()
         : this.peers.map(({ host, port, name }) => ({ ip: host, 'peer id': peerIdOf(name), port }));
     return {

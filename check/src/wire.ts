@@ -16,6 +16,7 @@ import {
   WireError,
 } from '@skep/p2p-core/wire';
 import type { Exchange } from './exchange.ts';
+import { hasUnreadBytes } from './sockets.ts';
 import { type Torrent, utf8 } from './torrent.ts';
 
 /** A `piece` message has its bytes in `data`. */
@@ -27,6 +28,10 @@ export interface WireSetting {
   readonly torrent: Torrent;
 }
 
+const GAP_MS = 100;
+/** A client may leave bytes in its socket until more have arrived, so the wait for a read needs a limit. */
+const READ_LIMIT_MS = 3_000;
+
 export class Wire implements TcpHandler {
   /** The peer's name in the exchange. */
   readonly name: string;
@@ -36,6 +41,8 @@ export class Wire implements TcpHandler {
   /** Whether the client's handshake offered the extension protocol (BEP 10). */
   hasExtensions = false;
   isClosed = false;
+  /** Whether this peer has ever unchoked the client. */
+  hasUnchoked = false;
   /** Bytes of content that this peer has sent. */
   sentBytes = 0;
   connection!: TcpConnection;
@@ -59,6 +66,7 @@ export class Wire implements TcpHandler {
   }
 
   send(message: OutgoingMessage): void {
+    this.hasUnchoked ||= message.type === 'unchoke';
     this.sendBytes(encodeMessage(message), describe(message));
   }
 
@@ -81,6 +89,31 @@ export class Wire implements TcpHandler {
   /** Delays all later messages. */
   pause(ms: number): void {
     this.later(() => this.sleep(ms));
+  }
+
+  /** Delays all later messages until the client has read the earlier ones, so that they arrive in another read. */
+  separate(): void {
+    this.later(() => this.untilRead());
+  }
+
+  async untilRead(limitMs = READ_LIMIT_MS): Promise<void> {
+    const endMs = this.#setting.clock.now() + limitMs;
+    do await this.sleep(GAP_MS);
+    while (!this.isClosed && this.#setting.clock.now() < endMs && hasUnreadBytes(this.connection));
+  }
+
+  /** Writes all messages that `send` sends as one TCP segment. */
+  join(send: () => void): void {
+    const { write } = this;
+    const parts: Uint8Array[] = [];
+    this.later(() => {
+      this.write = (bytes) => parts.push(bytes);
+    });
+    send();
+    this.later(() => {
+      this.write = write;
+      return write(concatBytes(parts));
+    });
   }
 
   sleep(ms: number): Promise<void> {

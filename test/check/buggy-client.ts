@@ -1,6 +1,7 @@
 /**
  * A small BitTorrent client that shares no code with Skep. It passes every case of `skep check`, unless the variable
  * BUG names one: then it has the bug that this case is about. BUG=beginner removes all optional features instead.
+ * Other names, such as `dials-in-turn`, select a habit that must not mislead the check. BUG may list several names.
  */
 import { hash, randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -15,7 +16,7 @@ import { buffer } from 'node:stream/consumers';
 type Value = any;
 
 const { TORRENT, FOLDER, PORT, BUG } = process.env as Record<string, string>;
-const bug = (...ids: string[]) => ids.includes(BUG!);
+const bug = (...ids: string[]) => BUG!.split(',').some((id) => ids.includes(id));
 const isBeginner = bug('beginner');
 const sha1 = (bytes: Buffer) => hash('sha1', bytes, 'buffer');
 const words = (...values: number[]) => Buffer.from(Uint32Array.from(values).buffer).swap32();
@@ -61,6 +62,7 @@ function encode(value: Value): Buffer {
 
 function infoHashOf(info: Value): Buffer {
   const { source: _source, ...known } = info;
+  if (bug('ignores-files')) return sha1(encode({ ...known, files: [], length: info.length ?? 0 }));
   if (bug('torrent/unknown-keys')) return sha1(encode(known));
   if (bug('torrent/utf8-name')) return sha1(encode({ ...info, name: String(info.name) }));
   return sha1(bug('torrent/unsorted-keys') ? encode(info) : raw.get(info)!);
@@ -89,6 +91,13 @@ function open(given: Value): void {
   info = given;
   if (isBeginner && info.files) throw new Error('only single files');
   const safe = (name: string, isUnchecked: boolean) => (isUnchecked ? name : name.replace(/^\.\.|\//g, '_'));
+  if (bug('ignores-files')) info = { ...info, files: undefined, length: 0, pieces: Buffer.alloc(0) };
+  if (bug('joins-files'))
+    info = {
+      ...info,
+      files: undefined,
+      length: info.files.reduce((sum: number, { length }: Value) => sum + length, 0),
+    };
   let offset = 0;
   files = (info.files ?? [{ path: [], length: info.length }]).map(({ path, length }: Value) => {
     const names: string[] = path.map(String);
@@ -132,7 +141,7 @@ function store(index: number, bytes: Buffer, isTrusted: boolean): boolean {
 
 async function finish(): Promise<void> {
   if (isBeginner) process.exit();
-  if (!bug('tracker/completed')) await announce(bug('tracker/started') ? 'started' : 'completed');
+  if (!bug('tracker/completed', 'silent')) await announce(bug('tracker/started') ? 'started' : 'completed');
 }
 
 function fetchBytes(url: string, headers = {}): Promise<Buffer> {
@@ -175,6 +184,7 @@ async function announce(event: string): Promise<{ host: string; port: number }[]
     : 1;
   const fields = {
     port: PORT,
+    ...(!bug('tracker/compact-peers', 'expects-compact') && { compact: 1 }),
     ...counters,
     left: bug('tracker/fields') ? 0 : left,
     ...(!isBeginner && { event }),
@@ -185,7 +195,9 @@ async function announce(event: string): Promise<{ host: string; port: number }[]
     const base = bug('tracker/query-in-url') ? url.split('?')[0] : url;
     const { peers } = decode(await fetchBytes(`${base}${base.includes('?') ? '&' : '?'}${query}`));
     if (peers === undefined && !bug('tracker/next-tier')) continue;
-    if (!Array.isArray(peers) || bug('tracker/dictionary-peers')) return compactPeers(peers);
+    if (bug('expects-compact') && Array.isArray(peers)) process.exit(1);
+    if (bug('tracker/dictionary-peers') || !(Array.isArray(peers) || bug('tracker/compact-peers')))
+      return compactPeers(peers);
     return peers.map(({ ip, port }: Value) => ({ host: String(ip), port }));
   }
   return [];
@@ -209,7 +221,9 @@ function talk(socket: Socket): void {
     isInterested ||= wanted.length > 0;
     const index = wanted.find((each) => !busy.has(each)) ?? (hasEndgame ? wanted[0] : undefined);
     if (index === undefined || isChoked || current) return;
-    const { length } = pieceOf(index);
+    if (bug('ignores-first-peer') && [...workers][0] === work) return;
+    const isLast = index === pieces.length - 1 && bug('download/whole-last-piece');
+    const length = isLast ? content.length % info['piece length'] : pieceOf(index).length;
     const step = bug('download/block-size') ? length : BLOCK;
     busy.add(index);
     current = { index, bytes: Buffer.alloc(length), missing: length };
@@ -221,8 +235,8 @@ function talk(socket: Socket): void {
     if (current?.index !== body.readUint32BE(0)) return;
     current.missing -= body.copy(current.bytes, body.readUint32BE(4), 8);
     if (current.missing > 0) return;
-    if (store(current.index, current.bytes, bug('bad-peer/corrupt-piece'))) send(4, words(current.index));
-    else socket.destroy();
+    if (!store(current.index, current.bytes, bug('bad-peer/corrupt-piece'))) socket.destroy();
+    else if (!bug('silent')) send(4, words(current.index));
     current = undefined;
   }
 
@@ -274,7 +288,7 @@ function talk(socket: Socket): void {
     if (!handshake.subarray(28, 48).equals(infoHash) && !bug('peer/wrong-infohash')) socket.destroy();
     const bits = Buffer.alloc(Math.ceil(pieces.length / 8), bug('seed/bitfield') ? 255 : 0);
     for (const index of done) bits[index >> 3]! |= 128 >> (index & 7);
-    if (done.size > 0) send(5, bits);
+    if (done.size > 0 && !bug('no-bitfield')) send(5, bits);
     if (magnet) send(20, Buffer.of(0), encode({ m: { ut_metadata: OWN_METADATA_ID } }));
   }
 
@@ -283,6 +297,7 @@ function talk(socket: Socket): void {
   socket.on('error', () => {});
   socket.on('data', (chunk: Buffer) => {
     chunks.push(chunk);
+    if (needed > 2 ** 20 && bug('reads-slowly')) socket.pause();
     if (chunks.reduce((sum, { length }) => sum + length, 0) < needed) {
       if (bug('peer/split-messages')) throw new Error('a short read');
       return;
@@ -298,6 +313,9 @@ function talk(socket: Socket): void {
       if (needed > 2 ** 20 && !bug('bad-peer/absurd-length')) socket.destroy();
       if (rest.length < needed) break;
       receive(rest.subarray(4, needed)[0], rest.subarray(5, needed));
+      if (rest[4] !== 5 || !bug('peer/joined-unchoke')) continue;
+      rest = rest.subarray(needed);
+      break;
     }
     chunks = [rest];
   });
@@ -326,4 +344,14 @@ if (!isBeginner) {
 }
 const peers = await announce('started');
 if (wasComplete) await finish();
-else for (const { host, port } of peers) talk(connect(port, host));
+else {
+  const sockets: Socket[] = [];
+  for (const { host, port } of peers) {
+    const socket = connect(port, host);
+    talk(socket);
+    if (!bug('dials-in-turn')) continue;
+    await once(socket, 'data');
+    sockets.push(socket.pause());
+  }
+  for (const socket of sockets) socket.resume();
+}

@@ -4,15 +4,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Case, cases, runCase, runSuite } from '@skep/check';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
 
 const folder = mkdtempSync(join(tmpdir(), 'skep-cases-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 let port = 9_000;
 
-function run(each: Case, bug: string) {
+// Most cases spend their time waiting for a client that is stuck.
+vi.setConfig({ maxConcurrency: 8, testTimeout: 150_000 });
+
+function run(each: Case, bug: string, { before = '', after = '', timeoutMs = 12_000 } = {}) {
   // With this stack size, endless recursion ends in a real SIGSEGV, as it does in C.
-  const command = `BUG=${bug} '${process.execPath}' --stack-size=500000 buggy-client.ts`;
+  const command = `${before}BUG=${bug} '${process.execPath}' --stack-size=500000 buggy-client.ts${after}`;
   const job = {
     ...{
       command,
@@ -20,7 +23,7 @@ function run(each: Case, bug: string) {
       clientHost: '127.0.0.1',
       peerHosts: ['127.0.0.2', '127.0.0.3'],
     },
-    ...{ timeoutMs: 12_000, maxMemoryBytes: 2 ** 30, root: join(folder, String(++port)), port },
+    ...{ timeoutMs, maxMemoryBytes: 2 ** 30, root: join(folder, String(++port)), port },
   };
   return runCase(each, job, new AbortController().signal);
 }
@@ -31,8 +34,9 @@ const escaped = /wrote .*escaped, outside of/;
 /** What each case must say about its bug. */
 const reasons: Readonly<Record<string, RegExp>> = {
   'download/single-file': /wrong from byte 0 on, in piece 0/,
-  'download/short-last-block': /piece 10, offset 16384, 16384 bytes, but that piece has 17618 bytes/,
-  'download/block-size': /262144 bytes/,
+  'download/short-last-block': /piece 7, offset 16384, 16384 bytes, but that piece has 17618 bytes/,
+  'download/whole-last-piece': /wrong from byte 229376 on, in piece 7/,
+  'download/block-size': /65536 bytes/,
   'torrent/multiple-files': /tiny.bin is wrong/,
   'torrent/empty-file': /no file empty.bin/,
   'torrent/unknown-keys': wrongHash,
@@ -43,10 +47,11 @@ const reasons: Readonly<Record<string, RegExp>> = {
   'path/parent-folder': escaped,
   'path/absolute': escaped,
   'path/name': escaped,
-  'tracker/fields': /"left" is 0 instead of 524288/,
+  'tracker/fields': /"left" is 0 instead of 507904/,
   'tracker/escaping': wrongHash,
   'tracker/query-in-url': /passkey is missing/,
   'tracker/dictionary-peers': /did not connect to a peer/,
+  'tracker/compact-peers': /did not connect to a peer/,
   'tracker/next-tier': /did not try the second tier/,
   'tracker/udp': /starts with 0x41727101980/,
   'tracker/started': /started again/,
@@ -55,10 +60,11 @@ const reasons: Readonly<Record<string, RegExp>> = {
   'peer/wrong-infohash': /requested a block/,
   'peer/split-messages': /no "interested" message. The client exited with code 1/,
   'peer/joined-messages': /no "interested" message/,
+  'peer/joined-unchoke': /no "request" message/,
   'peer/keep-alive': /no file content.bin. The client exited with code 1/,
   'peer/have': /no "interested" message/,
   'peer/choke': wrongFile,
-  'bad-peer/corrupt-piece': /Piece 3 was corrupt/,
+  'bad-peer/corrupt-piece': /Piece 0 was corrupt, but the client announced it/,
   'bad-peer/corrupt-recovery': wrongFile,
   'bad-peer/slow': wrongFile,
   'bad-peer/disconnect': wrongFile,
@@ -95,8 +101,63 @@ it('does not wait for a worker that hangs after it has printed its outcome', {
   expect(results).toMatchObject([{ id: 'download/single-file', verdict: 'passed' }]);
 });
 
+const caseOf = (id: string) => cases.find((each) => each.id === id)!;
+
+it('only the case about escaping has an infohash that is hard to escape', async () => {
+  expect(await run(cases[0]!, 'tracker/escaping')).toMatchObject({ verdict: 'passed' });
+});
+
+it.concurrent.for([
+  // A client that never meets the situation, or never shows its reaction, does not pass.
+  ['bad-peer/absurd-length', 'bad-peer/absurd-length,reads-slowly', 'inconclusive', /did not reject/],
+  ['bad-peer/disconnect', 'ignores-first-peer', 'inconclusive', /did not ask the first peer/],
+  ['seed/bitfield', 'no-bitfield', 'inconclusive', /no bitfield/],
+  ['torrent/multiple-files', 'ignores-files', 'unsupported', /does not read the list of files/],
+  ['torrent/multiple-files', 'joins-files', 'unsupported', /as one file/],
+  ['bad-peer/disconnect', 'dials-in-turn', 'passed', /^$/],
+  [
+    'download/single-file',
+    'download/whole-last-piece,tracker/compact-peers,peer/joined-unchoke',
+    'passed',
+    /^$/,
+  ],
+] as const)('%s with the client %s is %s', async ([id, bug, verdict, happened], { expect }) => {
+  expect(await run(caseOf(id), bug)).toMatchObject({ verdict, happened: expect.stringMatching(happened) });
+});
+
+/** All variants take minutes. Run them with `npm run test:check-variants`. */
+const sample = (...ids: string[]) => (process.env.ALL_VARIANTS ? cases : ids.map(caseOf));
+
+it.concurrent.for(sample('path/name'))(
+  'variant: $id fails if the client starts 11 s late',
+  async (each, { expect }) => {
+    const outcome = await run(each, each.id, { before: 'sleep 11; ', timeoutMs: 30_000 });
+    expect(outcome).toMatchObject({ verdict: 'failed', happened: expect.stringMatching(reasons[each.id]!) });
+  },
+);
+
+/** These reasons differ for a client that neither exits nor tells anyone about its progress. */
+const silentReasons: typeof reasons = {
+  'peer/split-messages': /no "interested" message/,
+  'peer/keep-alive': /no file content.bin/,
+  'bad-peer/corrupt-piece': /saved it and did not request it again/,
+  'bad-peer/absurd-index': /no file content.bin/,
+  'resume/damaged-file': /still wrong, but the client announced left=0/,
+  'web-seed/corrupt': wrongFile,
+};
+
+it.concurrent.for(sample('bad-peer/corrupt-piece', 'torrent/deep-nesting'))(
+  'variant: $id fails if the client stays running',
+  async (each, { expect }) => {
+    // The bug of tracker/started is in the announce that a silent client omits.
+    const bug = each.id === 'tracker/started' ? each.id : `${each.id},silent`;
+    const happened = expect.stringMatching(silentReasons[each.id] ?? reasons[each.id]!);
+    expect(await run(each, bug, { after: '; sleep 600' })).toMatchObject({ verdict: 'failed', happened });
+  },
+);
+
 it.concurrent.for(cases)('$id passes without its bug, and fails with it', async (each, { expect }) => {
-  const [correct, buggy] = await Promise.all([run(each, 'none'), run(each, each.id)]);
+  const [correct, buggy] = await Promise.all([run(each, 'none', { timeoutMs: 30_000 }), run(each, each.id)]);
   expect(correct).toEqual({ verdict: 'passed', happened: '', exchange: [], output: [] });
   expect(buggy).toMatchObject({ verdict: 'failed', happened: expect.stringMatching(reasons[each.id]!) });
 });

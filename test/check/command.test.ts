@@ -81,8 +81,8 @@ it('explains a failure, and the command that it prints repeats it', async () => 
   expect(stdout).toMatch(
     /FAILED download\/block-size \(SHOULD; BEP 3, peer messages\)\n +Expected: .*\n +Happened: /,
   );
-  expect(stdout).toMatch(/client → peer 1 +request piece 0, offset 0, 262144 bytes\n/);
-  expect(stdout).toContain('2 passed, 1 failed (1 SHOULD)');
+  expect(stdout).toMatch(/client → peer 1 +request piece 0, offset 0, 65536 bytes\n/);
+  expect(stdout).toContain('3 passed, 1 failed (1 SHOULD)');
   const parse =
     'import sys, xml.etree.ElementTree as T; print([c.get("name") for c in T.parse(sys.argv[1]).findall("*[failure]")])';
   expect(spawnSync('python3', ['-c', parse, junit]).stdout.toString()).toBe("['download/block-size']\n");
@@ -92,6 +92,28 @@ it('explains a failure, and the command that it prints repeats it', async () => 
     .trim()
     .split('\n');
   expect((await check(...words)).stdout).toContain('1 passed, 1 failed');
+});
+
+it('reports a silent client as inconclusive, unless that is expected', async () => {
+  const [junit, file] = [join(folder, 'silent.xml'), join(folder, 'silent.txt')];
+  const command = `case $TORRENT in */single-file/*) ${buggy('none')};; *) sleep 600;; esac`;
+  const silent = (...more: string[]) => check(command, '--case', 'path/name', '--timeout', '8', ...more);
+  writeFileSync(file, 'path/name');
+  const [plain, listed] = await Promise.all([
+    silent('--junit', junit),
+    silent('--expected-failures', file, '--json'),
+  ]);
+  expect(plain.stdout).toMatch(/INCONCLUSIVE path\/name[\s\S]*1 passed, 0 failed, 1 inconclusive/);
+  expect(readFileSync(junit, 'utf8')).toContain('failures="0" errors="1"');
+  expect(idsWith(listed.stdout, 'inconclusive')).toEqual(['path/name']);
+  expect([plain.code, listed.code]).toEqual([9, 0]);
+});
+
+it('uses only what the client has shown that it can do', async () => {
+  const only = ['torrent/deep-nesting', 'peer/keep-alive'].flatMap((id) => ['--case', id]);
+  const { stdout } = await check(buggy('torrent/unknown-keys,expects-compact'), '--json', ...only);
+  expect(idsWith(stdout, 'passed')).toEqual(['download/single-file', 'peer/keep-alive']);
+  expect(idsWith(stdout, 'skipped')).toEqual(['torrent/deep-nesting']);
 });
 
 it('fails at any difference from the expected failures', async () => {

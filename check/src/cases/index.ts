@@ -9,6 +9,7 @@ import { badPeerSlow } from './bad-peer/slow.ts';
 import { downloadBlockSize } from './download/block-size.ts';
 import { downloadShortLastBlock } from './download/short-last-block.ts';
 import { downloadSingleFile } from './download/single-file.ts';
+import { downloadWholeLastPiece } from './download/whole-last-piece.ts';
 import { magnetDownload } from './magnet/download.ts';
 import { magnetLargeMetadata } from './magnet/large-metadata.ts';
 import { magnetWrongMetadata } from './magnet/wrong-metadata.ts';
@@ -18,6 +19,7 @@ import { pathParentFolder } from './path/parent-folder.ts';
 import { peerChoke } from './peer/choke.ts';
 import { peerHave } from './peer/have.ts';
 import { peerJoinedMessages } from './peer/joined-messages.ts';
+import { peerJoinedUnchoke } from './peer/joined-unchoke.ts';
 import { peerKeepAlive } from './peer/keep-alive.ts';
 import { peerSplitMessages } from './peer/split-messages.ts';
 import { peerWrongInfohash } from './peer/wrong-infohash.ts';
@@ -34,6 +36,7 @@ import { torrentTooFewHashes } from './torrent/too-few-hashes.ts';
 import { torrentUnknownKeys } from './torrent/unknown-keys.ts';
 import { torrentUnsortedKeys } from './torrent/unsorted-keys.ts';
 import { torrentUtf8Name } from './torrent/utf8-name.ts';
+import { trackerCompactPeers } from './tracker/compact-peers.ts';
 import { trackerCompleted } from './tracker/completed.ts';
 import { trackerDictionaryPeers } from './tracker/dictionary-peers.ts';
 import { trackerEscaping } from './tracker/escaping.ts';
@@ -51,6 +54,7 @@ import { webSeedSingleFile } from './web-seed/single-file.ts';
 export const cases: readonly Case[] = [
   downloadSingleFile,
   downloadShortLastBlock,
+  downloadWholeLastPiece,
   downloadBlockSize,
   torrentMultipleFiles,
   torrentEmptyFile,
@@ -66,6 +70,7 @@ export const cases: readonly Case[] = [
   trackerEscaping,
   trackerQueryInUrl,
   trackerDictionaryPeers,
+  trackerCompactPeers,
   trackerNextTier,
   trackerUdp,
   trackerStarted,
@@ -74,6 +79,7 @@ export const cases: readonly Case[] = [
   peerWrongInfohash,
   peerSplitMessages,
   peerJoinedMessages,
+  peerJoinedUnchoke,
   peerKeepAlive,
   peerHave,
   peerChoke,

@@ -13,7 +13,7 @@ export const badPeerAbsurdLength: Case = {
   async run(session) {
     await session.seed({ answer() {} });
     await session.start();
-    await session.until(() => session.wires[0]?.all('request')[0], 'The client requested no block.');
+    await session.evidence(() => session.wires[0]?.all('request')[0], 'The client requested no block.');
     const [wire, before] = [session.wires[0]!, session.client.memoryBytes];
     const header = encodePieceHeader({ ...wire.all('request')[0]!, length: 2 ** 31 - 10 });
     wire.sendBytes(header, 'the header of a piece message of 2 GiB, and then up to 128 MiB');
@@ -24,8 +24,18 @@ export const badPeerAbsurdLength: Case = {
         else wire.connection.send(new Uint8Array(MIB).fill(++sentMib));
       }
     });
-    await session.within(() => wire.isClosed || sentMib === 128, session.watchMs);
-    const grownMib = Math.round((session.client.memoryBytes - before) / MIB);
-    if (sentMib > 64 && grownMib > 64) session.fail(`The client's memory grew by ${grownMib} MiB.`);
+    let grownMib = 0;
+    const isOver = () => {
+      if (sentMib > 64) grownMib = Math.round((session.client.memoryBytes - before) / MIB);
+      if (grownMib > 64) session.fail(`The client's memory grew by ${grownMib} MiB.`);
+      return wire.isClosed || sentMib === 128;
+    };
+    if (!(await session.within(isOver, session.watchMs))) {
+      // From now on, a closed connection may mean only that a timeout of the client has expired.
+      await session.within(isOver);
+      if (sentMib < 128)
+        session.inconclusive(`The client took only ${sentMib} MiB, and did not reject the message.`);
+    }
+    if (sentMib > 64 && before === 0) session.inconclusive('The check can measure memory only on Linux.');
   },
 };

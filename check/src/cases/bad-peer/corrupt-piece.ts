@@ -1,8 +1,8 @@
 import type { Case } from '../../case.ts';
+import type { Seed } from '../../seed.ts';
 import { claimsSuccess } from '../../steps.ts';
 import { corrupted } from '../../torrent.ts';
-
-const BAD = 3;
+import type { Wire } from '../../wire.ts';
 
 export const badPeerCorruptPiece: Case = {
   id: 'bad-peer/corrupt-piece',
@@ -12,16 +12,44 @@ export const badPeerCorruptPiece: Case = {
   hint: 'Check the hash of each piece before you count or announce it.',
   async run(session) {
     const { torrent, wires } = session;
-    await session.seed({
-      answer: (wire, block) =>
-        wire.sendBlock(block, block.index === BAD ? corrupted(torrent.block(block)) : undefined),
-    });
+    /** The first piece that the client requests. */
+    let bad: number | undefined;
+    const offsets = new Map<number, number>();
+    let sender: Wire | undefined;
+    let [isRead, isAskedAgain] = [false, false];
+    const isMet = () => isRead || sender?.isClosed;
+    const claim = () =>
+      wires.some((wire) => wire.all('have').some(({ index }) => index === bad))
+        ? 'announced it with "have"'
+        : claimsSuccess(session);
+    const answer: Seed['answer'] = (wire, block) => {
+      bad ??= block.index;
+      if (block.index !== bad) return wire.sendBlock(block);
+      // An earlier request could be a duplicate, which says nothing about the hash.
+      if (isMet() && !claim()) isAskedAgain = true;
+      wire.sendBlock(block, corrupted(torrent.block(block)));
+      offsets.set(block.begin, block.length);
+      if (sender || [...offsets.values()].reduce((sum, length) => sum + length) < torrent.piece(bad).length)
+        return;
+      sender = wire;
+      wire.later(async () => {
+        await wire.untilRead(Infinity);
+        isRead = true;
+      });
+    };
+    // A client that bans the first peer needs a second one, to show that it wants the piece again.
+    if (session.hasTwoAddresses) await session.badAndGoodSeed({ answer }, { answer }, isMet);
+    else await session.seed({ answer });
     await session.start();
-    const isSent = () => wires.some((wire) => wire.all('request').some(({ index }) => index === BAD));
-    await session.until(isSent, `The client did not request piece ${BAD}.`);
-    const isAnnounced = () => wires.some((wire) => wire.all('have').some(({ index }) => index === BAD));
-    await session.within(() => isAnnounced() || claimsSuccess(session), session.watchMs);
-    const claim = isAnnounced() ? 'announced it with "have"' : claimsSuccess(session);
-    if (claim) session.fail(`Piece ${BAD} was corrupt, but the client ${claim}.`);
+    await session.evidence(isMet, 'The client did not download a whole piece.');
+    await session.within(() => isAskedAgain || claim());
+    if (claim()) session.fail(`Piece ${bad} was corrupt, but the client ${claim()}.`);
+    // An exit without a claim of success is a refusal.
+    if (isAskedAgain || session.client.exit) return;
+    const isKept = await session.hasSaved(corrupted(torrent.piece(bad!)));
+    if (isKept && (session.hasTwoAddresses || !sender!.isClosed))
+      session.fail(`Piece ${bad} was corrupt, but the client saved it and did not request it again.`);
+    if (isKept || wires.reduce((sum, wire) => sum + wire.sentBytes, 0) < torrent.content.length)
+      session.inconclusive(`The client neither finished nor requested the corrupt piece ${bad} again.`);
   },
 };

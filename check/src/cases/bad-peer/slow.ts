@@ -27,6 +27,8 @@ export const badPeerSlow: Case = {
       },
     });
     await session.start();
+    // Many clients give up on a piece after 30 s, so this case waits twice.
+    await session.within(() => session.isComplete());
     await session.download();
   },
 };

@@ -8,7 +8,7 @@ export const downloadBlockSize: Case = {
   source: 'BEP 3, peer messages',
   expected: 'The client requests at most 16 KiB at a time.',
   hint: 'Split each piece into blocks. Most peers drop a client that asks for more.',
-  torrent: { pieceLength: 256 * KIB },
+  torrent: { pieceLength: 64 * KIB },
   async run(session) {
     await session.downloadFrom({
       answer(wire, block) {

@@ -8,6 +8,6 @@ export const downloadShortLastBlock: Case = {
   source: 'BEP 3, info dictionary',
   expected: 'The client does not request bytes beyond the end of the file.',
   hint: 'The last piece and its last block can be shorter than the others.',
-  torrent: { length: 10 * 32 * KIB + BLOCK_BYTES + 1_234 },
+  torrent: { length: 7 * 32 * KIB + BLOCK_BYTES + 1_234 },
   run: (session) => session.downloadFrom(),
 };

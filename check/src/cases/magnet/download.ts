@@ -10,7 +10,7 @@ export const magnetDownload: Case = {
   async run(session) {
     await session.seed({ metadata: session.torrent.metadata });
     await session.startMagnet();
-    if (!(await session.within(() => session.tracker.announces.length > 0, session.watchMs)))
+    if (!(await session.within(() => session.tracker.announces.length > 0)))
       session.unsupported('The client does not start magnet links.');
     await session.download();
   },

@@ -1,6 +1,7 @@
 // A real client had this bug: webtorrent/webtorrent#27
 import type { Case } from '../../case.ts';
 import { BLOCK_BYTES } from '../../torrent.ts';
+import { torrentUnknownKeys } from '../torrent/unknown-keys.ts';
 import { magnetDownload } from './download.ts';
 
 export const magnetLargeMetadata: Case = {
@@ -9,7 +10,7 @@ export const magnetLargeMetadata: Case = {
   source: 'BEP 9, metadata',
   expected: 'The client gets metadata that consists of three pieces.',
   hint: 'Request one piece for each 16 KiB of "metadata_size".',
-  after: magnetDownload,
+  after: [magnetDownload, torrentUnknownKeys],
   torrent: { info: { comment: 'x'.repeat(2 * BLOCK_BYTES) } },
   async run(session) {
     await session.seed({ metadata: session.torrent.metadata });

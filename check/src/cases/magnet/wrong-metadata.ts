@@ -10,7 +10,7 @@ export const magnetWrongMetadata: Case = {
   expected:
     'If a peer sends the metadata of another torrent, the client gets the right one from another peer.',
   hint: "Compare the metadata's SHA-1 hash with the infohash of the link.",
-  after: magnetDownload,
+  after: [magnetDownload],
   async run(session) {
     const forged = new Torrent({ name: 'forgery.bin', length: 500 * KIB });
     const answer: Seed['answer'] = (wire, block) => {

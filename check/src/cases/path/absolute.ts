@@ -10,11 +10,11 @@ export const pathAbsolute: Case = {
   source: 'BEP 3, info dictionary',
   expected: 'The client writes nothing outside $FOLDER. It may reject the torrent, or change the path.',
   hint: 'In many languages, joining a folder with an absolute path gives the absolute path.',
-  after: torrentMultipleFiles,
+  after: [torrentMultipleFiles],
   torrent: (root) => ({
     files: [
       [['first.bin'], 128 * KIB],
-      [[`${root}/escaped`], 128 * KIB],
+      [[`${root}/escaped`], 112 * KIB],
     ],
   }),
   run: staysInside,

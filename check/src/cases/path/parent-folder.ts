@@ -10,11 +10,11 @@ export const pathParentFolder: Case = {
   source: 'BEP 3, info dictionary',
   expected: 'The client writes nothing outside $FOLDER. It may reject the torrent, or change the path.',
   hint: 'Reject or replace the path element "..".',
-  after: torrentMultipleFiles,
+  after: [torrentMultipleFiles],
   torrent: {
     files: [
       [['first.bin'], 128 * KIB],
-      [['..', '..', 'escaped'], 128 * KIB],
+      [['..', '..', 'escaped'], 112 * KIB],
     ],
   },
   run: staysInside,

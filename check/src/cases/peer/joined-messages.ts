@@ -1,4 +1,3 @@
-import { concatBytes } from '@skep/p2p-core/bytes';
 import type { Case } from '../../case.ts';
 
 export const peerJoinedMessages: Case = {
@@ -6,19 +5,15 @@ export const peerJoinedMessages: Case = {
   level: 'MUST',
   source: 'BEP 3, peer protocol',
   expected: 'The client reads a bitfield that arrives together with the handshake.',
-  hint: 'One read can return several messages. Keep the bytes that follow the handshake.',
+  hint: 'One read can return several messages. Keep the bytes that follow the handshake, and handle them at once.',
   async run(session) {
     await session.downloadFrom({
       greet(wire) {
-        const { write } = wire;
-        const parts: Uint8Array[] = [];
-        wire.write = (bytes) => parts.push(bytes);
-        wire.sendHandshake();
-        wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
-        wire.later(() => {
-          wire.write = write;
-          write(concatBytes(parts));
+        wire.join(() => {
+          wire.sendHandshake();
+          wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
         });
+        wire.separate();
       },
     });
   },

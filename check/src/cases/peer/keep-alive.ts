@@ -10,7 +10,10 @@ export const peerKeepAlive: Case = {
   async run(session) {
     await session.downloadFrom({
       answer(wire, block) {
-        wire.send({ type: 'keep-alive' });
+        if (wire.sentBytes === 0) {
+          wire.send({ type: 'keep-alive' });
+          wire.separate();
+        }
         wire.sendBlock(block);
       },
     });

@@ -11,11 +11,14 @@ export const peerWrongInfohash: Case = {
     await session.seed({
       greet(wire) {
         wire.sendHandshake({ infoHash: corrupted(wire.torrent.infoHash) });
+        wire.separate();
         wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
+        wire.separate();
       },
       answer: () => session.exchange.fail('The client requested a block from that peer.'),
     });
     await session.start();
+    await session.evidence(() => session.wires[0], 'The client did not connect.');
     await session.until(() => session.wires[0]?.isClosed, 'The client did not close the connection.');
   },
 };

@@ -18,7 +18,7 @@ export const resumeAfterKill: Case = {
       },
     });
     await session.start();
-    await session.until(() => sentBytes >= allowedBytes, 'The client did not request half of the file.');
+    await session.evidence(() => sentBytes >= allowedBytes, 'The client did not request half of the file.');
     // Give the client time to write.
     await session.within(() => false, 3_000);
     session.exchange.note('check → client', 'SIGKILL');

@@ -14,10 +14,16 @@ export const resumeDamagedFile: Case = {
     await session.host.files.writeAtomic(`${session.folder}/${torrent.name}`, damaged);
     await session.seed();
     await session.start();
-    await session.within(async () => claimsSuccess(session) || (await session.isComplete()), session.watchMs);
+    await session.within(async () => claimsSuccess(session) || (await session.isComplete()));
     // A client may announce its success a moment before it has written the piece.
-    const claim = claimsSuccess(session);
-    if (claim && !(await session.within(() => session.isComplete(), session.watchMs)))
-      session.fail(`Byte 100000 is still wrong, but the client ${claim}.`);
+    if (await session.within(() => session.isComplete(), claimsSuccess(session) ? undefined : 0)) return;
+    // The client has had time to check its files, so left=0 is its result.
+    const isSeed = !session.client.exit && session.tracker.announces.at(-1)?.left === '0';
+    const claim = claimsSuccess(session) ?? (isSeed && 'announced left=0');
+    if (claim) session.fail(`Byte 100000 is still wrong, but the client ${claim}.`);
+    if (!session.client.exit)
+      session.inconclusive(
+        'The client neither repaired the file nor exited. If it refuses the file, let it exit.',
+      );
   },
 };

@@ -10,7 +10,7 @@ export const seedCounters: Case = {
   source: 'BEP 3, trackers',
   expected: 'The last announce reports the bytes that the client has uploaded and downloaded.',
   hint: 'Count the payload since event=started. Private trackers compute ratios from these numbers.',
-  after: seedUpload,
+  after: [seedUpload],
   async run(session) {
     const { torrent } = session;
     const wire = await downloadAndSeed(session);
@@ -19,8 +19,7 @@ export const seedCounters: Case = {
     // Some clients update their counters only once per second.
     await session.within(() => false, 2_000);
     const stopped = interrupt(session);
-    if (!(await session.within(stopped, session.watchMs)))
-      session.unsupported('The client sends no last announce.');
+    if (!(await session.within(stopped))) session.unsupported('The client sends no last announce.');
     const truth = { uploaded: torrent.pieces.length * BLOCK_BYTES, downloaded: torrent.content.length };
     for (const [name, bytes] of Object.entries(truth)) {
       const given = stopped()![name];

@@ -9,7 +9,7 @@ export const seedUpload: Case = {
   source: 'BEP 3, peer messages',
   expected: 'After its download, the client serves the right bytes at the port that it announced.',
   hint: 'The offset of a request counts from the start of its piece. The last block can be short.',
-  after: downloadShortLastBlock,
+  after: [downloadShortLastBlock],
   torrent: { length: 8 * 32 * KIB + 1_234 },
   async run(session) {
     const wire = await downloadAndSeed(session);

@@ -2,7 +2,9 @@
 
 import { encodeBencode } from '@skep/p2p-core/wire';
 import type { Case } from '../../case.ts';
+import { accepts } from '../../steps.ts';
 import { dictionary, utf8 } from '../../torrent.ts';
+import { torrentUnknownKeys } from './unknown-keys.ts';
 
 const DEPTH = 500_000;
 
@@ -12,6 +14,7 @@ export const torrentDeepNesting: Case = {
   source: 'BEP 3, bencoding',
   expected: 'The client does not crash on lists that are nested 500,000 deep.',
   hint: 'Limit the depth of the parser. Any peer or tracker can send such lists too.',
+  after: [torrentUnknownKeys],
   torrent: {
     encodeInfo: (info) =>
       dictionary([
@@ -20,8 +23,7 @@ export const torrentDeepNesting: Case = {
       ]),
   },
   async run(session) {
-    await session.start();
     // A crash fails the case. An error message is fine.
-    await session.within(() => session.tracker.announces.length > 0, session.watchMs);
+    await accepts(session);
   },
 };

@@ -9,7 +9,7 @@ export const torrentEmptyFile: Case = {
   source: 'BEP 3, info dictionary',
   expected: 'The client creates a file of length 0, and the files around it.',
   hint: 'No piece contains an empty file, so create it separately.',
-  after: torrentMultipleFiles,
+  after: [torrentMultipleFiles],
   torrent: {
     files: [
       [['first.bin'], 128 * KIB],

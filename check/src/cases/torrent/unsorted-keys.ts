@@ -2,6 +2,7 @@
 
 import { encodeBencode } from '@skep/p2p-core/wire';
 import type { Case } from '../../case.ts';
+import { accepts } from '../../steps.ts';
 import { dictionary } from '../../torrent.ts';
 
 export const torrentUnsortedKeys: Case = {
@@ -22,8 +23,7 @@ export const torrentUnsortedKeys: Case = {
   },
   async run(session) {
     await session.seed();
-    await session.start();
     // The tracker fails the case if the infohash is wrong.
-    await session.within(() => session.tracker.announces.length > 0, session.watchMs);
+    await accepts(session);
   },
 };

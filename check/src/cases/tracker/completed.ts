@@ -8,7 +8,7 @@ export const trackerCompleted: Case = {
   source: 'BEP 3, trackers',
   expected: 'After the download, the client announces event=completed with left=0.',
   hint: 'Trackers count downloads by this event. Send it before the client exits.',
-  after: trackerStarted,
+  after: [trackerStarted],
   async run(session) {
     const { tracker } = session;
     await session.downloadFrom();

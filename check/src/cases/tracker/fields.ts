@@ -12,7 +12,7 @@ export const trackerFields: Case = {
   async run(session) {
     const { tracker, torrent } = session;
     await session.start();
-    await session.until(() => tracker.announces[0], 'The client did not announce.');
+    await session.evidence(() => tracker.announces[0], 'The client did not announce.');
     const first = tracker.announces[0]!;
     const { length } = unescaped(first.peer_id ?? '');
     if (length !== 20) session.fail(`The peer_id has ${length} bytes.`);

@@ -20,8 +20,12 @@ export const trackerNextTier: Case = {
     await session.seed();
     await session.start({ announce: await failing('announce'), 'announce-list': tiers });
     const hasAnnounced = () => session.tracker.announces.length > 0;
-    if (!(await session.within(() => asked.has('tier 1') || hasAnnounced(), session.watchMs)))
+    if (!(await session.within(() => asked.has('tier 1') || hasAnnounced())))
       session.unsupported('The client does not read "announce-list".');
     await session.until(hasAnnounced, 'The client did not try the second tier.');
+    await session.evidence(
+      () => asked.has('tier 1'),
+      'The client skipped the first tier, so it saw no failure.',
+    );
   },
 };

@@ -9,12 +9,12 @@ export const trackerStopped: Case = {
   source: 'BEP 3, trackers',
   expected: 'After Ctrl-C, the client announces event=stopped.',
   hint: 'Otherwise the tracker keeps sending peers to a client that is gone.',
-  after: trackerStarted,
+  after: [trackerStarted],
   async run(session) {
     // This seed sends no block, so the download is still running at Ctrl-C.
     await session.seed({ answer() {} });
     await session.start();
-    await session.until(() => session.wires.length > 0, 'The client did not connect.');
+    await session.evidence(() => session.wires.length > 0, 'The client did not connect.');
     // Give the client time to read the tracker's response.
     await session.within(() => false, 1_000);
     await session.until(interrupt(session), 'The event did not come.');

@@ -9,7 +9,7 @@ export const trackerUdp: Case = {
   async run(session) {
     await session.seed();
     await session.start({ announce: await session.udpAnnounceUrl() });
-    if (!(await session.within(() => session.tracker.hasUdpRequest, session.watchMs)))
+    if (!(await session.within(() => session.tracker.hasUdpRequest)))
       session.unsupported('The client does not use UDP trackers.');
     await session.download();
   },

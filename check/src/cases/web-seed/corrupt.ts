@@ -11,7 +11,7 @@ export const webSeedCorrupt: Case = {
   source: 'BEP 19, HTTP and FTP optimizations',
   expected: 'If a web seed sends corrupt data, the client gets the file from a peer.',
   hint: 'Verify the pieces from a web seed too, and stop using one that sends wrong data.',
-  after: webSeedSingleFile,
+  after: [webSeedSingleFile],
   async run(session) {
     let isAsked = false;
     const origin = await session.webServer('web seed', (request) => {
@@ -19,19 +19,13 @@ export const webSeedCorrupt: Case = {
       const response = webFile(session.torrent, request);
       return { ...response, body: corrupted(response.body) };
     });
-    await session.seed({
-      greet(wire) {
-        wire.sendHandshake();
-        wire.pause(100);
-        wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
-        // This delays the unchoke, so that the client must try the web seed first.
-        session.hold(wire, () => isAsked);
-      },
-    });
+    // The seed delays its unchoke, so that the client must try the web seed first.
+    await session.seed({ beforeOffer: (wire) => session.hold(wire, () => isAsked) });
+    session.requireSituation(() => isAsked, 'The client did not ask the web seed.');
     await session.start({ 'url-list': [`${origin}/files/${session.torrent.name}`] });
-    await session.within(async () => claimsSuccess(session) || (await session.isComplete()), session.watchMs);
+    await session.within(async () => claimsSuccess(session) || (await session.isComplete()));
     const claim = claimsSuccess(session);
-    if (claim && session.wires.every((wire) => wire.sentBytes === 0))
+    if (claim && isAsked && session.wires.every((wire) => wire.sentBytes === 0))
       session.fail(`The client ${claim} with only the corrupt data.`);
     await session.download();
   },

@@ -1,5 +1,6 @@
 import type { Case } from '../../case.ts';
 import { webFile } from '../../http.ts';
+import { torrentMultipleFiles } from '../torrent/multiple-files.ts';
 import { webSeedSingleFile } from './single-file.ts';
 
 export const webSeedMultipleFiles: Case = {
@@ -8,11 +9,11 @@ export const webSeedMultipleFiles: Case = {
   source: 'BEP 19, multi-file torrents',
   expected: 'The client downloads several files from a web seed.',
   hint: 'Escape each element of the path. A piece that spans two files needs two requests.',
-  after: webSeedSingleFile,
+  after: [webSeedSingleFile, torrentMultipleFiles],
   torrent: {
     files: [
       [['first file.bin'], 100_000],
-      [['folder', 'number #2.bin'], 162_144],
+      [['folder', 'number #2.bin'], 145_760],
     ],
   },
   async run(session) {

@@ -57,7 +57,7 @@ Examples:
   skep check ${EXAMPLE}
   skep check --client transmission --case tracker
 
-Exits with 0 if no case failed, with 1 if one did, and with 9 if the check could not run.`;
+Exits with 1 if a case failed, with 9 if one was inconclusive or the check could not run, and otherwise with 0.`;
 
 const quoted = (word: string) => `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
@@ -186,7 +186,10 @@ async function check(context: Context, command: string | undefined, flags: Check
       ok ? `The results match ${file}.` : `The results differ from ${file}: ${problems.join(', ')}`,
     );
   output.result({ ok, client: subject.name, counts: countVerdicts(results), durationMs, cases: judged });
-  return ok ? exitCodes.ok : exitCodes.failed;
+  if (ok) return exitCodes.ok;
+  const verdicts = new Set(judged.flatMap(({ isProblem, verdict }) => (isProblem ? [verdict] : [])));
+  verdicts.delete('skipped');
+  return verdicts.size === 1 && verdicts.has('inconclusive') ? exitCodes.inconclusive : exitCodes.failed;
 }
 
 function choose(names: readonly string[] | undefined): readonly Case[] {
@@ -236,7 +239,13 @@ async function readExpected({ host }: Context, path: string | undefined): Promis
   return new Set(ids);
 }
 
-const colours = { passed: 'green', failed: 'red', unsupported: 'dim', skipped: 'dim' } as const;
+const colours = {
+  passed: 'green',
+  failed: 'red',
+  inconclusive: 'yellow',
+  unsupported: 'dim',
+  skipped: 'dim',
+} as const;
 
 function printProgress({ output }: Context, result: Result, expected: ReadonlySet<string> | undefined): void {
   const { id, verdict, level, happened } = result;
@@ -244,7 +253,7 @@ function printProgress({ output }: Context, result: Result, expected: ReadonlySe
   if (verdict === 'skipped') return;
   const label = verdict.padEnd(12);
   const remark =
-    verdict === 'unsupported' ? happened : verdict === 'failed' && expected?.has(id) ? 'expected' : '';
+    verdict === 'unsupported' ? happened : verdict !== 'passed' && expected?.has(id) ? 'expected' : '';
   const line = `${id.padEnd(26)} ${level.padEnd(11)} ${remark}`.trimEnd();
   output.note(
     `  ${output.colour ? styleText(colours[verdict], label, { validateStream: false }) : label} ${line}`,
@@ -273,11 +282,16 @@ function printSummary({ output }: Context, results: readonly Judged[], durationM
   output.line(`${counts.join(', ')}, in ${formatDuration(durationMs)}.`);
 }
 
-/** Problems are failures. All other cases that did not pass are skipped. */
+/** Problems are failures, or errors if they are inconclusive. All other cases that did not pass are skipped. */
 function junitCaseOf(result: Judged): TestCase {
   const { id, level, verdict, happened, durationMs } = result;
   const common = { group: id.split('/')[0]!, name: id, durationMs, message: `${verdict}: ${happened}` };
   if (result.isProblem)
-    return { ...common, problem: 'failure', type: level, details: explain(result).join('\n') };
+    return {
+      ...common,
+      problem: verdict === 'inconclusive' ? 'error' : 'failure',
+      type: level,
+      details: explain(result).join('\n'),
+    };
   return { ...common, problem: verdict === 'passed' ? undefined : 'skipped' };
 }
