@@ -116,10 +116,7 @@ export class Session {
     const isBad = (wire: Wire) => wire.name === this.wires[0]!.name;
     const isAsked = (wire: Wire) => wire.all('request').length > 0 || askedForMetadata(wire);
     const isMet = hasMet ?? (() => this.wires.filter(isBad).some(isAsked));
-    this.requireSituation(
-      isMet,
-      'The client did not get the bad data, because it did not ask the first peer for it.',
-    );
+    this.requireSituation(isMet, 'The client did not ask the first peer, or did not read its bad data.');
     const choose = (wire: Wire): Seed =>
       isBad(wire) ? bad : { ...good, beforeOffer: () => this.hold(wire, isMet) };
     await this.seed(choose);

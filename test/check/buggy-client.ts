@@ -77,6 +77,7 @@ const done = new Set<number>();
 const busy = new Set<number>();
 /** Each connection's function that looks for work. */
 const workers = new Set<() => void>();
+let highestIndex = 0;
 let info: Value;
 let content = Buffer.alloc(0);
 let files: { names: string[]; path: string; offset: number; length: number }[] = [];
@@ -275,6 +276,8 @@ function talk(socket: Socket): void {
     if (id === 0 && !bug('peer/choke')) current = undefined;
     if (id === 2) send(1);
     if (id === 4 && bug('bad-peer/absurd-index')) info.pieces.readUint8(20 * body.readUint32BE(0));
+    if (id === 4) highestIndex = Math.max(highestIndex, body.readUint32BE(0));
+    if (id === 5 && bug('breaks-at-next-bitfield')) info.pieces.readUint8(20 * highestIndex);
     if (id === 4 && !bug('peer/have')) offered.add(body.readUint32BE(0));
     if (id === 5)
       for (let at = 0; at < 8 * body.length; at++) if (body[at >> 3]! & (128 >> (at & 7))) offered.add(at);
@@ -314,7 +317,7 @@ function talk(socket: Socket): void {
       if (rest.length < needed) break;
       receive(rest.subarray(4, needed)[0], rest.subarray(5, needed));
       if (rest[4] !== 5 || !bug('peer/joined-unchoke')) continue;
-      rest = rest.subarray(needed);
+      [rest, needed] = [rest.subarray(needed), 4];
       break;
     }
     chunks = [rest];

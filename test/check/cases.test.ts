@@ -115,6 +115,8 @@ it.concurrent.for([
   ['torrent/multiple-files', 'ignores-files', 'unsupported', /does not read the list of files/],
   ['torrent/multiple-files', 'joins-files', 'unsupported', /as one file/],
   ['bad-peer/disconnect', 'dials-in-turn', 'passed', /^$/],
+  ['bad-peer/absurd-index', 'dials-in-turn', 'passed', /^$/],
+  ['bad-peer/absurd-index', 'breaks-at-next-bitfield', 'failed', /exited with code 1/],
   [
     'download/single-file',
     'download/whole-last-piece,tracker/compact-peers,peer/joined-unchoke',
@@ -141,9 +143,8 @@ const silentReasons: typeof reasons = {
   'peer/split-messages': /no "interested" message/,
   'peer/keep-alive': /no file content.bin/,
   'bad-peer/corrupt-piece': /saved it and did not request it again/,
-  'bad-peer/absurd-index': /no file content.bin/,
+  'bad-peer/absurd-index': /no "request" message/,
   'resume/damaged-file': /still wrong, but the client announced left=0/,
-  'web-seed/corrupt': wrongFile,
 };
 
 it.concurrent.for(sample('bad-peer/corrupt-piece', 'torrent/deep-nesting'))(

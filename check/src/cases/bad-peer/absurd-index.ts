@@ -1,5 +1,6 @@
 // A real client had this bug: Mys7erio/aiotorrent#29
 import type { Case } from '../../case.ts';
+import type { Seed } from '../../seed.ts';
 import { badPeerDisconnect } from './disconnect.ts';
 
 export const badPeerAbsurdIndex: Case = {
@@ -10,13 +11,29 @@ export const badPeerAbsurdIndex: Case = {
   hint: 'Check each index from the network before you use it.',
   after: [badPeerDisconnect],
   async run(session) {
-    await session.badAndGoodSeed({
-      answer(wire) {
-        wire.send({ type: 'have', index: 2 ** 31 - 1 });
-        wire.separate();
-        wire.close();
-      },
-    });
+    let [isSent, isRead] = [false, false];
+    const bad: Seed['greet'] = (wire) => {
+      wire.sendHandshake();
+      wire.separate();
+      wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
+      wire.separate();
+      wire.send({ type: 'have', index: 2 ** 31 - 1 });
+      wire.later(async () => {
+        await wire.untilRead();
+        isSent = true;
+        await wire.untilRead(Infinity);
+        isRead = true;
+      });
+      wire.close();
+    };
+    // In some clients, the damage shows only at the next bitfield.
+    const good: Seed['greet'] = (wire) => {
+      wire.sendHandshake();
+      session.hold(wire, () => isSent);
+      wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
+      wire.separate();
+    };
+    await session.badAndGoodSeed({ greet: bad }, { greet: good }, () => isRead);
     await session.start();
     await session.download();
   },

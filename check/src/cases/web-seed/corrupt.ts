@@ -24,7 +24,8 @@ export const webSeedCorrupt: Case = {
     session.requireSituation(() => isAsked, 'The client did not ask the web seed.');
     await session.start({ 'url-list': [`${origin}/files/${session.torrent.name}`] });
     await session.within(async () => claimsSuccess(session) || (await session.isComplete()));
-    const claim = claimsSuccess(session);
+    const isSaved = await session.hasSaved(corrupted(session.torrent.content));
+    const claim = claimsSuccess(session) ?? (isSaved && 'stopped downloading');
     if (claim && isAsked && session.wires.every((wire) => wire.sentBytes === 0))
       session.fail(`The client ${claim} with only the corrupt data.`);
     await session.download();
