@@ -11,7 +11,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 let port = 9_000;
 
 // Most cases spend their time waiting for a client that is stuck.
-vi.setConfig({ maxConcurrency: 8, testTimeout: 150_000 });
+vi.setConfig({ maxConcurrency: 6, testTimeout: 150_000 });
 
 function run(each: Case, bug: string, { before = '', after = '', timeoutMs = 12_000 } = {}) {
   // With this stack size, endless recursion ends in a real SIGSEGV, as it does in C.
@@ -124,7 +124,12 @@ it.concurrent.for([
     /^$/,
   ],
 ] as const)('%s with the client %s is %s', async ([id, bug, verdict, happened], { expect }) => {
-  expect(await run(caseOf(id), bug)).toMatchObject({ verdict, happened: expect.stringMatching(happened) });
+  // Only the other verdicts need a timeout to expire.
+  const timeoutMs = verdict === 'passed' || verdict === 'failed' ? 30_000 : 12_000;
+  expect(await run(caseOf(id), bug, { timeoutMs })).toMatchObject({
+    verdict,
+    happened: expect.stringMatching(happened),
+  });
 });
 
 /** All variants take minutes. Run them with `npm run test:check-variants`. */
