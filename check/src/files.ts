@@ -4,6 +4,8 @@ import { KIB, type Torrent } from './torrent.ts';
 
 /** More than the content of any case. */
 const MAX_FILE_BYTES = 2 ** 21;
+/** Decodes each byte as one character. */
+const latin1 = new TextDecoder('latin1');
 
 /** Returns the paths of all files below `folder`. The client may rename files at any time, so errors are ignored. */
 export async function filesIn(files: Files, folder: string): Promise<string[]> {
@@ -18,7 +20,7 @@ export async function filesIn(files: Files, folder: string): Promise<string[]> {
 export async function contains(files: Files, folder: string, bytes: Uint8Array): Promise<boolean> {
   for (const path of await filesIn(files, folder)) {
     const content = await files.read(path, MAX_FILE_BYTES).catch(() => undefined);
-    if (content && Buffer.from(content).includes(Buffer.from(bytes))) return true;
+    if (content && latin1.decode(content).includes(latin1.decode(bytes))) return true;
   }
   return false;
 }

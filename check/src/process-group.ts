@@ -1,5 +1,6 @@
-/** Measures and signals the processes of a client, which form one process group. */
+/** Measures and signals the processes of a client, which form one process group, and looks into their sockets. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import type { TcpConnection } from '@skep/p2p-core/host';
 
 /** Returns the resident memory in bytes, without mapped files. Returns 0 on systems other than Linux. */
 export function memoryOf(group: number): number {
@@ -17,6 +18,17 @@ export function memoryOf(group: number): number {
     }
   }
   return bytes;
+}
+
+const hex = (port: number) => port.toString(16).toUpperCase().padStart(4, '0');
+
+/** Whether bytes wait in the socket at the other end of the connection. Always false on systems other than Linux. */
+export function hasUnreadBytes({ local, remote }: TcpConnection): boolean {
+  // The columns are the socket's address, its peer's address, its state, and its send and receive queues.
+  const row = new RegExp(`:${hex(remote.port)} \\w+:${hex(local.port)} \\w+ \\w+:(?!0{8})`);
+  return ['/proc/net/tcp', '/proc/net/tcp6'].some(
+    (path) => existsSync(path) && row.test(readFileSync(path, 'latin1')),
+  );
 }
 
 /** Does what Ctrl-C does in a terminal. */

@@ -16,7 +16,7 @@ import {
   WireError,
 } from '@skep/p2p-core/wire';
 import type { Exchange } from './exchange.ts';
-import { hasUnreadBytes } from './sockets.ts';
+import { hasUnreadBytes } from './process-group.ts';
 import { type Torrent, utf8 } from './torrent.ts';
 
 /** A `piece` message has its bytes in `data`. */
