@@ -152,6 +152,7 @@ export class FakeAgent {
       dead?: MachineId[];
       selfTest?: SelfTestReport;
       reputation?: Report['reputation'];
+      details?: Report['details'];
       scripts?: SelfTestReport[];
     } = {},
   ) {
@@ -170,6 +171,7 @@ export class FakeAgent {
         events: options.events ?? [],
         ...(options.selfTest === undefined ? {} : { selfTest: options.selfTest }),
         reputation: options.reputation,
+        details: options.details,
         ...(options.scripts && { scripts: options.scripts }),
         ...(options.term === undefined
           ? {}
