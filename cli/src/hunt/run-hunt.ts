@@ -95,7 +95,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   const timeLeft = () => {
     const [done, tookMs] = [hunt.results.length, now() - startedAtMs];
     const leftMs = Math.min(forMs - tookMs, done < 2 ? Infinity : (tookMs / done) * (runs - done));
-    return leftMs === Infinity ? '' : `about ${formatDuration(leftMs)} left`;
+    return leftMs === Infinity || leftMs < 1_000 ? '' : `about ${formatDuration(leftMs)} left`;
   };
   const show = () => {
     const fraction = Math.min(1, Math.max(hunt.results.length / runs, (now() - startedAtMs) / forMs));

@@ -231,7 +231,8 @@ function setUp(
 }
 
 function immediate<T>(name: string, result: T): T {
-  if (typeof Object(result).then !== 'function') return result;
+  // Reading `then` would throw for a guarded object, such as a request.
+  if (!('then' in Object(result))) return result;
   // An unhandled rejection would end the process.
   Promise.resolve(result).catch(() => {});
   throw new Error(`${name} returned a promise. Remove async.`);

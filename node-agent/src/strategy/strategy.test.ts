@@ -73,6 +73,10 @@ it.each([
   expect(use(source).failure).toContain(message);
 });
 
+it('accepts a request that the strategy picks', () => {
+  expect(use(returning('pickRequest: ({ requests }) => requests[0]')).failure).toBeUndefined();
+});
+
 it('rejects a parameter that the strategy ignores, or that has another type', () => {
   const source = `export default ({ param }) => (param('size', 1), {});`;
   expect(use(source, { sise: 2 }).failure).toContain('does not read the parameter sise');
