@@ -11,7 +11,7 @@ export const NETWORK_TEST = 'network-test';
 export const NETWORK_TEST_MS = 15_000;
 
 /** The arguments are the control API's URL, the time limit, the port and, in the second pod, the first one's address. */
-export const networkTestScript = `
+const networkTestScript = `
 const [api, limitMs, port, peer] = process.argv.slice(1);
 const { hostname, port: apiPort } = new URL(api);
 const tcp = (host, port) => (done, fail) => net.connect(port, host, done).on('error', fail);
