@@ -15,7 +15,14 @@ import {
 } from '@skep/contract';
 import { boundsOf, describeCondition, isMet } from './conditions.ts';
 import type { Expectation, Finding } from './expectations.ts';
-import { type Judgement, judgeMoment, MetricHistory, type Reading, seesEveryValue } from './node-metrics.ts';
+import {
+  countsFlags,
+  type Judgement,
+  judgeMoment,
+  MetricHistory,
+  type Reading,
+  seesEveryValue,
+} from './node-metrics.ts';
 import {
   isStale,
   measure,
@@ -50,6 +57,8 @@ export function watchesOf(plans: readonly MetricExpectation[]): Watches {
     if (!isOwnMetric(metric) || !(holds === 'always' || holds === 'never' || fromMs === 'lastFault'))
       return [];
     const { group, name } = parseOwnMetric(metric);
+    if (countsFlags({ ...plan, metric }))
+      return [0, 1].map((flag) => ({ group, name, atLeast: flag, atMost: flag }));
     return seesEveryValue({ ...plan, metric }) ? { group, name, ...boundsOf(plan) } : [];
   });
 }

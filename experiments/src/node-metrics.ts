@@ -63,6 +63,8 @@ const MAX_NAMED = 5;
 const MAX_OVERDUE_MS = 5_000;
 /** An agent reports a skipped crossing within this time. */
 const SKIP_MS = 2_000;
+/** The times of two nodes' crossings can be wrong by this much, because their reports have different delays. */
+const SUM_TOLERANCE_MS = 50;
 
 function readingValue(metric: OwnMetric, { values, observed = {} }: Reading): OwnValue | undefined {
   const { name, percent } = parseOwnMetric(metric);
@@ -254,12 +256,23 @@ export function seesEveryValue({ metric, holds }: Plan): boolean {
   return (combination === 'min' || combination === 'max') && holds !== 'onAverage';
 }
 
+/**
+ * Rule 4: whether a sum sees every value as long as all values are 0 or 1. Samples mix reports of different ages, so
+ * they would count two leaders that never led at the same time, and miss two that briefly did.
+ */
+export function countsFlags({ metric, holds }: Plan): boolean {
+  return parseOwnMetric(metric).combination === 'sum' && (holds === 'always' || holds === 'never');
+}
+
+const isFlag = (value: OwnValue | undefined) => value === undefined || value === 0 || value === 1;
+
 /** Follows a metric through a time window, for `always`, `never`, `onAverage` and recoveries. */
 export class MetricHistory {
   readonly #plan: Plan;
   /** Rule 2: how long a node may lack a value that it once had. */
   readonly #maxGapMs: number;
-  readonly #seesEveryValue: boolean;
+  #seesEveryValue: boolean;
+  readonly #countsFlags: boolean;
   /** The crossings, and the changes that the samples show, such as a machine that dies without a last word. */
   readonly #changes: Crossing[] = [];
   readonly #nodes = new Map<string, { state?: string; lackingSinceMs?: number | undefined }>();
@@ -275,13 +288,15 @@ export class MetricHistory {
   constructor(plan: Plan, reportIntervalMs: number) {
     this.#plan = plan;
     this.#maxGapMs = Math.max(5_000, 3 * reportIntervalMs);
-    this.#seesEveryValue = seesEveryValue(plan);
+    this.#countsFlags = countsFlags(plan);
+    this.#seesEveryValue = seesEveryValue(plan) || this.#countsFlags;
   }
 
   #cross(crossing: Crossing): void {
     const { slot, start, value, atMs } = crossing;
     const key = `${slot}@${start}`;
     if (value !== undefined) this.#firstValueMs.set(key, Math.min(atMs, this.#firstValueMs.get(key) ?? atMs));
+    if (this.#countsFlags && !isFlag(value)) this.#seesEveryValue = false;
     this.#changes.push(crossing);
   }
 
@@ -318,7 +333,8 @@ export class MetricHistory {
     const node = this.#nodes.get(slot) ?? {};
     this.#nodes.set(slot, node);
     const value = isPresent(reading) ? readingValue(this.#plan.metric, reading) : undefined;
-    const state = `${start} ${life} ${typeof value === 'number' ? isMet(this.#plan, value) : typeof value}`;
+    const side = typeof value === 'number' ? isMet(this.#plan, value) : typeof value;
+    const state = `${start} ${life} ${this.#countsFlags ? isFlag(value) && value : side}`;
     if (state !== node.state) this.#cross({ slot, start, value, atMs });
     node.state = state;
     if (!isInWindow) return;
@@ -346,11 +362,11 @@ export class MetricHistory {
     const plan = this.#plan;
     const isCombined = parseOwnMetric(plan.metric).combination !== undefined;
     const endMs = Math.min(untilMs, isCombined ? this.reportedUntilMs : Infinity);
-    if (!this.#seesEveryValue || this.reportedUntilMs < fromMs) return;
+    if (!(this.#seesEveryValue || this.#countsFlags) || this.reportedUntilMs < fromMs) return;
     const changes = this.#changes.sort((one, other) => one.atMs - other.atMs);
     const nodes = new Map<string, Subject>();
     for (const [index, { slot, value, atMs }] of changes.entries()) {
-      if (atMs > endMs) return;
+      if (atMs > endMs || (this.#countsFlags && !isFlag(value))) return;
       if (value === undefined) nodes.delete(slot);
       else nodes.set(slot, { slot, value });
       const { atMs: nextMs = Infinity, slot: nextSlot } = changes[index + 1] ?? {};
@@ -358,6 +374,7 @@ export class MetricHistory {
       if (atMs < fromMs && nextMs <= fromMs) continue;
       // Nobody knows the order of two nodes' changes within one millisecond.
       if (isCombined && nextMs === atMs && nextSlot !== slot) continue;
+      if (this.#countsFlags && Math.min(nextMs, this.reportedUntilMs) - atMs < SUM_TOLERANCE_MS) continue;
       const breach = breachAmong(plan, subjectsOf(plan.metric, [...nodes.values()]), Math.max(atMs, fromMs));
       if (breach !== undefined) yield breach;
     }

@@ -53,7 +53,7 @@ it.concurrent('shrinks and confirms a failure in the simulator, and keeps only f
   );
   expect(new Set(verdicts)).toEqual(new Set(['failed']));
 
-  const again = await skep('run', finding.file, '--seed', finding.seed, '--json', '--junit', at('run.xml'));
+  const again = await skep('run', finding.file, '--json', '--junit', at('run.xml'));
   const { verdict, durationMs, expectations } = JSON.parse(again.stdout);
   expect(verdict).toBe('failed');
   expect(durationMs - expectations[0].violation.atMs).toBeLessThan(100);

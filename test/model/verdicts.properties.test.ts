@@ -70,17 +70,20 @@ const cases = fc.record({
   holds: fc.constantFrom('always', 'always', 'never', 'atEnd', 'within'),
   window: fc.constantFrom([0, END_MS], [0, END_MS], [4_000, END_MS], [3_000, 15_000]),
   isIgnoring: fc.boolean(),
+  hasOnlyFlags: fc.constantFrom(false, false, true),
 });
 type Case = typeof cases extends fc.Arbitrary<infer T> ? T : never;
 
 /** The state of all nodes at each tick. */
-function historyOf({ first, steps }: Case): Node[][] {
+function historyOf({ first, steps, hasOnlyFlags }: Case): Node[][] {
+  const apply = (node: Node, action: Action) =>
+    act(node, hasOnlyFlags && typeof action === 'number' ? action % 2 : action);
   const history = [
-    first.map((action) => act({ life: 'running', value: undefined, starts: 1, hadValue: false }, action)),
+    first.map((action) => apply({ life: 'running', value: undefined, starts: 1, hadValue: false }, action)),
   ];
   for (let tick = 1; tick <= END_MS / TICK_MS; tick++) {
     const step = steps.find((each) => each.tick === tick);
-    history.push(history.at(-1)!.map((node, at) => (step?.node === at ? act(node, step.action) : node)));
+    history.push(history.at(-1)!.map((node, at) => (step?.node === at ? apply(node, step.action) : node)));
   }
   return history;
 }
@@ -115,7 +118,12 @@ function model(given: Case): boolean | undefined {
   };
   if (holds === 'atEnd') return passesAt(samples.at(-1)!);
   if (holds === 'within') return samples.some(passesAt);
-  const seen = combination === 'sum' || combination === 'distinct' ? samples : ticks;
+  const firstNonFlag = historyOf(given).findIndex((nodes) =>
+    nodes.some((node) => isHere(node) && node.value! > 1),
+  );
+  const flagTicks =
+    firstNonFlag < 0 ? ticks : ticks.slice(0, Math.max(0, firstNonFlag - window[0]! / TICK_MS));
+  const seen = { sum: [...flagTicks, ...samples], distinct: samples }[combination as string] ?? ticks;
   if (!seen.every((nodes) => fits(nodes.filter(isHere)))) return false;
   if (!areEnough(ticks.at(-1)!.filter(isHere), ({ hadValue }) => hadValue)) return false;
   const gapsMs = given.first.flatMap((_, at) => {

@@ -57,7 +57,7 @@ export class HuntReport {
       note(printable(`Found a failure: ${finding.symptom.text}. Shrinking it.`));
     }
     const path = this.#files.get(finding)!;
-    const header = `# ${this.#sentence(finding)}\n# ${this.#command(finding, basename(path))}\n`;
+    const header = `# ${this.#sentence(finding)}\n# ${this.#command(basename(path))}\n`;
     saving(() =>
       writeFileSync(path, header + scenarioWith(text, this.#hunt.targets.plan, finding.run.faults)),
     );
@@ -74,15 +74,14 @@ export class HuntReport {
     const found = findings.map((finding) => {
       const file = this.#files.get(finding)!;
       const { foundInRun, alarms, reruns, run } = finding;
-      const command = this.#command(finding, relative('', file));
-      const { seed, bundle, wasOverloaded, faults } = run;
+      const command = this.#command(relative('', file));
+      const { bundle, wasOverloaded, faults } = run;
       const timeline = faults.map(({ atMs, fault }) => ({ atMs, fault }));
       return {
         summary: this.#sentence(finding),
         foundInRun,
         alarms,
         reruns,
-        seed,
         timeline,
         file,
         command,
@@ -141,10 +140,10 @@ export class HuntReport {
     return printable(`After ${faultsInWords(run.faults, this.#hunt.targets)}, ${symptom.text} (${count}).`);
   }
 
-  #command({ run }: Finding, file: string): string {
+  #command(file: string): string {
     const { runner, flags } = this.#source;
     const options = [...(flags.image ? ['--image', flags.image] : []), ...placeOptions(flags)];
-    return shellCommand(['skep', 'run', file, '--runner', runner, '--seed', run.seed, ...options]);
+    return shellCommand(['skep', 'run', file, '--runner', runner, ...options]);
   }
 
   #whyBroken({ record, faults, phase }: TrialResult): string {

@@ -45,6 +45,8 @@ export interface HuntFlags extends RunnerFlags {
 }
 
 export const DEFAULT_RUNS = 30;
+/** The default of `skep run`. With another seed, a finding's file could pass unless the user remembers that seed. */
+const RUN_SEED = '1';
 /** A computer whose cores are busy for more than this share of a run may have delayed the programs. */
 const MAX_BUSY_SHARE = 0.85;
 
@@ -59,7 +61,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
     runs = forMs === Infinity ? DEFAULT_RUNS : Infinity,
     jobs = isSimulated ? availableParallelism() : 1,
   } = flags;
-  const options = { seed, runner: runner.name, image: flags.image, version };
+  const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version };
   const study = await loadStudy(context, file, {
     ...options,
     check: (each) => runnerIssues(runner, each, flags),
@@ -69,16 +71,13 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   if (study.runs.length > 1)
     throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
   const { text, plan } = study.hunt;
-  const planOf = ({ faults, seed }: Pick<Trial, 'faults' | 'seed'>): StudyPlan => {
-    const planned = planStudy(scenarioWith(text, plan, faults), { ...options, seed });
+  const planOf = (faults: Trial['faults']): StudyPlan => {
+    const planned = planStudy(scenarioWith(text, plan, faults), options);
     const { directory, packs } = study.variants[0]!.plan;
     Object.assign(planned.variants[0]!.plan, directory && { directory }, packs && { packs });
     return planned;
   };
-  requireFaults(
-    plan,
-    (faults) => runnerIssues(runner, planOf({ faults, seed }).variants[0]!.plan, flags)[0]?.message,
-  );
+  requireFaults(plan, (faults) => runnerIssues(runner, planOf(faults).variants[0]!.plan, flags)[0]?.message);
   const original = readFileSync(file, 'utf8');
   await runSetup(context, file, plan.setup);
   await packFiles(file, study.variants, runner.name);
@@ -117,7 +116,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
 
   const run = async (trial: Trial, cancel: AbortSignal): Promise<TrialResult> => {
     const signal = AbortSignal.any([interrupts.signal, cancel]);
-    const planned = planOf(trial);
+    const planned = planOf(trial.faults);
     const { plan: each, scenario } = planned.variants[0]!;
     const name = labelOf(trial).replace(' ', '-');
     const bundle = new BundleWriter(join(folder, name), scenario);
@@ -131,7 +130,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
       if (bundle.failure !== undefined)
         throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure);
       const listener = { ...bundle.collector, onProgress };
-      const runOptions = { seed: trial.seed, scenario, flags, listener, note, bundle: bundle.draft };
+      const runOptions = { seed: RUN_SEED, scenario, flags, listener, note, bundle: bundle.draft };
       const record = await worker
         .run({ ...context, interrupts: { ...interrupts, signal } }, each, runOptions)
         .catch((error) => {

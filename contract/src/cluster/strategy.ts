@@ -46,7 +46,7 @@ export const Watches = z
       atMost: z.number().optional().describe('The upper bound.'),
     }),
   )
-  .max(100);
+  .max(200);
 export type Watches = z.infer<typeof Watches>;
 
 export const OwnMetrics = z

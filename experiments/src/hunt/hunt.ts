@@ -9,7 +9,6 @@ export interface Trial {
   readonly phase: 'baseline' | 'single' | 'random' | 'shrink' | 'confirm';
   /** Counted from 1. The baseline, the single faults and the random timelines share one count. */
   readonly number: number;
-  readonly seed: string;
   readonly faults: readonly TimedFault[];
 }
 
@@ -44,6 +43,7 @@ export interface HuntPort {
 }
 
 export interface HuntOptions {
+  /** Chooses the timelines. */
   readonly seed: string;
   /** Max runs of the search, with the baseline. */
   readonly runs: number;
@@ -77,10 +77,10 @@ export class Hunt {
 
   /** If this rejects, the fields keep what it has found so far. */
   async run(): Promise<void> {
-    const { seed, runs, forMs, keepsGoing } = this.#options;
+    const { runs, forMs, keepsGoing } = this.#options;
     const endMs = this.#port.now() + forMs;
     await this.#each(
-      [{ phase: 'baseline', number: 1, seed, faults: [] }],
+      [{ phase: 'baseline', number: 1, faults: [] }],
       (result) => void this.results.push(result),
     );
     const baseline = this.results[0]!;
@@ -104,7 +104,6 @@ export class Hunt {
       yield {
         phase: single ? 'single' : 'random',
         number,
-        seed: String(BigInt(seed) + BigInt(number - 1)),
         faults,
       };
     }
@@ -140,13 +139,12 @@ export class Hunt {
     const failing = [finding.run];
     const tried = new Set<string>();
     for (;;) {
-      const { seed } = finding.run;
       const steps = stepsFrom(this.targets, finding.run.faults, finding.symptom.atMs).filter(
         ({ id }) => !tried.has(id),
       );
       const first = tried.size + 1;
       const trials = steps.map(
-        ({ faults }, index): Trial => ({ phase: 'shrink', number: first + index, seed, faults }),
+        ({ faults }, index): Trial => ({ phase: 'shrink', number: first + index, faults }),
       );
       const isFailing = (result: TrialResult) => {
         tried.add(steps[result.number - first]!.id);
@@ -164,10 +162,10 @@ export class Hunt {
     const of = this.#options.isRepeatable ? 1 : RERUNS;
     let best = { run: failing.at(-1)!, failed: -1 };
     for (const run of new Set([best.run, failing[Math.floor((failing.length - 1) / 2)]!, failing[0]!])) {
-      const { seed, faults } = run;
+      const { faults } = run;
       const trials = Array.from(
         { length: of },
-        (_, index): Trial => ({ phase: 'confirm', number: index + 1, seed, faults }),
+        (_, index): Trial => ({ phase: 'confirm', number: index + 1, faults }),
       );
       let failed = 0;
       await this.#each(trials, (result) => {

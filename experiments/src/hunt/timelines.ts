@@ -133,7 +133,7 @@ export function randomFaults(targets: Targets, seed: string, number: number): Ti
     endMs = Math.max(endMs, atMs + lengthOf(fault));
     const overlaps = random.float() < overlap;
     nextMs = overlaps
-      ? atMs + rounded(random.float() * lengthOf(fault))
+      ? atMs + rounded(100 + random.float() * lengthOf(fault))
       : endMs + rounded(logUniform(500, quarterMs));
   }
   return faults;

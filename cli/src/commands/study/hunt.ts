@@ -26,7 +26,7 @@ export function huntCommand(perform: Perform): Command {
       parseInteger(2, 1_000_000),
     )
     .option('--for <time>', 'start no run of the search after this time, such as 15m', parseTime)
-    .option('--seed <n>', 'random seed; the same seed gives the same timelines (default: 1)', parseSeed)
+    .option('--seed <n>', 'random seed of the timelines (default: 1)', parseSeed)
     .option(
       '--jobs <n>',
       'runs at a time (default: 1, or one per core in the simulator)',
