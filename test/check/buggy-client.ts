@@ -278,6 +278,7 @@ function talk(socket: Socket): void {
     if (id === 4 && bug('bad-peer/absurd-index')) info.pieces.readUint8(20 * body.readUint32BE(0));
     if (id === 4) highestIndex = Math.max(highestIndex, body.readUint32BE(0));
     if (id === 5 && bug('breaks-at-next-bitfield')) info.pieces.readUint8(20 * highestIndex);
+    if (id === 4 && bug('asks-blindly')) offered.add(0);
     if (id === 4 && !bug('peer/have')) offered.add(body.readUint32BE(0));
     if (id === 5)
       for (let at = 0; at < 8 * body.length; at++) if (body[at >> 3]! & (128 >> (at & 7))) offered.add(at);

@@ -111,6 +111,7 @@ it.concurrent.for([
   // A client that never meets the situation, or never shows its reaction, does not pass.
   ['bad-peer/absurd-length', 'bad-peer/absurd-length,reads-slowly', 'inconclusive', /did not reject/],
   ['bad-peer/disconnect', 'ignores-first-peer', 'inconclusive', /did not ask the first peer/],
+  ['peer/have', 'asks-blindly', 'failed', /piece 0 before/],
   ['seed/bitfield', 'no-bitfield', 'inconclusive', /no bitfield/],
   ['torrent/multiple-files', 'ignores-files', 'unsupported', /does not read the list of files/],
   ['torrent/multiple-files', 'joins-files', 'unsupported', /as one file/],
