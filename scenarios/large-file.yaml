@@ -5,8 +5,6 @@ description: >
   One seeder shares 16 MiB or 1 GiB with four leeches over links of 100 Mbit/s. The bound counts only payload, but
   the links also carry headers and protocol messages.
 
-  On these fast links, Skep misses the limit of 1.15 times the bound that it keeps in distribution-bound.yaml.
-
 vary:
   - { name: 16-mib, set: { content.0.bytes: 16 MiB } }
   - { name: 1-gib }

@@ -61,6 +61,9 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...expectationProblems(plan),
     ...metricProblems(plan, isClusterRefused),
     ...contentProblems(plan),
+    ...Object.keys(plan.network?.links?.bySlot ?? {}).flatMap((slot) =>
+      below(['network', 'links', 'bySlot'], selectorProblems(plan, slot, slot)),
+    ),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
       below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),

@@ -132,3 +132,14 @@ it.each([
   const groups = { app: { command: 'app', scrape: ':80/', metrics: { up } } };
   expect(ClusterSpec.safeParse({ name: 'bees', groups }).error?.issues[0]?.message).toContain(advice);
 });
+
+it('refuses a link for a node that the scenario never has', () => {
+  const network = { links: { default: { up: '1 MB/s' }, bySlot: { 'peer-9': { up: '1 kB/s' } } } };
+  const { error } = Scenario.safeParse({
+    name: 'links',
+    cluster: { peers: 2 },
+    network,
+    expect: { invariants: true },
+  });
+  expect(error?.issues).toMatchObject([{ path: ['network', 'links', 'bySlot', 'peer-9'] }]);
+});

@@ -53,6 +53,7 @@ describe('variants', () => {
   it('accepts merge keys, and an alias for each of many slots', () => {
     const slots = Array.from({ length: 300 }, (_, index) => `peer-${index + 2}: *slow`);
     const text = `name: habits
+cluster: { peers: 301 }
 network: { lossRate: 1%, links: { bySlot: { peer-1: &slow { up: 8 kbit/s }, ${slots.join(', ')} } } }
 timeline:
   - { at: 1s, fault: &cut { kind: partition, nodes: peer-1, for: 2s } }
