@@ -30,7 +30,6 @@ import { type ReputationPolicyName, reputationPolicies } from './reputation/poli
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
 import { TokenBucket } from './timing/token-bucket.ts';
-import { defaultPiecePolicy, type PiecePolicy } from './torrent/download/piece-policy.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { builtInExtensions } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
@@ -43,13 +42,12 @@ import { createSharedLimits, type SharedLimits } from './torrent/shared-limits.t
 import { TorrentError } from './torrent/status.ts';
 import { type FileFilter, filterOf } from './torrent/storage/selection.ts';
 import { Torrent } from './torrent/torrent.ts';
-import { type BlockPolicy, defaultBlockPolicy } from './torrent/upload/block-policy.ts';
-import { type ChokePolicy, defaultChokePolicy } from './torrent/upload/choke-policy.ts';
+import type { Policies } from './torrent/torrent-options.ts';
 import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
 import { version } from './version.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
-export interface NodeOptions {
+export interface NodeOptions extends Policies {
   /** The address to listen on, for both TCP and UDP. `::` serves IPv4 and IPv6. Port 0 picks a free port. */
   readonly listen: Address;
   /** With `false`, the node closes incoming connections, and has only the peers that it calls. @default true */
@@ -81,12 +79,6 @@ export interface NodeOptions {
   readonly peerIdPrefix?: string;
   /** Wire extensions (BEP 10) in addition to the built-in ones. @default none */
   readonly extensions?: readonly Extension[];
-  /** Chooses the next piece to download. @default defaultPiecePolicy */
-  readonly piecePolicy?: PiecePolicy;
-  /** Chooses the peers to upload to. @default defaultChokePolicy */
-  readonly chokePolicy?: ChokePolicy;
-  /** Chooses the next block to send, and the pieces to suggest. @default defaultBlockPolicy */
-  readonly blockPolicy?: BlockPolicy;
   /** Gives each peer the priority that `chokePolicy` sees. Bans apply under every policy. @default 'shares' */
   readonly reputation?: ReputationPolicyName | ReputationPolicy;
   /** Names the group of an IP address. The peers of one group count as one party. @default the /24 or /48 */
@@ -358,9 +350,7 @@ class TorrentNode implements Node {
           ...(webSeeds.length === 0 ? [] : [webSeedSource(this.#host, webSeeds)]),
         ],
         extensions: this.#extensions,
-        piecePolicy: this.#options.piecePolicy ?? defaultPiecePolicy,
-        chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
-        blockPolicy: this.#options.blockPolicy ?? defaultBlockPolicy,
+        policies: this.#options,
         reputation: this.reputation,
         portsFor: (peer) => this.#portsFor(peer),
         priorityOf: (peer) => this.#priorityOf(peer),

@@ -88,7 +88,7 @@ const inOrder = `export default ({ defaults }) => ({
   pickPiece: (choice) =>
     choice.haveCount === 0 || choice.started().length > 0 ? defaults.pickPiece(choice) : choice.candidates()[0],
 });`;
-const nearlyInOrder = `const WINDOW = 4;
+const nearlyInOrder = `const WINDOW = 2;
 
 export default () => ({
   pickPiece(choice) {
@@ -271,7 +271,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     comparison: { labels: ['Your code', 'Skep’s default'], setup: oneSeed, seconds: 80 },
     text: [
       'All 10 downloaders run this code to pick their next piece. Can you make them as fast as Skep’s default?',
-      'The example finishes the pieces that it has started. Then it picks one of the first four that it lacks, as a video player would.',
+      'The example finishes the pieces that it has started. Then it picks one of the first two that it lacks, as a video player would.',
       'You can also use choice.rarest(), choice.availability(piece), and choice.suggested(), which lists pieces that the seed has sent to nobody.',
       'The code is JavaScript. Save it as a .ts file, and it also runs in Skep’s studies.',
     ],

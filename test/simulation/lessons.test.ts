@@ -112,7 +112,7 @@ test('each edit of the strategy has the effect that the lesson promises', async 
   const timeOf = async (source: string) => (await open('strategy', withStrategy(setup, source))).doneAt();
   const run = await open('strategy');
   expect(await run.opening()).toEqual({ seeds: 1, downloading: 10 });
-  const random = code!.replace('WINDOW = 4', 'WINDOW = 48');
+  const random = code!.replace('WINDOW = 2', 'WINDOW = 48');
   const randomSeconds = await timeOf(random);
   expect(randomSeconds).toBeLessThan((await run.doneAt()) - 5);
   expect(await timeOf(random.replace(/if .*/, ''))).toBeGreaterThan(randomSeconds + 5);

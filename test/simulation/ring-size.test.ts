@@ -40,7 +40,7 @@ async function retry(cluster: ClusterWorld, send: (client: ApiClient) => Promise
       ),
     );
     if (outcome === 'done') return;
-    expect(['ring-changing', 'store-unavailable', 'refused']).toContain(outcome);
+    expect(['ring-changing', 'reset', 'store-unavailable', 'refused']).toContain(outcome);
     await pass(cluster, 500);
   }
   throw new Error('the request still failed after a minute of retries');

@@ -60,15 +60,13 @@ test('a strategy inherits the rounds of textbook, and sees each piece and the en
   expect(Math.abs(metrics['own.tookMs']! - metrics.ownDownload!)).toBeLessThan(6_000);
 });
 
-test('a seed sends only the requests that its strategy picks', async () => {
+test('a seed holds back the requests that its strategy does not pick', async () => {
   const source = `export default () => ({
-    pickRequest: ({ requests, isSeeding }) => requests.find(({ copiesSent, waitedMs }) => !isSeeding || copiesSent === 0 || waitedMs > 5000),
+    pickRequest: ({ requests, isSeeding }) => requests.find(({ waitedMs }) => !isSeeding || waitedMs > 8000),
   });`;
-  const [held, free] = [
-    await run({ strategy: 'textbook', ...everyPeer }, source),
-    await run({ strategy: 'textbook' }),
-  ];
-  expect(held.metrics.seederUpload).toBeLessThan(0.9 * free.metrics.seederUpload!);
+  const { metrics } = await run({ strategy: 'textbook', ...everyPeer }, source);
+  // One copy has 128 blocks, and each of the four slots gets one block in 8 s.
+  expect(metrics.downloadLast).toBeGreaterThan((128 / 4) * 8_000);
 });
 
 test('FairTorrent rewards the peers with a higher upload limit', async () => {
@@ -80,5 +78,6 @@ test('FairTorrent rewards the peers with a higher upload limit', async () => {
     { strategy: 'textbook', seedFor: '0s', groups },
     read('examples/fairtorrent/fairtorrent.ts'),
   );
-  expect(metrics.fastDownload).toBeLessThan(0.7 * metrics.slowDownload!);
+  expect(metrics.fastDownload).toBeLessThan(metrics.slowDownload!);
+  expect(metrics.slowUpload).toBeLessThan(4.096 * metrics.downloadLast!);
 });

@@ -14,6 +14,16 @@ import type { FileFilter } from './storage/selection.ts';
 import type { BlockPolicy } from './upload/block-policy.ts';
 import type { ChokePolicy } from './upload/choke-policy.ts';
 
+/** The decisions of the scheduler. See docs/explanation/scheduler.md. */
+export interface Policies {
+  /** Chooses the next piece to download. @default defaultPiecePolicy */
+  readonly piecePolicy?: PiecePolicy;
+  /** Chooses the peers to upload to. @default defaultChokePolicy */
+  readonly chokePolicy?: ChokePolicy;
+  /** Chooses the next block to send, and the pieces to suggest. @default defaultBlockPolicy */
+  readonly blockPolicy?: BlockPolicy;
+}
+
 /** Dependencies that the node provides. */
 export interface TorrentComponents extends SharedLimits {
   readonly host: Host;
@@ -28,9 +38,7 @@ export interface TorrentComponents extends SharedLimits {
   readonly dialBudget: TokenBucket;
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
-  readonly chokePolicy: ChokePolicy;
-  readonly blockPolicy: BlockPolicy;
-  readonly piecePolicy: PiecePolicy;
+  readonly policies: Policies;
   readonly reputation: Reputation;
   /** The ports at which `peer` can reach us. `dhtPort` is undefined without a DHT. */
   readonly portsFor: (peer: Address) => { listenPort: number; dhtPort: number | undefined };

@@ -5,11 +5,13 @@
  * States: checking → (metadata → checking →) downloading → seeding → stopped. A failure leads to `error`, and
  * `resume` recovers from it.
  */
+
 import type { Address, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { peerNameOf } from '../reputation/peer-name.ts';
 import { TokenBucket } from '../timing/token-bucket.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
+import { defaultPiecePolicy } from './download/piece-policy.ts';
 import { ExtensionRouter } from './extensions/router.ts';
 import { type Greeting, greet, sendExtensions } from './peers/greeting.ts';
 import { HashExchange } from './peers/hash-exchange.ts';
@@ -28,6 +30,8 @@ import type { PieceStore } from './storage/piece-store.ts';
 import { runFinalCheck } from './storage/rechecks.ts';
 import { Ticker } from './ticker.ts';
 import type { TorrentComponents, TorrentOptions } from './torrent-options.ts';
+import { defaultBlockPolicy } from './upload/block-policy.ts';
+import { defaultChokePolicy } from './upload/choke-policy.ts';
 import { type Condition, Waiters } from './waiters.ts';
 
 export class Torrent implements PeerSwarm {
@@ -238,15 +242,15 @@ export class Torrent implements PeerSwarm {
   }
 
   #beginTransfer(info: TorrentInfo, store: PieceStore): void {
-    const { host } = this.#parts;
+    const { host, policies } = this.#parts;
     this.#transferSinceMs = host.clock.now();
     this.#transfer = new Transfer({
       host,
       info,
       store,
-      chokePolicy: this.#parts.chokePolicy,
-      blockPolicy: this.#parts.blockPolicy,
-      piecePolicy: this.#parts.piecePolicy,
+      chokePolicy: policies.chokePolicy ?? defaultChokePolicy,
+      blockPolicy: policies.blockPolicy ?? defaultBlockPolicy,
+      piecePolicy: policies.piecePolicy ?? defaultPiecePolicy,
       reputation: this.#parts.reputation,
       suggests: this.#options.suggests,
       uploadLimit: this.#uploadLimit,

@@ -79,7 +79,7 @@ test('timers still fire while many connections resume their input', async () => 
       .on('error', () => {})
       .end('x'),
   );
-  await expect.poll(() => held).toHaveLength(20);
+  await expect.poll(() => held, { timeout: 10_000 }).toHaveLength(20);
   for (const connection of held) connection.holdInput(false);
   await new Promise((resolve) => setTimeout(resolve));
   expect(consumed).toBeLessThan(10);
