@@ -65,7 +65,7 @@ it.each([
   ],
   [{ timeline: [{ at: '1s', upgrade: { nodes: 'app' } }] }, 'set command or env'],
   [{ timeline: [{ at: '1s', script: { nodes: 'app' } }] }, 'either file or command'],
-  [{ network: { links: { bySlot: { 'peer-1': { up: '1 Mbit/s' } } } } }, 'no node peer-1'],
+  [{ network: { links: { bySlot: { 'peer-1': { up: '1 Mbit/s' } } } } }, 'no peer-1'],
   [{ cluster: { groups: { myApp: program } } }, 'myapp'],
   [
     { cluster: { groups: { a: { ...program, after: ['b'] }, b: { ...program, after: ['a'] } } } },
