@@ -67,7 +67,7 @@ export default function textbook(): Strategy {
       return { queue, slots: SLOTS, roundMs: ROUND_MS, isStrict: true };
     },
 
-    // The unchoked peers take turns, whatever they ask for.
+    // The unchoked peers take turns. The requested piece plays no part.
     pickRequest: ({ requests }) => requests[0],
     suggestPieces: () => [],
   };
