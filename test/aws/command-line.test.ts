@@ -234,6 +234,8 @@ describe('the AWS commands (need a Docker engine and test/aws/install-emulators)
       expect(user.machines()).toEqual([]);
       const saved = globSync(`runs/${STACK}/results/*/runs/*/samples.ndjson`, { cwd: user.state });
       expect(saved.map((path) => path.split('/').at(-2)).sort()).toEqual([
+        // Its test has put its results into another folder, so they count as missing too.
+        '0001-rumours-seed-1',
         '0001-small-seed-1',
         '0002-small-seed-2',
       ]);

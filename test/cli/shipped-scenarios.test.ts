@@ -3,7 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+
+// A rehearsal has a budget of real time, so these tests cannot run at the low priority of the simulations.
+vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 
 const scenarios = join(import.meta.dirname, '../../scenarios');
 
