@@ -40,14 +40,18 @@ it.each([
   'all-bootstraps-die',
   'bootstrap-dies',
   'churn',
-  'false-alarms',
+  // Its nine variants together would use most of the budget.
+  'false-alarms --variant lossRate=0',
+  'false-alarms --variant lossRate=0.05',
+  'false-alarms --variant lossRate=0.2',
   'fidelity',
   'healing-steps',
   'index-heals',
   'leader-dies',
   'partition',
-])('%s passes at the speeds of EC2', async (name) => {
-  const { stdout } = await rehearse(name, '--repeats', '1', '--json');
+])('%s passes at the speeds of EC2', async (line) => {
+  const [name, ...options] = line.split(' ');
+  const { stdout } = await rehearse(name!, ...options, '--repeats', '1', '--json');
   const verdicts = JSON.parse(stdout).rehearsals.map(({ verdict }: { verdict: string }) => verdict);
   expect(new Set(verdicts), stdout).toEqual(new Set(['passed']));
 });
