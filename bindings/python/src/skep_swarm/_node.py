@@ -163,7 +163,7 @@ class Node:
 
     def search(self, words: str, *, timeout: float = 30) -> list[FoundTorrent]:
         """Crawls the node's DHT for torrents with these words in their names or file names."""
-        answer = run("search", "--dht", *self._dht_flags(timeout), "--", words)
+        answer = run("torrent", "search", "--dht", *self._dht_flags(timeout), "--", words)
         return cast("list[FoundTorrent]", answer["results"])
 
     def events(self, *, timeout: float | None = None) -> Iterator[NodeEvent]:
