@@ -16,7 +16,7 @@ export async function filesIn(files: Files, folder: string): Promise<string[]> {
   return (await Promise.all(lists)).flat();
 }
 
-/** Whether a file below `folder` contains these bytes, whatever its name. */
+/** Whether any file below `folder` contains these bytes. */
 export async function contains(files: Files, folder: string, bytes: Uint8Array): Promise<boolean> {
   for (const path of await filesIn(files, folder)) {
     const content = await files.read(path, MAX_FILE_BYTES).catch(() => undefined);

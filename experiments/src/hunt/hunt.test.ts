@@ -179,7 +179,7 @@ describe('a hunt', () => {
     });
   });
 
-  it('shrinks a long timeline to the faults that matter, whatever the number of jobs', async () => {
+  it('shrinks a long timeline to the faults that matter, with any number of jobs', async () => {
     const subject = (trial: Trial) =>
       has(trial, 'crash') && has(trial, 'pause') && has(trial, 'partition') && lost;
     const [one, four] = [await hunted(subject), await hunted(subject, { jobs: 4 })];
