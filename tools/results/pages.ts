@@ -72,6 +72,19 @@ function writeFigures(name: string, results: StudyResults, summary: StudySummary
     });
 }
 
+/** Returns a sentence for the goals that were missed, and one for those that the runs cannot decide. */
+function unmetGoalsOf({ goals = [], rows = [] }: StudyRecord): string[] {
+  const named = (wanted: string) =>
+    goals.filter(({ outcome }) => outcome === wanted).map(({ expectation }) => expectation);
+  const slow = rows.filter(({ slowest, goal }) => Number(Number(slowest).toPrecision(3)) > Number(goal));
+  const sentence = (start: string, names: readonly unknown[]) =>
+    names.length === 0 ? [] : `${start}: ${names.join('; ')}.`;
+  return [
+    sentence('Skep misses these goals', [...named('failed'), ...slow.map(({ name }) => name)]),
+    sentence('The runs do not show that Skep meets these goals', named('not-judged')),
+  ].flat();
+}
+
 export function writeStudyPage(name: string, record: StudyRecord, results: StudyResults): void {
   const { scenario, runner } = studies[name] as ScenarioStudy;
   const summary = analyse(results);
@@ -83,7 +96,8 @@ export function writeStudyPage(name: string, record: StudyRecord, results: Study
     wrap(results.variants[0]!.plan.description ?? ''),
     ...originOf(record, runner === 'sim'),
     '## Answer',
-    wrap(`**${summary.headline}** ${summary.sentence}`),
+    wrap(`**${[summary.headline, ...unmetGoalsOf(record)].join(' ')}**`),
+    wrap(summary.sentence),
     tableOf(results, summary),
     ...summary.warnings.map(wrap),
     ...writeFigures(name, results, summary).map((figure) => `![Plot of the results](${figure})`),
@@ -122,7 +136,8 @@ export function writeBenchmarkPage(): void {
     const text = wrap(study.text.replace(/\s+/g, ' '));
     if (record === undefined)
       return [`## ${name}`, text, `Run \`npm run results -- ${name}\` to measure it.`];
-    return [`## ${name}`, text, ...originOf(record, study.class === 'simulated'), record.output];
+    const unmet = unmetGoalsOf(record).map((sentence) => wrap(`**${sentence}**`));
+    return [`## ${name}`, ...unmet, text, ...originOf(record, study.class === 'simulated'), record.output];
   });
   writePage(join(root, 'tools/bench/RESULTS.md'), [
     '# Benchmark results',
