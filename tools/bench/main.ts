@@ -19,18 +19,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'processor time, memory and answer times of the control API with 10,000 synthetic agents',
     options: '[--peers N] [--seconds N] [--profile DIR]',
   },
-  create: {
-    description: 'time to create a torrent of 4 GiB, compared with mktorrent',
-    options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
-  },
-  dht: {
-    description: 'answers and lookups per second of one DHT node, compared with npm `bittorrent-dht`',
-    options: '[--seconds N] [--rounds N] [--json]',
-  },
-  idle: {
-    description: 'start time, memory and processor time of 100 idle seeds and of a cluster of 35 nodes',
-    options: '[--seconds N] [--json]',
-  },
   tiny: {
     description: 'time to download 3,000 tiny files, compared with cp',
     options: '[--files N] [--rounds N] [--dir DIR] [--json]',
@@ -45,14 +33,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     options:
       '[--members N] [--fault kill|silence|leader|transfer] [--seeds N] [--no-anchors] [--json] | --curve [--hours N]',
   },
-  host: {
-    description: 'overhead of the Host interface when copying 1 GiB over loopback',
-    options: '[--mib N] [--rounds N] [--dir DIR]',
-  },
-  index: {
-    description: 'speed of searches and writes on an index node, and traffic between replicas',
-    options: '[--rows N] [--dir DIR]',
-  },
   network: {
     description: 'rates, delay, loss and NAT of kernel shaping, measured from inside the nodes',
     options: '[--image IMAGE]',
@@ -60,10 +40,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   sim: {
     description: 'speed and memory use of the simulator on one core',
     options: '[dht|swarm|all] [--nodes N] [--peers N] [--mib N] [--piece-mib N] [--neighbours N]',
-  },
-  faults: {
-    description: 'mutation testing: plants 50 faults and reports which ones the quick tests find',
-    options: '--in DIR [--seed N]',
   },
   sybil: {
     description: 'DHT lookups that succeed among 10,000 simulated nodes under Sybil attacks',
@@ -101,14 +77,13 @@ const nodeFlags: Record<string, readonly string[]> = {
 const [name, ...args] = process.argv.slice(2);
 const isKnown = name === undefined || Object.hasOwn(benchmarks, name);
 if (!isKnown || args.includes('--help')) {
-  console.log('npm run bench [-- NAME [OPTIONS]]\nWithout NAME, runs every benchmark except faults.\n');
+  console.log('npm run bench [-- NAME [OPTIONS]]\nWithout NAME, runs every benchmark.\n');
   for (const [each, { description, options }] of Object.entries(benchmarks))
     console.log(`  ${each.padEnd(11)} ${description}\n              ${options}`);
   process.exit(isKnown || name === '--help' || name === '-h' ? 0 : 2);
 }
 
-const all = Object.keys(benchmarks).filter((each) => each !== 'faults');
-for (const each of name === undefined ? all : [name]) {
+for (const each of name === undefined ? Object.keys(benchmarks) : [name]) {
   console.error(`\n# ${each}: ${benchmarks[each]!.description}`);
   const { status } = spawnSync(
     process.execPath,

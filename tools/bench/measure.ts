@@ -70,17 +70,9 @@ export function threadSecondsOf(pid: number): number {
 }
 
 /** Returns 0 for a process that has exited, but is not yet reaped. */
-export const peakMegabytesOf = (pid: number): number => megabytesIn(pid, 'VmHWM');
-
-/** `own` leaves out the pages of Node's program file, which all Node processes share. */
-export const megabytesOf = (pid: number) => ({
-  resident: megabytesIn(pid, 'VmRSS'),
-  own: megabytesIn(pid, 'RssAnon'),
-});
-
-function megabytesIn(pid: number, field: string): number {
+export function peakMegabytesOf(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-  return (Number(new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(status)?.[1] ?? 0) * 1_024) / 1e6;
+  return (Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1_024) / 1e6;
 }
 
 /** Prints rows as a table, or as JSON. */
