@@ -75,6 +75,7 @@ export const studies: Readonly<Record<string, Study>> = {
   ...simulated('bad-links'),
   ...simulated('churn'),
   ...simulated('fluid-model'),
+  ...simulated('clustering', { scenario: 'examples/clustering/scenario.yaml' }),
   ...simulated('kraken'),
   ...simulated('two-hundred-peers'),
   ...simulated('healing-steps', { example: 'leader-freezes' }),
