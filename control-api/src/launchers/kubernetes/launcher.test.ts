@@ -172,6 +172,14 @@ describe('a launch', () => {
       },
     ]);
   });
+
+  it("keeps the network's container within the operator's limit of CPU", async () => {
+    const pod = { resources: { limits: { cpu: '500m', memory: '1Gi' } } };
+    const { fake, launcher, request } = await createWorld({ pod });
+    await launcher.launch({ ...request, config: { ...request.config, shapesInKernel: true } });
+    const limited = { resources: { limits: { cpu: '500m' } } };
+    expect(fake.pods()).toMatchObject([{ spec: { containers: [limited, limited] } }]);
+  });
 });
 
 describe('the network test', () => {

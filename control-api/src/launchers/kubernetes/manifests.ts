@@ -129,7 +129,10 @@ export function podOf(
     name: 'network',
     command: networkHelperCommand,
     workingDir: '/',
-    resources: { requests: { cpu: '10m', memory: '16Mi' }, limits: { cpu: '1', memory: '128Mi' } },
+    resources: {
+      requests: { cpu: '10m', memory: '16Mi' },
+      limits: { cpu: resources.limits.cpu, memory: '128Mi' },
+    },
     securityContext: {
       ...confined,
       runAsNonRoot: false,
