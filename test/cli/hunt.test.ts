@@ -82,3 +82,13 @@ it.concurrent('exits with 9 if the test fails without faults', async () => {
   expect(read('broken.xml')).toMatch(/failures="0" errors="[1-9]/);
   expect(globSync(at('broken.found*'))).toEqual([]);
 });
+
+it.concurrent('does not blame the test if its first run cannot be completed', async () => {
+  const cluster = '{ groups: { app: { count: 2, command: exit 3 } } }';
+  const expectation = '{ metrics: [{ metric: app.up, atLeast: 1 }] }';
+  const text = `{ name: gone, hunt: { nodes: app, recovery: 1s }, cluster: ${cluster}, expect: ${expectation} }`;
+  writeFileSync(at('gone.yaml'), text);
+  const { code, stdout } = await skep('hunt', at('gone.yaml'));
+  expect(code).toBe(9);
+  expect(stdout).toMatch(/^The run without faults could not be completed.*\n.*app-\d/m);
+});

@@ -149,6 +149,8 @@ export class HuntReport {
   #whyBroken({ record, faults, phase }: TrialResult): string {
     const { targets } = this.#hunt;
     const reason = symptomsOf(record, targets)[0]?.text ?? record.problem!;
+    if (phase === 'baseline' && record.verdict === 'inconclusive')
+      return `The run without faults could not be completed, so the hunt did not start.\n  ${reason}`;
     if (phase === 'baseline')
       return `The test is broken, because it does not pass without faults. Correct it with \`skep run\`.\n  ${reason}`;
     return (
@@ -161,7 +163,7 @@ export class HuntReport {
     const { findings, results } = this.#hunt;
     const count = (phase: string) => results.filter((each) => each.phase === phase).length;
     const kinds = Map.groupBy(
-      results.flatMap(({ faults }) => faults),
+      results.flatMap(({ record, faults }) => (record.verdict === 'inconclusive' ? [] : faults)),
       ({ fault }) => fault.kind,
     );
     const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
