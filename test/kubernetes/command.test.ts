@@ -11,7 +11,6 @@ type Lab = Awaited<ReturnType<typeof openLab>>;
 
 const doctor = (lab: Lab, ...args: string[]) =>
   runCli(['doctor', 'kubernetes', '--namespace', lab.name, '--timeout', '120', ...args], lab.at('state'), {
-    SKEP_OFFLINE: '',
     KUBECONFIG: [lab.at('kubeconfig'), process.env.KUBECONFIG].join(':'),
   });
 

@@ -96,7 +96,8 @@ function clusterNeed(
 ) {
   const check: Requirement['check'] = async (env, signal) => {
     const { isOffline } = await import('@skep/p2p-core/host/node');
-    if (isOffline(env)) return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
+    if (isOffline(env) && flags.runner === undefined)
+      return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
     if (id === 'image' && flags.runner === undefined)
       return { state: 'unknown', note: 'Only `skep doctor kubernetes` starts a pod to check this.' };
     const checks = await import('../kubernetes/checks.ts');

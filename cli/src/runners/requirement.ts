@@ -20,7 +20,7 @@ export interface Requirement {
   readonly fix?: string;
   /** Whether `unknown` counts as ready, because users may lack the permission to check. */
   readonly mayBeUnknown?: boolean;
-  /** Must not contact another computer if SKEP_OFFLINE is set. `signal` aborts after a timeout. */
+  /** `signal` aborts after a timeout. With SKEP_OFFLINE, it may contact only a cluster that the user has named. */
   check(env: Context['env'], signal: AbortSignal): Promise<Finding>;
 }
 
