@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseScenario, planOfManifest, planStudy, type StudyOptions } from './plan.ts';
+import { commandOf, parseScenario, planOfManifest, planStudy, type StudyOptions } from './plan.ts';
 
 const BASE = `name: small
 cluster: { peers: 4 }
@@ -117,4 +117,9 @@ describe('mistakes', () => {
   it.each(['', '- a', '3'])('%j is not a scenario', (text) => {
     expect(() => parseScenario(text)).toThrow(expect.objectContaining({ name: 'ScenarioError' }));
   });
+});
+
+it("a report's command does not fall back to the default namespace of Kubernetes", () => {
+  const { manifest } = plan('', { runner: 'kubernetes' });
+  expect(commandOf(manifest)).toContain('--context CONTEXT --namespace NAMESPACE');
 });

@@ -148,6 +148,8 @@ export function commandOf({ vary = {}, repeats, variants, seed, runner, image }:
     ...(repeats * variants.length > 1 ? ['--repeats', String(repeats)] : []),
     ...['--seed', seed, '--runner', runner],
     ...(image === undefined ? [] : ['--image', image]),
+    // Results do not record their cluster. Without these, the command would install Skep in the default namespace.
+    ...(runner === 'kubernetes' ? ['--context', 'CONTEXT', '--namespace', 'NAMESPACE'] : []),
   ]);
 }
 
