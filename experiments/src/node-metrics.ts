@@ -141,13 +141,14 @@ function withSkipped(
   judgement: Judgement,
   slots: readonly string[],
   readings: readonly Reading[],
+  when = '',
 ): Judgement {
   const skipped = slots.filter((slot) => slot !== judgement.violation?.slot);
   const finished = slotsOf(
     readings.filter(({ life, slot }) => ['finished', 'left'].includes(life) && !slots.includes(slot)),
   );
   const notes = [
-    skipped.length > 0 ? ` (skipped ${named(skipped)})` : '',
+    skipped.length > 0 ? ` (skipped ${named(skipped)}${when})` : '',
     finished.length > 0 ? ` (with the last values of ${named(finished)}, which exited or left)` : '',
   ];
   return { ...judgement, text: judgement.text + notes.join('') };
@@ -425,6 +426,6 @@ export class MetricHistory {
             outcome: 'passed',
             text: `true for every ${this.#seesEveryValue ? 'value' : 'sample'}`,
           } as const));
-    return withSkipped(judgement, [...this.#skipped], readings);
+    return withSkipped(judgement, [...this.#skipped], readings, ' only at times without a value');
   }
 }

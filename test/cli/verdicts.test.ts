@@ -150,7 +150,7 @@ it('applies the same rules to strategies in the simulator', async () => {
     'sim',
   );
   expect(lines[0]).toMatch(/^failed: no value on peer-1 /);
-  expect(lines[1]).toMatch(/^failed: 1 on peer-2 /);
+  expect(lines[1]).toMatch(/^failed: 1 on peer-2 .*skipped peer-1 only at times without a value/);
 });
 
 // These two tests mostly wait, so they overlap.
