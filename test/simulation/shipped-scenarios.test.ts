@@ -1,0 +1,48 @@
+/** Runs the cheaper shipped scenarios. `npm run results` runs all of them with all their repeats. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { planStudy } from '@skep/experiments';
+import { runInSim } from '@skep/sim';
+import { runCli } from 'skep/testing';
+import { expect, it, onTestFinished } from 'vitest';
+
+const scenarios = join(import.meta.dirname, '../../scenarios');
+
+it.each([
+  ['all-bootstraps-die', 1],
+  ['bootstrap-dies', 1],
+  ['distribution-bound', 1],
+  ['kraken', 1],
+  ['leader-dies', 1],
+  // A comparison of variants needs five repeats.
+  ['leech-resumes', 5],
+  ['partition', 1],
+])('%s passes', async (name, repeats) => {
+  const directory = mkdtempSync(join(tmpdir(), 'skep-scenarios-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const args = ['run', join(scenarios, `${name}.yaml`), '--repeats', `${repeats}`, '--out', directory];
+  const { code, stdout } = await runCli(args, join(directory, 'state'));
+  expect(code, stdout).toBe(0);
+});
+
+/** Each of these waits for a machine to start or stop, so it depends on the speeds. */
+it.each([
+  'all-bootstraps-die',
+  'bootstrap-dies',
+  'churn',
+  'false-alarms',
+  'fidelity',
+  'healing-steps',
+  'index-heals',
+  'leader-dies',
+  'partition',
+])('%s passes at the speeds of EC2', async (name) => {
+  const text = readFileSync(join(scenarios, `${name}.yaml`), 'utf8');
+  const { runs } = planStudy(text, { seed: '1', runner: 'aws', version: '', repeats: 1 });
+  const silent = { onEvent() {}, onSample() {}, onProgress() {}, signal: new AbortController().signal };
+  for (const { variant, seed } of runs) {
+    const record = await runInSim(variant.plan, { ...silent, seed, version: '', fleet: 'aws' });
+    expect(record.verdict, `${variant.name}: ${JSON.stringify(record.expectations)}`).toBe('passed');
+  }
+});
