@@ -36,6 +36,10 @@ it('the site has search, source links and the playground under a base path', {
 
   // The button works only once Vue has taken over the page.
   await tab.page.waitForSelector('.VPDocOutlineItem a');
+  await tab.page.setViewport({ width: 1_440, height: 900 });
+  const rightOf = (selector: string) =>
+    tab.page.$eval(selector, (found) => found.getBoundingClientRect().right);
+  expect(await rightOf('.VPSidebarItem')).toBeLessThanOrEqual(await rightOf('.VPSidebar'));
   await tab.click('Search');
   await tab.fill('#localsearch-input', 'createMetainfo');
   await tab.page.locator('.result[href*="/metainfo.html#createmetainfo"]').click();
