@@ -15,7 +15,7 @@ interface SwarmDetail {
 }
 export type ReadDetail = (infoHash: string) => Promise<SwarmDetail>;
 
-/** The details of a torrent may take this many bytes, and more for each sample. That is a fifth of a sample's size. */
+/** Budget for a torrent's details. A sample has about 300 bytes, so details make a bundle about a fifth larger. */
 const FIRST_BYTES = 5_000;
 const BYTES_PER_SAMPLE = 60;
 

@@ -3,7 +3,7 @@ import type { NatKind, PathConditions } from '@skep/contract';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
 
 /** The delay and the jitter of a class of packets, in milliseconds. */
-export type Lane = readonly [delayMs: number, jitterMs: number];
+export type DelayClass = readonly [delayMs: number, jitterMs: number];
 
 /** Max queueing delay of a link, similar to that of a home router. */
 const QUEUE_MS = 100;
@@ -33,26 +33,26 @@ export const detour = (link: string, direction: 'ingress' | 'egress'): string =>
  * Skep's jitter only adds delay, while netem's varies it in both directions. The rate makes netem keep the
  * order of packets.
  */
-export const netemLane = (id: number, [delayMs, jitterMs]: Lane): string =>
+export const netemClass = (id: number, [delayMs, jitterMs]: DelayClass): string =>
   `class add dev egress parent 1: classid 1:${id.toString(16)} htb rate 30gbit burst 8m cburst 8m quantum 65536
   qdisc add dev egress parent 1:${id.toString(16)} netem limit 100000 delay ${delayMs + jitterMs / 2}ms ${jitterMs / 2}ms rate 30gbit`;
 
 /**
  * Replaces the rules for paths in one step. The receiver drops packets, because a drop at the sender gives
  * the program an error that no real network would. Both ends of a path get its conditions, so nothing is
- * missed. `idOf` numbers the lanes from 1.
+ * missed. `idOf` numbers the delay classes from 1.
  */
 export function pathRules(
   link: string,
   paths: readonly PathConditions[],
   hasNetem: boolean,
-  idOf: (lane: Lane) => number,
+  idOf: (delay: DelayClass) => number,
 ): string {
-  const enter = (lane: Lane) =>
-    hasNetem ? `meta priority set ${FIRST_CLASS + idOf(lane)}` : `meta mark set ${idOf(lane)}`;
+  const enter = (delay: DelayClass) =>
+    hasNetem ? `meta priority set ${FIRST_CLASS + idOf(delay)}` : `meta mark set ${idOf(delay)}`;
   const chains = paths.map((path, at) => {
     const { delayMs = 0, jitterMs = 0, lossRate, duplicateRate, reorderRate, cut } = path;
-    const late: Lane = [delayMs + Math.max(MIN_REORDER_DELAY_MS, delayMs), jitterMs];
+    const late: DelayClass = [delayMs + Math.max(MIN_REORDER_DELAY_MS, delayMs), jitterMs];
     const delays = [
       delayMs + jitterMs > 0 && enter([delayMs, jitterMs]),
       reorderRate && `meta l4proto udp ${withChance(reorderRate)} ${enter(late)}`,

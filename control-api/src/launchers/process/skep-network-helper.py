@@ -16,7 +16,7 @@ ACCEPT, BIND, COPY_META, GSO, HEADER, MARK = 1, 1, 1, 4, 1, 3
 word = struct.Struct('>I').pack
 # An abstract socket belongs to the network namespace. connect.ts has the same name.
 SOCKET = '\0skep-network'
-lanes = {}
+delays = {}
 
 def message(kind, *attributes, family=0, flags=1):
     body = struct.pack('>BBH', family, 0, 1)
@@ -47,7 +47,7 @@ def open_queue():
     threading.Thread(target=delay, args=[link], daemon=True).start()
 
 # The packets stay in the kernel, and only their numbers come here. A packet's mark selects its delay
-# and jitter from `lanes`.
+# and jitter from `delays`.
 def delay(link):
     held, last = [], {}
     while True:
@@ -59,11 +59,11 @@ def delay(link):
                     break
                 if struct.unpack_from('=H', data, 4)[0] == PACKET:
                     found = dict(attributes(data, 20))
-                    lane = found[MARK]
-                    fixed, jitter = lanes[lane]
+                    mark = found[MARK]
+                    fixed, jitter = delays[mark]
                     # Packets with the same mark keep their order, or TCP would take jitter for loss.
-                    last[lane] = max(last.get(lane, 0), time.monotonic() + (fixed + random.random() * jitter) / 1000)
-                    heapq.heappush(held, (last[lane], found[HEADER][:4]))
+                    last[mark] = max(last.get(mark, 0), time.monotonic() + (fixed + random.random() * jitter) / 1000)
+                    heapq.heappush(held, (last[mark], found[HEADER][:4]))
         while held and held[0][0] <= time.monotonic():
             link.send(message(VERDICT, (2, word(ACCEPT) + heapq.heappop(held)[1])))
 
@@ -88,10 +88,10 @@ def counters(name):
 def handle(request):
     if 'counters' in request:
         return {'sent': counters(b'sent'), 'received': counters(b'received')}
-    if 'lanes' in request:
-        if not lanes:
+    if 'delays' in request:
+        if not delays:
             open_queue()
-        lanes.update((word(at + 1), lane) for at, lane in enumerate(request['lanes']))
+        delays.update((word(at + 1), each) for at, each in enumerate(request['delays']))
         return {}
     tool = request['tool']
     done = subprocess.run([tool, *TOOLS[tool]], input=request['input'], text=True, capture_output=True, check=False)
