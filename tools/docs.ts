@@ -8,7 +8,6 @@ import {
   type EndpointName,
   endpoints,
   eventTables,
-  Fault,
   fileField,
   type Metric,
   NodeSelector,
@@ -120,7 +119,7 @@ function runnerTable(): string {
     runsPrograms: ['[Programs](programs.md), other clients and test scripts'],
     runsImages: ['Your own images'],
     readsImages: ['Images without a `command`'],
-    losesDisks: ['Restarts that keep the disk', ({ losesDisks }) => yesIf(!losesDisks)],
+    losesDisks: ['Restarts that keep the disk of a BitTorrent node', ({ losesDisks }) => yesIf(!losesDisks)],
     hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],
     simulates: ['The policy `eigentrust`, and power cuts'],
     placesMachines: ['Instance types and zones'],
@@ -147,9 +146,12 @@ function runnerTable(): string {
   ].join('\n');
 }
 
-/** A nested list of all fields in a schema. */
-function fieldList(type: z.ZodType): string {
+/** A nested list of the fields of a schema, except for the top-level fields in `omitted`. */
+function fieldList(type: z.ZodType, omitted: readonly string[] = []): string {
   const root = z.toJSONSchema(type, { io: 'input' });
+  for (const name of omitted) delete root.properties![name];
+  /** The name of the first field with each list of subfields. */
+  const firstWith = new Map<string, string>();
 
   function resolve({ $ref, ...schema }: Schema): Schema {
     return $ref === undefined ? schema : { ...resolve(root.$defs![$ref.split('/').at(-1)!]!), ...schema };
@@ -158,7 +160,8 @@ function fieldList(type: z.ZodType): string {
   function children(schema: Schema, indent: string): string[] {
     const { properties, required, anyOf = [], oneOf = [], items, additionalProperties } = resolve(schema);
     if (properties === undefined && typeof additionalProperties === 'object') {
-      return children({ properties: { '<name>': additionalProperties } }, indent);
+      const entries = children(additionalProperties, `${indent}  `);
+      return entries.length === 0 ? [] : [`${indent}- Each entry has:`, ...entries];
     }
     if (properties === undefined) {
       // A field is not required if another form of the value can omit it.
@@ -168,7 +171,7 @@ function fieldList(type: z.ZodType): string {
       );
     }
     // Node selectors occur in every fault, so scenario.md explains them once.
-    if ('some' in properties) return [];
+    if (['some', 'highest', 'lowest'].some((key) => key in properties)) return [];
     return Object.entries(properties).flatMap(([name, property]) => {
       const field = resolve(property as Schema);
       const description = field.description?.replace(` ${NodeSelector.description}`, '');
@@ -178,11 +181,21 @@ function fieldList(type: z.ZodType): string {
         .filter(Boolean)
         .join('; ');
       const text = `${code(name)}${facts && ` (${facts})`}${description ? `: ${description}` : ''}`;
-      return [wrap(text, `${own}- `), ...children(field, `${own}  `)];
+      const subfields = children(field, `${own}  `);
+      const words = subfields.join(' ').replace('- Each entry has:', '').replace(/\s+/g, ' ').trim();
+      const first = firstWith.get(words);
+      if (first !== undefined) return wrap(`${text} It uses the fields of ${code(first)}.`, `${own}- `);
+      if (words !== '') firstWith.set(words, name);
+      return [wrap(text, `${own}- `), ...subfields];
     });
   }
 
   return children(root, '').join('\n');
+}
+
+function scenarioClusterFields(): string[] {
+  const { cluster } = z.toJSONSchema(Scenario, { io: 'input' }).properties!;
+  return Object.keys((cluster as Schema).properties!);
 }
 
 function constraints({ type, enum: choices, minimum, maximum, default: fallback }: Schema): string[] {
@@ -208,8 +221,7 @@ export async function renderReference(): Promise<Map<string, string>> {
     'run-metrics': metricList(runMetrics),
     runners: runnerTable(),
     'refused-fields': refusedFields(),
-    faults: fieldList(Fault),
-    'cluster-spec': fieldList(ClusterFile),
+    'cluster-spec': fieldList(ClusterFile, ['network', 'setup', 'sources', ...scenarioClusterFields()]),
     scenario: fieldList(Scenario),
     ...Object.fromEntries(Object.entries(eventTables).map(([name, table]) => [name, eventList(table)])),
   };

@@ -12,10 +12,9 @@ cluster:
     store:
       count: 3
       env: { VERSION: 2.10.22 }
-      command: |
-        for peer in $SKEP_PEERS; do routes="$routes${routes:+,}nats://$peer:6222"; done
-        exec bin/$VERSION/nats-server --jetstream --store_dir $SKEP_DATA --name $SKEP_SLOT --addr $SKEP_ADDRESS \
-          --cluster_name store --cluster nats://$SKEP_ADDRESS:6222 --routes $routes
+      command: >
+        exec bin/$VERSION/nats-server --jetstream --store_dir $SKEP_DATA --name $SKEP_SLOT --cluster_name store
+        --cluster nats://$SKEP_ADDRESS:6222 --routes nats://store-1:6222,nats://store-2:6222,nats://store-3:6222
       ready: { tcp: 4222 }
     client: { after: [store], command: [python3, -u, client.py], ready: { log: streams, within: 2m } }
 
