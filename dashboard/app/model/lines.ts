@@ -190,7 +190,7 @@ export function faultLabel({ slots, kind, hitLeader }: Story['faults'][number]):
   return `${subject} ${faultWords[kind] ?? kind}`;
 }
 
-const electionSteps: readonly string[] = ['election-started', 'vote-granted', 'elected'];
+const electionSteps: readonly string[] = ['election-started', 'vote-granted', 'elected', 'lease-granted'];
 
 /**
  * The steps of one election are milliseconds apart, and their times are not that exact. This sorts them by their Lamport

@@ -45,14 +45,17 @@ it('keeps old details while a paused simulation repeats its last one', () => {
   expect(recording.detailAt('a', 0)).toBeDefined();
 });
 
-it('lists the request for votes before the votes, even if its time is later', () => {
+it('lists the request, the votes and the new leader in this order, even if their times disagree', () => {
   const recording = new Recording({ name: 'hive', startMs: 0 });
   const vote = { kind: 'vote-granted', slot: 'bootstrap-2', data: { term: 2, candidate: 'bootstrap-1@1' } };
   const request = { kind: 'election-started', slot: 'bootstrap-1', data: { term: 2, phase: 'vote' } };
+  const lease = { kind: 'lease-granted', slot: 'bootstrap-1', data: { term: 2 } };
+  recording.addEvent({ ...lease, generation: 1, atMs: 990, lamport: 12 } as never);
   recording.addEvent({ ...vote, generation: 1, atMs: 1_000, lamport: 8 } as never);
   recording.addEvent({ ...request, generation: 1, atMs: 1_020, lamport: 6 } as never);
   expect(recording.lines.map(({ text }) => text)).toEqual([
     'bootstrap-1 asks the others for their votes.',
     'bootstrap-2 votes for bootstrap-1 in term 2.',
+    'bootstrap-1 leads now, in term 2.',
   ]);
 });
