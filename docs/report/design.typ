@@ -50,7 +50,7 @@ A swarm is fastest when the seeder sends each piece once, and every leech passes
 at that with ordinary BitTorrent messages. A seeder suggests each unsent piece to one peer, and holds back second copies
 until it has sent the first. A leech keeps its queue of requests as short as the link's delay allows, because a long
 queue ties it to pieces that others may soon have. Each peer uploads to only a few others at a time, so that a piece
-arrives whole and can travel on.
+arrives whole and can travel on. A user's _strategy_ can replace these rules. The strategy _textbook_ has only Cohen's.
 
 == Fault tolerance
 
@@ -81,8 +81,30 @@ $c$. A witness's shares add up to one, so naming more identities only divides th
 $r(b)$, and gives each network prefix one small vote instead.
 
 A second defence needs no reports. Addresses are cheap, but networks are not, so a node treats each network prefix as one
-group. A group gets a second turn to download only when every group has one, unless its peer sends data. When all
+group. A group gets a second upload slot only when every group has one, unless its peer sends data. When all
 connections are taken, a newcomer displaces a peer of the largest group.
+
+== Deployment <deployment>
+
+One container image holds the node and the control API. On one computer, Skep starts a container for each machine. A Compose
+file starts the same cluster without the `skep` command. On Kubernetes, a Helm chart installs the control API, which starts
+a pod for each machine. No Kubernetes controller restarts these pods, because healing is the ring's job.
+
+On AWS, `cdk deploy` creates one CloudFormation stack, and `cdk destroy` removes it (@aws). Each node has its own EC2 instance.
+The control API has no right to launch or terminate instances. It calls Lambda functions, which can act only on instances
+with the deployment's tag. A stolen control API therefore cannot touch the rest of the account's instances. Every deployment
+can have a time to live, which a scheduled function enforces even if all other parts have failed.
+
+#figure(aws-parts, caption: [The parts of a deployment on AWS.]) <aws>
+
+*Tests on the nodes.* Every node can test its ring, its DHT, a transfer, its disk and its clock. A user can also send a script
+in shell, Python or TypeScript. The control API gives it to all nodes as a command, and collects one verdict. On AWS, the
+function `run-tests` starts both kinds of test.
+
+*Only emulators have tested AWS,* because we had no account. The tests run the real CDK command, functions and image, with
+containers in place of instances. They deploy a cluster, replace its nodes and its control API, and destroy it. They do not
+cover AWS's enforcement of permissions and security groups, its quotas, or its boot times. Docker, Compose and Kubernetes ran
+for real.
 
 = Method
 

@@ -173,21 +173,37 @@
   )
 }
 
-#let parts = {
+#let part(title, detail, colour) = rect(
+  width: 100%, radius: 3pt, inset: 6pt, fill: colour.lighten(88%), stroke: 0.5pt + colour, [*#title* \ #detail],
+)
+#let arrow(body) = text(size: 8pt, body)
+
+/// Boxes and arrows in three columns.
+#let diagram(..cells) = {
   set text(size: 8.5pt)
   set par(justify: false)
-  let part(title, detail, colour) = rect(
-    width: 100%, radius: 3pt, inset: 6pt, fill: colour.lighten(88%), stroke: 0.5pt + colour, [*#title* \ #detail],
-  )
-  let arrow(body) = text(size: 8pt, body)
-  grid(
-    columns: (1fr, 1fr, 1fr), gutter: 5pt, align: center + horizon,
-    grid.cell(colspan: 2, part([Control API], [records the slots and the lease, and decides], orange)),
-    part([Launcher], [one for each runner], orange),
-    grid.cell(colspan: 2, arrow[#sym.arrow.t reports, lease and replacement requests #h(2em) #sym.arrow.b commands]),
-    arrow[#sym.arrow.b starts and stops machines],
-    part([Bootstrap nodes], [ring: heartbeats, gossip, votes \ entry to the DHT], blue),
-    part([Index nodes], [pull changes from each other \ answer searches], blue),
-    part([Peers], [find each other in the DHT \ trade pieces and reputation reports], blue),
-  )
+  grid(columns: (1fr, 1fr, 1fr), gutter: 5pt, align: center + horizon, ..cells)
 }
+
+#let parts = diagram(
+  grid.cell(colspan: 2, part([Control API], [records the slots and the lease, and decides], orange)),
+  part([Launcher], [one for each runner], orange),
+  grid.cell(colspan: 2, arrow[#sym.arrow.t reports, lease and replacement requests #h(2em) #sym.arrow.b commands]),
+  arrow[#sym.arrow.b starts and stops machines],
+  part([Bootstrap nodes], [ring: heartbeats, gossip, votes \ entry to the DHT], blue),
+  part([Index nodes], [pull changes from each other \ answer searches], blue),
+  part([Peers], [find each other in the DHT \ trade pieces and reputation reports], blue),
+)
+
+#let aws-parts = diagram(
+  part([CloudFormation], [`cdk deploy`, `cdk destroy`], green),
+  part([Control API], [one EC2 instance; state in DynamoDB], orange),
+  part([Schedules], [`watchdog` heals, `reap` ends \ expired instances], green),
+  arrow[#sym.arrow.b builds, starts and ends the cluster],
+  arrow[#sym.arrow.b replaces machines #h(1em) #sym.arrow.t starts tests],
+  arrow[#sym.arrow.b run without the control API],
+  grid.cell(colspan: 3, part([Lambda functions], [`build`, `deploy`, `run-tests`, `teardown` and others; only they may launch or terminate instances], orange)),
+  arrow[#sym.arrow.b `build`], grid.cell(colspan: 2, arrow[#sym.arrow.b `deploy`, `teardown`]),
+  part([CodeBuild and ECR], [build and store the node image], green),
+  grid.cell(colspan: 2, part([EC2 instances], [one node each; they pull the image, and report to the control API], blue)),
+)

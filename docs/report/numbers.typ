@@ -5,6 +5,7 @@
 /// The studies that the report cites, in the order of their numbers.
 #let cited = (
   "fidelity", "fidelity-process", "fidelity-kubernetes", "swarm-size", "distribution-bound", "large-file", "bound",
+  "clustering",
   "clients", "transfer", "swarm", "seeders-and-leeches", "seeder-dies", "leeches-die", "healing-steps", "false-alarms",
   "partition", "control-api-away", "index-heals", "reputation", "sybil-limits", "sybil-upload", "sybil-policies",
   "sybil-connections", "dht-eclipse", "etcd",

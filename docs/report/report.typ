@@ -18,26 +18,21 @@
 
 #let short = cell.with(form: "short")
 #let crowd(source) = short("swarm-size", "source=" + source + ",leeches=64", "leechesDownload")
-#let ratio(study, variant) = factor(median(study, variant, "lastOverBound"))
 #let client(name) = short("clients", name, "downloadMedian")
 #let others = ("qbittorrent", "libtorrent", "aria2", "transmission").sorted(key: name => median("clients", name, "downloadMedian"))
-#let detect(fault) = short("healing-steps", "leader-" + fault, "healDetect")
+#let detect(fault) = short("fidelity-process", fault, "healDetect")
 #let riders(variant) = factor(median("reputation", variant, "attackerSlowdown"))
-#let sybils(variant) = short("sybil-limits", variant, "attackerShare")
-#let (long, large) = (ratio("distribution-bound", "link-limit"), ratio("large-file", "1-gib"))
-#let outage = short("etcd", "etcd-leader", "client.outageMs")
 
 #pad(x: 9mm, y: 3mm)[
   *Abstract.* Skep deploys a peer-to-peer system, breaks it and measures it. Its BitTorrent nodes run unchanged in a
-  simulator, as processes, in Docker and on Kubernetes, and replace their own dead machines. In simulation, one
-  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). The last leech needs
-  #long times the minimum time on slow links, and #large times with a gibibyte on fast ones. In containers, a
-  Skep swarm needs #client("skep") for a file that takes four other clients #client(others.first()) to
-  #client(others.last()). A crashed leader is detected after #detect("crashes"), but a frozen one only after
-  #detect("freezes"). Reputation makes free riders #riders("free-ride") times slower than honest peers, against
-  #riders("free-ride-none") times without it. It cuts the share of upload that a thousand fake identities get from
-  #sybils("1000-sybils-none") to #sybils("1000-sybils"), but does not meet all our goals. Other programs work too:
-  cutting off etcd's leader stops writes for #outage. All measurements come from one computer.
+  simulator, as processes, in containers and on an emulated AWS, and replace their own dead machines. On processes, a
+  crashed leader is detected after #detect("crash"), but a frozen one only after #detect("freeze"). In simulation, one
+  seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). In containers, Skep needs
+  #client("skep") for a file that takes four other clients #client(others.first()) to #client(others.last()), but it is
+  fastest only in a swarm of its own. Reputation makes free riders #riders("free-ride") times slower than honest peers,
+  against #riders("free-ride-none") times without it, but misses some of our goals. Textbook BitTorrent shows the clustering
+  that Legout and others measured, though weakly. Other programs work too: a search over faults finds known bugs in NATS and
+  etcd. All measurements come from one computer, and none from a real cloud.
 ]
 
 #include "background.typ"

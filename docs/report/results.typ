@@ -29,17 +29,15 @@ All links upload #given("scenarios/swarm-size.yaml", "8 Mbit/s"). From one leech
 #let names = (
   crowd: [20 leeches, a small file], size-4: [4 leeches], size-32: [32 leeches], size-128: [128 leeches],
   unequal: [Unequal links], far: [Long round trips], fast-seeder: [One fast seeder], pair: [One leech, a fast link],
-  partition: [A partition], seeder-dies: [A seeder dies],
+  slow-leeches: [Slow leeches], fast-links: [Fast links], partition: [A partition], seeder-dies: [A seeder dies],
 )
 #let swarms = studies.bound.rows.filter(row => row.name in names)
 #let slowest = swarms.map(row => row.slowest)
-#let lost = swarms.filter(row => row.unfinished > 0)
-No schedule can beat the minimum time of Kumar and Ross. @bounds divides Skep's slowest download by it, in ten swarms.
+No schedule can beat the minimum time of Kumar and Ross. @bounds divides Skep's slowest download by it, in #swarms.len() swarms.
 The factors range from #factor(calc.min(..slowest)) to #factor(calc.max(..slowest)), and
 #swarms.filter(row => row.slowest <= row.goal).len() of the #swarms.len() swarms meet the goal that we set for them. We developed the
 scheduler against these swarms, so they flatter it. The figure omits three more with churn or attackers, which have no exact bound.
-#claim(lost.map(row => (row.name, row.unfinished)) == (("seeder-dies", 1),))[The medians hide one run that never finished: its
-seeder died before it had sent a whole copy.]
+#claim(swarms.all(row => row.unfinished == 0))[Every run finished.]
 
 #figure(
   chart(
@@ -60,13 +58,39 @@ seeder died before it had sent a whole copy.]
 #claim(median(..over("distribution-bound", "link-limit")) < slowest.sorted().at(5))[A long download comes closer than most of these.] With #given("scenarios/distribution-bound.yaml", "500 pieces"), the last of twelve leeches
 takes #interval(..over("distribution-bound", "payload-limit")) the minimum if only payload counts against the rates. It
 takes #value(..over("distribution-bound", "link-limit")) if headers and protocol messages count too.
-#claim(median(..over("large-file", "1-gib")) > 1.15)[A large file on fast links does worse.] With
+#claim(median(..over("large-file", "1-gib")) < 1.15)[A large file on fast links comes as close.] With
 #given("scenarios/large-file.yaml", "100 Mbit/s") in each direction, four leeches need
 #value("large-file", "1-gib", "downloadLast") for #given("scenarios/large-file.yaml", "1 GiB"), or
-#interval(..over("large-file", "1-gib")) the minimum. That misses the limit of
-#given("scenarios/distribution-bound.yaml", "1.15") which Skep keeps on the slower links. The median leech needs only
-#value("large-file", "1-gib", "downloadMedian"). In the run that we examined, the slowest leech was the one that uploaded most.
-Its requests probably wait behind its own uploads, which the scheduler mistakes for slow peers.
+#interval(..over("large-file", "1-gib")) the minimum.
+
+== Textbook BitTorrent against real swarms <clustering>
+
+#let seeder-rates = (fast-seeder: "240 KiB/s", equal-seeder: "80 KiB/s", slow-seeder: "20 KiB/s")
+#let classes = ("fast", "medium", "slow")
+#let rate(text) = given("examples/clustering/scenario.yaml", text)
+#let class-time(seeder, class) = ("clustering", seeder, class + "Download")
+#let own-shares(seeder) = classes.map(class => median("clustering", seeder, class + "Clustering"))
+Legout et al. ran 40 real leeches in three upload classes @clustering-paper. Peers mostly unchoked their own class, faster
+uploaders finished sooner, and both effects faded with a slow seeder. We repeat their experiment with the textbook strategy,
+and classes that upload #rate("80 KiB/s"), #rate("20 KiB/s") and #rate("8 KiB/s") (@classes). _Clustering_ is the share of a class's
+upload slots that its own peers hold. By chance, it would be a third.
+
+#figure(
+  sheet(
+    7, ([Seeder], [Fast finish], [Medium finish], [Slow finish], [Fast], [Medium], [Slow]),
+    ..seeder-rates.pairs().map(((seeder, text)) => (
+      rate(text), ..classes.map(class => cell(..class-time(seeder, class))),
+      ..classes.map(class => cell("clustering", seeder, class + "Clustering", form: "short")),
+    )),
+  ),
+  caption: [The download time of each class, and on the right its clustering (#source("clustering")).],
+) <classes>
+
+#claim(clearly-below(class-time("fast-seeder", "fast"), class-time("fast-seeder", "slow")))[With a fast seeder, the fast class finishes first.]
+#claim(own-shares("fast-seeder").all(share => share > 0.4 and share < 0.7))[Each class then prefers its own peers, but gives them only about
+half of its slots]. With the slowest seeder,
+#claim(not clearly-below(class-time("slow-seeder", "fast"), class-time("slow-seeder", "slow")) and own-shares("slow-seeder").all(share => share < 0.4))[all
+classes finish together, and clustering is no more than chance]. So all three findings appear, and the first one only weakly.
 
 == Other clients <clients>
 
@@ -181,7 +205,8 @@ A ring of five loses a random member, its leader or all members. They either cra
   ],
 ) <healing>
 
-A crash leaves evidence. The leader's crash is detected after #interval(..step("leader-crashes", "healDetect")), and a new
+A crash leaves evidence. The simulator assumes that the launcher notices it after #value(..step("leader-crashes", "healDetect")). On real processes,
+that takes #value("fidelity-process", "crash", "healDetect"). In the simulator, a new
 leader holds the lease #value(..step("leader-crashes", "healElect")) later.
 #claim(median(..step("leader-crashes", "healReplace")) > ("healDetect", "healElect", "healJoin").map(metric => median(..step("leader-crashes", metric))).sum())[Most of the
 time goes into starting the machine.] On a cloud, that step would take far longer.
@@ -323,3 +348,23 @@ cut ends.
   ),
   caption: [The client's total of successful writes to etcd, during the first run (#source("etcd")).],
 ) <writes>
+
+== Faults that Skep finds by itself <hunt>
+
+So far, we chose the faults. A _hunt_ needs only the programs and the rules that must hold. It tries each kind of fault on one
+node, on a majority and on all, and then random timelines. When a rule breaks, it removes faults, nodes and time for as long
+as the failure remains. It then repeats the smallest timeline five times.
+
+We tried it on three programs with publicly reported failures (@found). We wrote each client and rule after reading the report,
+but named no fault. The hunt found all three, and each failure appeared in all five repeats. Controls with a newer version or
+another setting raised no alarm. This shows that the hunt can find such failures. It has not found an unknown bug in these programs.
+
+#figure(
+  sheet(
+    (auto, 1fr, auto), ([Program], [Failure], [Smallest fault]),
+    [NATS 2.10.22], [Bug: it loses a stream that has three replicas @nats-bug], [All servers crash briefly],
+    [etcd 3.4.23], [Bug: a watch delivers old revisions again @etcd-bug], [One member pauses],
+    [memberlist], [Known limitation: a member never rejoins @memberlist-issue], [One member is cut off],
+  ),
+  caption: [The failures that the hunts in `examples/` find.],
+) <found>
