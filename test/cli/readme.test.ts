@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 
+const read = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8');
+const readme = read('README.md');
+
 it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }, async () => {
-  const readme = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8');
   const scenario = /```yaml\n(.+?)\n```/s.exec(readme)![1]!;
   expect(scenario.split('\n')).toHaveLength(10);
   const folder = mkdtempSync(join(tmpdir(), 'skep-readme-'));
@@ -15,4 +17,9 @@ it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }
   const { code, stdout, stderr } = await runCli(['run', file, '--repeats', '1', '--out', folder], folder);
   expect(code, stdout + stderr).toBe(0);
   expect(stdout).toContain('All 3 runs passed');
+});
+
+it("the README's hunt is the end of the example that it runs", () => {
+  const shown = /```yaml\n(hunt:.+?)```/s.exec(readme)![1]!;
+  expect(read('examples/nats-lost-stream/scenario.yaml').replaceAll('\n\n', '\n')).toContain(shown);
 });
