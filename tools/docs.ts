@@ -38,16 +38,41 @@ function wrap(text: string, firstIndent = ''): string {
   return firstIndent + text.match(line)!.join(`\n${' '.repeat(firstIndent.length)}`);
 }
 
-/** The help texts of all commands below `parent`. */
-function commandSections(parent: Command, prefix: string): string[] {
+/** The name and the help text of each command below `parent`. */
+function helpTexts(parent: Command, prefix: string): { name: string; help: string }[] {
   return parent.commands.flatMap((command) => {
     const name = `${prefix} ${command.name()}`;
     const chunks: string[] = [];
     command.configureOutput({ writeOut: (text) => chunks.push(text), getOutHelpWidth: () => WIDTH });
     command.outputHelp();
-    const help = codeBlock(chunks.join('').replace(EXIT_CODE_HELP, ''));
-    return [`### ${name}\n\n${help}`, ...commandSections(command, name)];
+    return [{ name, help: chunks.join('').replace(EXIT_CODE_HELP, '') }, ...helpTexts(command, name)];
   });
+}
+
+/** An option in a help text: its flags, and its description over one or more lines. */
+const OPTION = /^ {2}(-\S+(?: \S+)*) {2,}(.*(?:\n {6,}.*)*)\n/gm;
+const MIN_COMMON = 4;
+
+/** Describes an option once if many commands have it. Each command then only names it. */
+function commandSections(program: Command): string {
+  const commands = helpTexts(program, 'skep');
+  const itemOf = (flags: string, description: string) =>
+    `${code(flags)}: ${description.replace(/\s+/g, ' ')}`;
+  const all = commands.flatMap(({ help }) => [...help.matchAll(OPTION)].map(([, a, b]) => itemOf(a!, b!)));
+  const common = new Set(all.filter((item) => all.filter((each) => each === item).length >= MIN_COMMON));
+  const sections = commands.map(({ name, help }) => {
+    const names: string[] = [];
+    const own = help.replace(OPTION, (option, flags: string, description: string) => {
+      if (!common.has(itemOf(flags, description))) return option;
+      if (!flags.includes('--help')) names.push(code(/--\S+/.exec(flags)));
+      return '';
+    });
+    const text = `### ${name}\n\n${codeBlock(own.replace(/\nOptions:\n(?! )/, ''))}`;
+    return names.length === 0 ? text : `${text}\n\n[Common options](#common-options): ${names.join(', ')}`;
+  });
+  return ['### Common options', [...common].map((item) => wrap(item, '- ')).join('\n'), ...sections].join(
+    '\n\n',
+  );
 }
 
 function endpointItem(name: EndpointName): string {
@@ -55,7 +80,7 @@ function endpointItem(name: EndpointName): string {
   const facts = [`Access: ${access}.`];
   if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
   if (body?.meta()?.id) facts.push(`Body: ${code(body.meta()?.id)}.`);
-  facts.push(`Status: ${status}.`);
+  if (status !== 200) facts.push(`Status: ${status}.`);
   const errors = ownProblems[name].map((problem) => `${code(problem)} (${problemType(problem).status})`);
   if (errors.length > 0) facts.push(`Errors: ${errors.toSorted().join(', ')}.`);
   return `- **${code(`${method} ${path}`)}**\\\n${wrap(summary, '  ')}\\\n${wrap(facts.join(' '), '  ')}`;
@@ -213,7 +238,7 @@ function constraints({ type, enum: choices, minimum, maximum, default: fallback 
 export async function renderReference(): Promise<Map<string, string>> {
   const program = await createProgram(async () => undefined, []);
   const sections: Record<string, string> = {
-    commands: commandSections(program, 'skep').join('\n\n'),
+    commands: commandSections(program),
     'exit-status': codeBlock(EXIT_CODE_HELP),
     endpoints: (Object.keys(endpoints) as EndpointName[]).map(endpointItem).join('\n'),
     'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
