@@ -32,7 +32,7 @@ machines replaced, up to a budget.
 + *The seeder's first copy sets the pace.* A swarm comes close to the bound when the seeder repeats no piece. Until that
   copy is complete, the swarm cannot survive without the seeder or its disk.
 + *Reputation needs time.* It slows free riders, and bounds what many identities gain. But it knows nothing in a new
-  swarm, and peers that collude or change their address escape much of it.
+  swarm, and peers that collude or change their address escape part of it.
 + *Simulation comes close where timeouts or link rates set the time.* It does not where a machine's boot, shutdown
   or processor does.
 
@@ -46,7 +46,7 @@ machines replaced, up to a budget.
     [The healing ring], [Works], [Measured in the simulator, on processes and on Kubernetes],
     [Index replicas], [Works], [They survive the loss of every disk, one after the other],
     [Search], [Works], [Tested, but not measured here; a hijacked index node can invent names],
-    [Reputation], [Partly], [Slows free riders and Sybils, but some limits are missed or not shown (@limits)],
+    [Reputation], [Partly], [Slows free riders and Sybils, but the runs do not confirm every limit (@limits)],
     [Tests of dying nodes], [Works], [Runs repeat exactly only in the simulator],
     [Docker], [Works], [Runs the comparison of clients, and a cluster from a Compose file],
     [AWS], [Unproven], [

@@ -95,7 +95,7 @@ The control API has no right to launch or terminate instances. It calls Lambda f
 with the deployment's tag. A stolen control API therefore cannot touch the rest of the account's instances. Every deployment
 can have a time to live, which a scheduled function enforces even if all other parts have failed.
 
-#figure(aws-parts, caption: [The parts of a deployment on AWS.]) <aws>
+#figure(aws-parts, kind: image, caption: [The parts of a deployment on AWS.]) <aws>
 
 *Tests on the nodes.* Every node can test its ring, its DHT, a transfer, its disk and its clock. A user can also send a script
 in shell, Python or TypeScript. The control API gives it to all nodes as a command, and collects one verdict. On AWS, the

@@ -24,7 +24,7 @@ or a timeout sets the time.] The real medians differ from the simulated one by a
 #percent(widest("crash", "downloadMedian")) for the download without loss, and #percent(widest("loss", "downloadMedian"))
 with loss. For detecting a freeze, they differ by at most #percent(widest("freeze", "healDetect")). Smaller differences
 between simulated variants should not be trusted. These links are slow and short, so loss costs little. On faster or
-longer ones, its cost depends on TCP's congestion control, and the runners differ widely (`docs/explanation/simulation.md`).
+longer ones, its cost depends on TCP's congestion control, and the runners can differ widely.
 
 #claim(widest("freeze", "healReplace") > 0.25 or widest("crash", "healReplace") > 0.25)[They disagree about starting and
 stopping machines.] The simulator's times for those steps, and for noticing a crash, are assumptions. For example, its launcher waits for a timeout

@@ -30,7 +30,7 @@
   seeder serves 64 leeches in #crowd("swarm"), where a single server needs #crowd("server"). In containers, Skep needs
   #client("skep") for a file that takes four other clients #client(others.first()) to #client(others.last()), but it is
   fastest only in a swarm of its own. Reputation makes free riders #riders("free-ride") times slower than honest peers,
-  against #riders("free-ride-none") times without it, but misses some of our goals. Textbook BitTorrent shows the clustering
+  against #riders("free-ride-none") times without it, but may miss three goals. Textbook BitTorrent shows the clustering
   that Legout and others measured, though weakly. Other programs work too: a search over faults finds known bugs in NATS and
   etcd. All measurements come from one computer, and none from a real cloud.
 ]
@@ -46,14 +46,13 @@
   #bibliography("references.bib", title: [References], style: "ieee")
 ]
 
-#pagebreak(weak: true)
 #heading(numbering: none)[Appendix: the studies]
 
 #let distinct(field) = cited.map(name => studies.at(name).at(field)).dedup()
 `npm run results -- NAME` runs a study again. Its table of runs is in `docs/results/data/`, and its page is in
 `docs/results/` or `tools/bench/RESULTS.md`. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
 Those exclude the goals that this report calls missed or not shown.
-The data are from commit #distinct("commit").map(raw).join(" and "), on #distinct("machine").join(" and ").
+The data are from the commits #distinct("commit").map(raw).join(", ", last: " and "), on #distinct("machine").join(" and ").
 
 #let entry(name) = {
   let (runs, command, ..) = studies.at(name)

@@ -302,8 +302,8 @@ attacker uploads as much as one honest peer. Its identities, in ten networks, pr
 Choking alone already slows free riders by #interval(..attack("free-ride-none", "attackerSlowdown")). Our policy
 #claim(clearly-below(attack("free-ride-none", "attackerSlowdown"), attack("free-ride", "attackerSlowdown")))[raises this] to
 #interval(..attack("free-ride", "attackerSlowdown")). Colluders are slowed by #value(..attack("collude", "attackerSlowdown")), so
-#claim(not clearly-below(attack("free-ride-none", "attackerSlowdown"), attack("collude", "attackerSlowdown")))[collusion removes the benefit].
-#claim(judged("reputation", "“whitewash” is").outcome != "passed")[Changing addresses pays too, probably by more than we wanted to allow.]
+#claim(not clearly-below(attack("free-ride-none", "attackerSlowdown"), attack("collude", "attackerSlowdown")))[the runs show no clear benefit against collusion].
+#claim(judged("reputation", "“whitewash” is").outcome != "passed")[Changing addresses pays too, perhaps by more than we wanted to allow.]
 
 Without a policy, a thousand Sybils take #value(..attack("1000-sybils-none", "attackerShare")) of the honest upload. With ours
 they take #value(..attack("1000-sybils", "attackerShare")).
