@@ -10,12 +10,8 @@ const TICKS_PER_SECOND = 100;
 
 export const skepProgram = fileURLToPath(new URL('../../cli/bin/skep.js', import.meta.url));
 
-/** Writes a file of random bytes and calls `onChunk` for each chunk. Returns the file's SHA-256 in hex. */
-export function writeRandomFile(
-  path: string,
-  lengthBytes: number,
-  onChunk: (chunk: Uint8Array) => void = () => {},
-): string {
+/** Writes a file of random bytes. Returns the file's SHA-256 in hex. */
+export function writeRandomFile(path: string, lengthBytes: number): string {
   const digest = createHash('sha256');
   const buffer = new Uint8Array(CHUNK_BYTES);
   const fd = openSync(path, 'w');
@@ -23,7 +19,6 @@ export function writeRandomFile(
     const bytes = randomFillSync(buffer).subarray(0, lengthBytes - at);
     writeSync(fd, bytes);
     digest.update(bytes);
-    onChunk(bytes);
   }
   closeSync(fd);
   return digest.digest('hex');
