@@ -1,5 +1,6 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
+import { Liveness } from './liveness.ts';
 
 it.each([
   [200, true],
@@ -19,6 +20,12 @@ it.each([
   await Promise.all([admin.listPieces({ params: { ...params, infoHash } }), world.advance(4_000)]);
   const answer = await agent.report();
   expect([answer.wantsDetail, answer.wantsQueues]).toEqual([[infoHash], wantsQueues]);
+
+  // If each report read the reports of all peers, a watched cluster of 10,000 would overload the control API.
+  const reads = vi.spyOn(Liveness.prototype, 'of');
+  for (let count = 0; count < 5; count++) await agent.report();
+  expect(reads.mock.calls.length).toBeLessThan(peers);
+  reads.mockRestore();
 
   // A page that opens later gets what the first caller has watched.
   const pieces = { pieceCount: 1, bitfield: 'gA==' };

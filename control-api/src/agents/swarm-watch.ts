@@ -15,6 +15,7 @@ import type { Wakeups } from '../clusters/wakeups.ts';
 import { addressedSlots } from '../decisions/addresses.ts';
 import { ProblemError } from '../http/problems.ts';
 import type { Liveness } from './liveness.ts';
+import { reportIntervalOf } from './reachability.ts';
 
 /** Nodes report a torrent's detail for this long after the last call. */
 const WATCH_MS = 15_000;
@@ -27,6 +28,8 @@ interface Watch {
   readonly readyMs: number;
   readonly untilMs: number;
   readonly hasQueues: boolean;
+  /** Taking a moment reads all slots, so it happens once per report interval, even if the moment is not kept. */
+  nextMomentMs: number;
   /** Oldest first. They let a page replay the time before it was opened. */
   readonly moments: { readonly atMs: number; readonly details: SlotDetail[] }[];
 }
@@ -44,18 +47,17 @@ export class SwarmWatch {
 
   /** The torrents whose detail the nodes should report. Call this for each report, because it also records them. */
   wanted(record: ClusterRecord): { wantsDetail?: string[]; wantsQueues?: true } {
-    const [nowMs, atMs] = [this.#parts.clock.now(), this.#parts.clock.wallTime()];
+    const nowMs = this.#parts.clock.now();
     const watches = [...(this.#watches.get(record) ?? [])].filter(([, { untilMs }]) => untilMs > nowMs);
     if (watches.length === 0) return {};
-    for (const [infoHash, { moments }] of watches) {
-      if (atMs - (moments.at(-1)?.atMs ?? -Infinity) < record.about.spec.reportIntervalMs) continue;
+    for (const [infoHash, watch] of watches) {
+      if (nowMs < watch.nextMomentMs) continue;
+      watch.nextMomentMs = nowMs + reportIntervalOf(record, 'peer');
       const details = this.#latest(record, infoHash);
       if (details.length === 0) continue;
-      moments.push({ atMs, details });
-      moments.splice(
-        0,
-        moments.length - Math.min(MAX_MOMENTS, Math.floor(MAX_PAST_DETAILS / details.length)),
-      );
+      const kept = Math.min(MAX_MOMENTS, Math.floor(MAX_PAST_DETAILS / details.length));
+      watch.moments.push({ atMs: this.#parts.clock.wallTime(), details });
+      watch.moments.splice(0, watch.moments.length - kept);
     }
     const wantsDetail = watches.map(([infoHash]) => infoHash);
     return { wantsDetail, ...(watches.at(-1)![1].hasQueues && { wantsQueues: true }) };
@@ -96,8 +98,8 @@ export class SwarmWatch {
     watches.delete(infoHash);
     const peers = [...record.slots.values()].filter(({ slot }) => isTorrentPeer(slot));
     watches.set(infoHash, {
+      ...(known ?? { moments: [], nextMomentMs: nowMs }),
       readyMs,
-      moments: known?.moments ?? [],
       untilMs: nowMs + WATCH_MS,
       hasQueues: peers.length <= MAX_PICTURED_PEERS,
     });
