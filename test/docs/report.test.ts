@@ -5,6 +5,7 @@ import { planStudy } from '@skep/experiments';
 import { beforeAll, expect, it, vi } from 'vitest';
 import { buildReport, type Report, reportFolder } from '../../tools/report/build.ts';
 import { readRecord, readTable, root } from '../../tools/results/data.ts';
+import { unmetGoalsOf } from '../../tools/results/pages.ts';
 import { commandOf, studies } from '../../tools/results/studies.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
@@ -60,6 +61,20 @@ it.each(Object.entries(studies))('%s has passed, with all the runs that its comm
   expect(readTable(name).map((run) => `${run.variant} ${run.seed} ${run.runner}`)).toEqual(
     runs.length > 1 ? runs.map(({ variant, seed }) => `${variant.name} ${seed} ${runner}`) : [],
   );
+});
+
+it('names the exceeded budgets in the headline of a benchmark', () => {
+  const output = [
+    'first picture: 438, 1012, 493 ms (budget: 1,000)',
+    'Swarm, 200 peers, drag: 5.9 ms (budget: 8)',
+    'Swarm, 200 peers, select: 8.1 ms (budget: 8)',
+    'peak memory: 1486 MB (budget: 1,500)',
+    'false replacements: 0 (budget: 0)',
+    'reports per second: 499',
+  ].join('\n');
+  expect(unmetGoalsOf({ passed: true, output })).toEqual([
+    'Skep exceeds these budgets: first picture; Swarm, 200 peers, select.',
+  ]);
 });
 
 it('has no measurement that was typed by hand', () => {

@@ -10,7 +10,7 @@ import {
   type StudyResults,
   type StudySummary,
 } from '@skep/experiments';
-import { pagesFolder, readRecord, root, type StudyRecord } from './data.ts';
+import { type Findings, pagesFolder, readRecord, root, type StudyRecord } from './data.ts';
 import { type ScenarioStudy, studies } from './studies.ts';
 
 const NOTICE = '<!-- Written by npm run results. Do not edit. -->';
@@ -72,8 +72,20 @@ function writeFigures(name: string, results: StudyResults, summary: StudySummary
     });
 }
 
+/** Returns the names of the lines, such as `drag: 9.1 ms (budget: 8)`, that have a figure above their budget. */
+function overBudget(output: string): string[] {
+  const numbersOf = (text: string) =>
+    text
+      .replaceAll(/,(?=\d)/g, '')
+      .match(/\d[\d.]*/g)!
+      .map(Number);
+  return [...output.matchAll(/^(.*?): (.*)\(budget: (.*)\)$/gm)]
+    .filter(([, , figures, budget]) => Math.max(...numbersOf(figures!)) > numbersOf(budget!)[0]!)
+    .map(([, name]) => name!);
+}
+
 /** Returns a sentence for the goals that were missed, and one for those that the runs cannot decide. */
-function unmetGoalsOf({ goals = [], rows = [] }: StudyRecord): string[] {
+export function unmetGoalsOf({ goals = [], rows = [], output = '' }: Findings): string[] {
   const named = (wanted: string) =>
     goals.filter(({ outcome }) => outcome === wanted).map(({ expectation }) => expectation);
   const slow = rows.filter(({ slowest, goal }) => Number(Number(slowest).toPrecision(3)) > Number(goal));
@@ -81,6 +93,7 @@ function unmetGoalsOf({ goals = [], rows = [] }: StudyRecord): string[] {
     names.length === 0 ? [] : `${start}: ${names.join('; ')}.`;
   return [
     sentence('Skep misses these goals', [...named('failed'), ...slow.map(({ name }) => name)]),
+    sentence('Skep exceeds these budgets', overBudget(output)),
     sentence('The runs do not show that Skep meets these goals', named('not-judged')),
   ].flat();
 }
