@@ -53,9 +53,9 @@ export function metricExpectation(plan: MetricExpectation, reportIntervalMs: num
 /** The bounds whose crossings the agents must report. */
 export function watchesOf(plans: readonly MetricExpectation[]): Watches {
   return plans.flatMap((plan) => {
-    const { metric, holds, fromMs } = plan;
-    if (!isOwnMetric(metric) || !(holds === 'always' || holds === 'never' || fromMs === 'lastFault'))
-      return [];
+    const { metric, holds, withinMs, untilMs } = plan;
+    const hasDeadline = (withinMs ?? untilMs) !== undefined;
+    if (!isOwnMetric(metric) || !(holds === 'always' || holds === 'never' || hasDeadline)) return [];
     const { group, name } = parseOwnMetric(metric);
     if (countsFlags({ ...plan, metric }))
       return [0, 1].map((flag) => ({ group, name, atLeast: flag, atMost: flag }));
@@ -101,9 +101,11 @@ function follow(plan: OwnPlan, history: MetricHistory) {
 /** Judges the metric of a program or a strategy by the rules of node-metrics.ts. */
 function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expectation {
   const { withinMs, holds = 'atEnd' } = plan;
-  const untilMs = withinMs === undefined ? (plan.untilMs ?? Infinity) : fromMs + withinMs;
+  const { untilMs } = history;
   const take = follow(plan, history);
-  let last: { readings: Reading[]; atMs: number } | undefined;
+  /** How long the verdict waits for reports that were made before the end of the window. */
+  const maxWaitMs = holds !== 'atEnd' ? Infinity : untilMs === Infinity ? 0 : MAX_UNSEEN_MS;
+  let sampledAtMs: number | undefined;
   let reached: Judgement | undefined;
   let isLost = false;
   return {
@@ -113,7 +115,7 @@ function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expecta
       const readings = take(atMs, sources, isInWindow && holds !== 'atEnd');
       if (reached) isLost = judgeMoment(plan, readings, atMs).outcome === 'failed';
       if (!isInWindow) return;
-      last = { readings, atMs };
+      sampledAtMs = atMs;
       const moment = withinMs === undefined || reached ? undefined : judgeMoment(plan, readings, atMs);
       if (moment?.outcome === 'passed')
         reached = { ...moment, text: `${moment.text} at ${formatMetric(atMs, 'ms')}` };
@@ -121,19 +123,20 @@ function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expecta
     evaluate({ nowMs, isSettled }) {
       const warning = isLost ? ', but no longer at the end (`within` needs only one moment)' : '';
       if (reached) return findingOf(plan, { ...reached, text: reached.text + warning });
-      const knownUntilMs = holds === 'atEnd' ? nowMs : history.reportedUntilMs;
+      const knownUntilMs = Math.max(history.reportedUntilMs, nowMs - maxWaitMs);
       if (!(untilMs === Infinity ? isSettled && knownUntilMs >= fromMs : knownUntilMs >= untilMs)) {
         const { text = 'the time window is still open', violation } =
           history.firstFailure(fromMs, untilMs) ?? {};
         return findingOf(plan, { outcome: 'undecided', text, ...(violation && { violation }) });
       }
-      const gap = gapBefore(untilMs, fromMs, last?.atMs);
+      const gap = gapBefore(untilMs, fromMs, sampledAtMs);
+      const endMs = untilMs === Infinity ? (sampledAtMs ?? nowMs) : untilMs;
       const judgement =
         holds === 'atEnd'
-          ? last && judgeMoment(plan, last.readings, last.atMs, withinMs === undefined)
+          ? judgeMoment(plan, history.readingsAtEnd(), endMs, withinMs === undefined)
           : history.judge(fromMs, untilMs);
       const isCertain = gap === undefined || (holds !== 'atEnd' && history.firstFailure(fromMs, untilMs));
-      return findingOf(plan, isCertain ? judgement! : { outcome: 'not-judged', text: gap });
+      return findingOf(plan, isCertain ? judgement : { outcome: 'not-judged', text: gap });
     },
   };
 }

@@ -11,6 +11,7 @@ import {
   type OwnMetric,
   type OwnValue,
   parseOwnMetric,
+  runsProgram,
 } from '@skep/contract';
 import { build, decodeFromCompressedBase64 } from 'hdr-histogram-js';
 import { isMet } from './conditions.ts';
@@ -51,7 +52,7 @@ export interface Judgement {
   readonly violation?: { readonly atMs: number; readonly slot?: string | undefined };
 }
 
-type Plan = Condition & Pick<MetricExpectation, 'holds' | 'missing'> & { readonly metric: OwnMetric };
+type Plan = Condition & Omit<MetricExpectation, 'metric'> & { readonly metric: OwnMetric };
 
 /** A value that the bounds apply to: that of one node, or a combination. */
 interface Subject {
@@ -267,8 +268,10 @@ export function countsFlags({ metric, holds }: Plan): boolean {
 
 const isFlag = (value: OwnValue | undefined) => value === undefined || value === 0 || value === 1;
 
-/** Follows a metric through a time window, for `always`, `never`, `onAverage` and recoveries. */
+/** Follows a metric through a time window. */
 export class MetricHistory {
+  /** The end of the window. It is infinite for a recovery, which lasts until the run ends. */
+  readonly untilMs: number;
   readonly #plan: Plan;
   /** Rule 2: how long a node may lack a value that it once had. */
   readonly #maxGapMs: number;
@@ -283,10 +286,14 @@ export class MetricHistory {
   readonly #sums = new Map<string | undefined, { sum: number; count: number }>();
   #problem: Judgement | undefined;
   #last: { readings: readonly Reading[]; atMs: number } = { readings: [], atMs: 0 };
+  /** Each node's newest report up to the end of the window. The first sample after the window can have it. */
+  readonly #newest = new Map<string, Reading>();
   /** All running nodes have reported since this time, so no earlier crossing is still on its way. */
   reportedUntilMs = -Infinity;
 
   constructor(plan: Plan, reportIntervalMs: number) {
+    const { fromMs = 0, withinMs, untilMs = Infinity } = plan;
+    this.untilMs = withinMs === undefined || fromMs === 'lastFault' ? untilMs : fromMs + withinMs;
     this.#plan = plan;
     this.#maxGapMs = Math.max(5_000, 3 * reportIntervalMs);
     this.#countsFlags = countsFlags(plan);
@@ -338,6 +345,9 @@ export class MetricHistory {
     const state = `${start} ${life} ${this.#countsFlags ? isFlag(value) && value : side}`;
     if (state !== node.state) this.#cross({ slot, start, value, atMs });
     node.state = state;
+    // Only a program's agent reports that it is down. Otherwise, a later sample may show a fault after the window.
+    const isReported = atMs <= this.untilMs && !isSilent && (life !== 'down' || runsProgram(slot));
+    if (nowMs <= this.untilMs || isReported) this.#newest.set(slot, reading);
     if (!isInWindow) return;
     const isIgnored = value === undefined && this.#plan.missing === 'ignore';
     if (!isPresent(reading) || isIgnored) this.#skipped.add(slot);
@@ -379,6 +389,18 @@ export class MetricHistory {
       const breach = breachAmong(plan, subjectsOf(plan.metric, [...nodes.values()]), Math.max(atMs, fromMs));
       if (breach !== undefined) yield breach;
     }
+  }
+
+  /** Rule 4: the nodes at the end of the window, with the crossings that came after their reports. */
+  readingsAtEnd(): Reading[] {
+    const { name } = parseOwnMetric(this.#plan.metric);
+    return [...this.#newest.values()].map((reading) => {
+      const { value } =
+        this.#changes.findLast(
+          ({ slot, atMs }) => slot === reading.slot && atMs > reading.atMs && atMs <= this.untilMs,
+        ) ?? {};
+      return value === undefined ? reading : { ...reading, life: 'running', values: { [name]: value } };
+    });
   }
 
   /** The last time at which a node came inside the bounds. Undefined if only the samples can tell. */

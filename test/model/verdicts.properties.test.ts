@@ -69,6 +69,8 @@ const cases = fc.record({
   bounds: fc.constantFrom([1, 9], [0, 2], [1, 2], [2, 4], [3, 9], [0, 0], [1, 1]),
   holds: fc.constantFrom('always', 'always', 'never', 'atEnd', 'within'),
   window: fc.constantFrom([0, END_MS], [0, END_MS], [4_000, END_MS], [3_000, 15_000]),
+  /** Moves the end of a short window between two samples, for `atEnd` and `within`. */
+  endsLate: fc.boolean(),
   isIgnoring: fc.boolean(),
   hasOnlyFlags: fc.constantFrom(false, false, true),
 });
@@ -88,9 +90,20 @@ function historyOf({ first, steps, hasOnlyFlags }: Case): Node[][] {
   return history;
 }
 
-/** Undefined if a gap is so close to 5 s that samples at whole seconds cannot tell. */
+const judgesOneMoment = ({ holds }: Case) => holds === 'atEnd' || holds === 'within';
+
+function windowOf(given: Case): [number, number] {
+  const [fromMs, untilMs] = given.window;
+  return [fromMs, untilMs + (given.endsLate && untilMs < END_MS && judgesOneMoment(given) ? 900 : 0)];
+}
+
+/**
+ * Undefined if samples at whole seconds cannot tell: a gap is close to 5 s, or a node has a fault or loses its value
+ * between the last sample and the end of the window.
+ */
 function model(given: Case): boolean | undefined {
-  const { combination, bounds, holds, window, isIgnoring } = given;
+  const { combination, bounds, holds, isIgnoring } = given;
+  const window = windowOf(given);
   const ticks = historyOf(given).slice(window[0]! / TICK_MS, window[1]! / TICK_MS + 1);
   const samples = ticks.filter((_, at) => at % 10 === 0);
   const isHere = ({ life }: Node) => life === 'running' || life === 'finished';
@@ -116,8 +129,13 @@ function model(given: Case): boolean | undefined {
     );
     return areEnough(nodes, ({ value }) => value !== undefined) && fits(nodes);
   };
-  if (holds === 'atEnd') return passesAt(samples.at(-1)!);
-  if (holds === 'within') return samples.some(passesAt);
+  const lateSteps = given.steps.filter(
+    ({ tick }) => tick * TICK_MS > given.window[1] && tick * TICK_MS <= window[1],
+  );
+  if (lateSteps.some(({ action }) => typeof action !== 'number')) return undefined;
+  const end = (combination === 'sum' || combination === 'distinct' ? samples : ticks).at(-1)!;
+  if (holds === 'atEnd') return passesAt(end);
+  if (holds === 'within') return [...samples, end].some(passesAt);
   const firstNonFlag = historyOf(given).findIndex((nodes) =>
     nodes.some((node) => isHere(node) && node.value! > 1),
   );
@@ -148,8 +166,10 @@ const states = {
 };
 
 function skep(given: Case) {
-  const { combination, bounds, holds, window, isIgnoring } = given;
-  const [fromMs, untilMs] = window as [number, number];
+  const { combination, bounds, holds, isIgnoring } = given;
+  const [fromMs, untilMs] = windowOf(given);
+  // A real sample ends a little after it is due, so the last one falls outside of the window.
+  const lagMs = judgesOneMoment(given) ? 10 : 0;
   const times =
     holds === 'within'
       ? { within: `${untilMs - fromMs}ms` }
@@ -193,17 +213,17 @@ function skep(given: Case) {
         group: 'app',
         state: 'serving',
         generation: 1,
-        heardAgoMs: 0,
+        heardAgoMs: lagMs,
         program: { state: states[life], starts, metrics },
       };
     });
     if (atMs % 1_000 === 0) {
-      nodeValues.observe(views as unknown as NodeView[], atMs);
-      expectation!.sample!(atMs, { nodeValues, downloads: [] } as unknown as Sources);
+      nodeValues.observe(views as unknown as NodeView[], atMs + lagMs);
+      expectation!.sample!(atMs + lagMs, { nodeValues, downloads: [] } as unknown as Sources);
     }
     atMs += TICK_MS;
   }
-  return outcomeOf(expectation!, { nowMs: END_MS, isSettled: true } as Observations);
+  return outcomeOf(expectation!, { nowMs: END_MS + lagMs, isSettled: true } as Observations);
 }
 
 it('judges histories of values, gaps, crashes and restarts as the rules say', () => {

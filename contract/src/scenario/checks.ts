@@ -349,6 +349,9 @@ function windowProblems(
         message: `the metric ${metric} has one value for the whole run: remove this field`,
       }));
   }
+  const endMs = untilMs ?? fromMs + (withinMs ?? 0);
+  // The nodes' reports about the end of the window arrive after it.
+  const judgedAtMs = endMs > 0 && isOwnMetric(metric) ? endMs + 3_000 : endMs;
   return broken(
     [
       withinMs !== undefined && (holds ?? untilMs) !== undefined,
@@ -356,11 +359,7 @@ function windowProblems(
       'use within without holds and until',
     ],
     [untilMs !== undefined && untilMs <= fromMs, 'until', 'the time window is empty: increase until'],
-    [
-      (untilMs ?? fromMs + (withinMs ?? 0)) > limitMs,
-      '',
-      'the run ends before this time window: increase limit',
-    ],
+    [judgedAtMs > limitMs, '', 'the run ends before it can judge this time window: increase limit'],
   );
 }
 

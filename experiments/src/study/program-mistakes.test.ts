@@ -30,6 +30,7 @@ it.each([
   ['measure: [reddis.up]', '', 'or use redis, app'],
   ['expect: { metrics: [{ metric: elections, atMost: 0 }] }', '', 'as in redis.METRIC'],
   ['expect: { variants: [{ metric: elections, of: a, atMost: 0 }] }', '', 'as in redis.METRIC'],
+  ['limit: 6s\nexpect: { metrics: [{ metric: redis.up, atMost: 0, until: 6s }] }', '', 'increase limit'],
   ['timeline: [{ when: { metric: leaders, atMost: 0 }, addPeers: 1 }]', '', 'as in redis.METRIC'],
   ['vary: { cluster.groups: [[redis]] }', '', 'as in groups: { redis: {'],
   ['vary: { cluster.groups.app: [b] }', '', 'as in groups: { redis: {'],
