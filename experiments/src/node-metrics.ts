@@ -345,7 +345,7 @@ export class MetricHistory {
     const state = `${start} ${life} ${this.#countsFlags ? isFlag(value) && value : side}`;
     if (state !== node.state) this.#cross({ slot, start, value, atMs });
     node.state = state;
-    // Only a program's agent reports that it is down. Otherwise, a later sample may show a fault after the window.
+    // A node without a program cannot report that it is down, so its fault may have begun after the window.
     const isReported = atMs <= this.untilMs && !isSilent && (life !== 'down' || runsProgram(slot));
     if (nowMs <= this.untilMs || isReported) this.#newest.set(slot, reading);
     if (!isInWindow) return;

@@ -28,7 +28,7 @@ interface Watch {
   readonly readyMs: number;
   readonly untilMs: number;
   readonly hasQueues: boolean;
-  /** Taking a moment reads all slots, so it happens once per report interval, even if the moment is not kept. */
+  /** When to record the next moment. Recording reads all slots, which is too slow to do for each report. */
   nextMomentMs: number;
   /** Oldest first. They let a page replay the time before it was opened. */
   readonly moments: { readonly atMs: number; readonly details: SlotDetail[] }[];
