@@ -51,6 +51,14 @@ it('stops the whole process tree', async () => {
   await expect.poll(living, patient).toEqual([]);
 });
 
+it('stops a shell before its child, so that it cannot start its next command', async () => {
+  const pair = `(sh -c 'echo; exec sleep 99'; echo next command) 2>/dev/null`;
+  const program = await nodePrograms.start(shell(`for _ in $(seq 100); do ${pair} & done; wait`));
+  await expect.poll(program.output, patient).toHaveLength(100);
+  await program.stop(20_000);
+  expect(program.output().trim()).toBe('');
+});
+
 it('gives the program behind a shell time to end after SIGTERM', async () => {
   const saving = `trap "sleep 0.3; echo saved; exit" TERM; echo started; while :; do sleep 0.1; done`;
   const program = await nodePrograms.start(shell(`cd . && sh -c '${saving}' 2>/dev/null; echo after`));

@@ -14,6 +14,7 @@ mark=$(($1 * 1024))
 ulimit -S -m $(($1 + 1)) 2>/dev/null
 
 # Prints the living processes that are in the group or have the mark, and their descendants that have no mark.
+# Parents come first. Otherwise a shell could see its child end, and start its next command before its own signal.
 list_processes() {
   [ -d /proc/self ] || { pgrep -g "$group" | tr '\n' ' '; return; }
   { grep '^Max resident set  *[0-9]' /proc/[0-9]*/limits /dev/null; cat /proc/[0-9]*/stat; } 2>/dev/null |
@@ -21,12 +22,13 @@ list_processes() {
       /^\/proc/ { split($1, path, "/"); isOurs[path[3]] = ($4 "" == mark ""); next }
       { pid = $1; sub(/.*\) /, "") }
       $1 != "Z" { parent[pid] = $2; if ($3 "" == group "") isOurs[pid] = 1 }
-      END {
-        for (pid in parent) {
-          for (at = pid; (at in parent) && !(at in isOurs); ) at = parent[at]
-          if ((at in isOurs) && isOurs[at]) printf "%s ", pid
-        }
-      }'
+      function visit(pid) {
+        if (!(pid in parent) || visits[pid]++) return
+        visit(parent[pid])
+        if (!(pid in isOurs)) isOurs[pid] = isOurs[parent[pid]]
+        if (isOurs[pid]) printf "%s ", pid
+      }
+      END { for (pid in parent) visit(pid) }'
 }
 
 # A search reads the files of all processes. The agent often asks whether a daemon still runs, so check it first.
