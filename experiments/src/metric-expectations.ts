@@ -131,10 +131,7 @@ function ofNodes(plan: OwnPlan, fromMs: number, history: MetricHistory): Expecta
       }
       const gap = gapBefore(untilMs, fromMs, sampledAtMs);
       const endMs = untilMs === Infinity ? (sampledAtMs ?? nowMs) : untilMs;
-      const judgement =
-        holds === 'atEnd'
-          ? judgeMoment(plan, history.readingsAtEnd(), endMs, withinMs === undefined)
-          : history.judge(fromMs, untilMs);
+      const judgement = holds === 'atEnd' ? history.judgeEnd(endMs) : history.judge(fromMs, untilMs);
       const isCertain = gap === undefined || (holds !== 'atEnd' && history.firstFailure(fromMs, untilMs));
       return findingOf(plan, isCertain ? judgement : { outcome: 'not-judged', text: gap });
     },

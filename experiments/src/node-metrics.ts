@@ -288,6 +288,8 @@ export class MetricHistory {
   #last: { readings: readonly Reading[]; atMs: number } = { readings: [], atMs: 0 };
   /** Each node's newest report up to the end of the window. The first sample after the window can have it. */
   readonly #newest = new Map<string, Reading>();
+  /** Each node's first report from the end of the window on. */
+  readonly #next = new Map<string, Reading>();
   /** All running nodes have reported since this time, so no earlier crossing is still on its way. */
   reportedUntilMs = -Infinity;
 
@@ -348,6 +350,7 @@ export class MetricHistory {
     // A node without a program cannot report that it is down, so its fault may have begun after the window.
     const isReported = atMs <= this.untilMs && !isSilent && (life !== 'down' || runsProgram(slot));
     if (nowMs <= this.untilMs || isReported) this.#newest.set(slot, reading);
+    if (atMs >= this.untilMs && !this.#next.has(slot)) this.#next.set(slot, reading);
     if (!isInWindow) return;
     const isIgnored = value === undefined && this.#plan.missing === 'ignore';
     if (!isPresent(reading) || isIgnored) this.#skipped.add(slot);
@@ -391,16 +394,36 @@ export class MetricHistory {
     }
   }
 
-  /** Rule 4: the nodes at the end of the window, with the crossings that came after their reports. */
-  readingsAtEnd(): Reading[] {
-    const { name } = parseOwnMetric(this.#plan.metric);
-    return [...this.#newest.values()].map((reading) => {
-      const { value } =
-        this.#changes.findLast(
-          ({ slot, atMs }) => slot === reading.slot && atMs > reading.atMs && atMs <= this.untilMs,
-        ) ?? {};
-      return value === undefined ? reading : { ...reading, life: 'running', values: { [name]: value } };
+  /**
+   * Rule 4: judges the end of the window. Unless a crossing shows it, a node's value at that time is unknown. Its
+   * reports before and after the end must then give the same outcome.
+   */
+  judgeEnd(endMs: number): Judgement {
+    const plan = this.#plan;
+    const { name } = parseOwnMetric(plan.metric);
+    const nodes = [...this.#newest.values()].map((reading): [Reading, Reading] => {
+      const crossing = this.#changes.findLast(
+        ({ slot, atMs }) => slot === reading.slot && atMs > reading.atMs && atMs <= this.untilMs,
+      );
+      const value = crossing?.value;
+      const before: Reading =
+        value === undefined ? reading : { ...reading, life: 'running', values: { [name]: value } };
+      const isKnown = this.#seesEveryValue && (crossing === undefined || value !== undefined);
+      const next = this.#next.get(reading.slot);
+      return [before, !isKnown && next && isPresent(next) ? next : before];
     });
+    const isWithin = plan.withinMs !== undefined;
+    const judge = (side: 0 | 1) =>
+      judgeMoment(
+        plan,
+        nodes.map((each) => each[side]),
+        endMs,
+        !isWithin,
+      );
+    const [before, after] = [judge(0), judge(1)];
+    if (before.outcome === after.outcome || (isWithin && before.outcome === 'passed')) return before;
+    const text = 'the value changed too close to the deadline (move the deadline, or lower reportInterval)';
+    return before.outcome === 'not-judged' ? before : { outcome: 'not-judged', text };
   }
 
   /** The last time at which a node came inside the bounds. Undefined if only the samples can tell. */

@@ -97,10 +97,13 @@ function windowOf(given: Case): [number, number] {
   return [fromMs, untilMs + (given.endsLate && untilMs < END_MS && judgesOneMoment(given) ? 900 : 0)];
 }
 
-/**
- * Undefined if samples at whole seconds cannot tell: a gap is close to 5 s, or a node has a fault or loses its value
- * between the last sample and the end of the window.
- */
+/** The actions between the last sample and the end of the window. */
+const lateActions = (given: Case) =>
+  given.steps
+    .filter(({ tick }) => tick * TICK_MS > given.window[1] && tick * TICK_MS <= windowOf(given)[1])
+    .map(({ action }) => action);
+
+/** Undefined if samples at whole seconds cannot tell: a gap is close to 5 s, or a fault is among the late actions. */
 function model(given: Case): boolean | undefined {
   const { combination, bounds, holds, isIgnoring } = given;
   const window = windowOf(given);
@@ -129,11 +132,8 @@ function model(given: Case): boolean | undefined {
     );
     return areEnough(nodes, ({ value }) => value !== undefined) && fits(nodes);
   };
-  const lateSteps = given.steps.filter(
-    ({ tick }) => tick * TICK_MS > given.window[1] && tick * TICK_MS <= window[1],
-  );
-  if (lateSteps.some(({ action }) => typeof action !== 'number')) return undefined;
-  const end = (combination === 'sum' || combination === 'distinct' ? samples : ticks).at(-1)!;
+  if (lateActions(given).some((action) => typeof action !== 'number' && action !== 'null')) return undefined;
+  const end = ticks.at(-1)!;
   if (holds === 'atEnd') return passesAt(end);
   if (holds === 'within') return [...samples, end].some(passesAt);
   const firstNonFlag = historyOf(given).findIndex((nodes) =>
@@ -232,9 +232,30 @@ it('judges histories of values, gaps, crashes and restarts as the rules say', ()
     const passes = model(given);
     fc.pre(passes !== undefined);
     const { outcome, detail } = skep(given);
+    const needsReports = given.combination === 'sum' || given.combination === 'distinct';
+    // Reports do not say when a value changed, so Skep may have no answer. But it must never give the wrong one.
+    if (outcome === 'not-judged' && lateActions(given).some((action) => needsReports || action === 'null'))
+      return;
     expect(outcome, detail).toBe(passes ? 'passed' : 'failed');
     counts[passes ? 'passed' : 'failed'] += 1;
   });
   fc.assert(property, { numRuns: Number(process.env.SKEP_VERDICT_RUNS ?? 3_000) });
   expect(Math.min(counts.passed, counts.failed)).toBeGreaterThan(500);
 });
+
+it.each([
+  ['sum', 3, 'atEnd', 'not-judged'],
+  ['sum', 2, 'atEnd', 'passed'],
+  ['sum', 3, 'within', 'passed'],
+  ['', 3, 'atEnd', 'failed'],
+  ['', 'null', 'atEnd', 'not-judged'],
+] as const)(
+  'judges "%s" when a value becomes %s just before the deadline of %s',
+  (combination, action, holds, outcome) => {
+    const given: Case = {
+      ...{ combination, holds, first: [1], bounds: [1, 2], steps: [{ tick: 152, node: 0, action }] },
+      ...{ window: [3_000, 15_000], endsLate: true, isIgnoring: false, hasOnlyFlags: false },
+    };
+    expect(skep(given).outcome).toBe(outcome);
+  },
+);
