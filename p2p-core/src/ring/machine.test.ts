@@ -123,6 +123,28 @@ describe('leader failover', () => {
     }
   });
 
+  it('makes every member follow the leader, even if slow disks put one a term ahead', () => {
+    let ahead = 0;
+    for (let seed = 1; seed <= 100; seed += 1) {
+      const world = new World({ seed, slots: ['a', 'b', 'c'], leaseMs: 5_000, persistMs: [1, 2_000] });
+      // The second leader follows a leader that has stepped down.
+      for (const round of [1, 2]) {
+        world.run(30_000);
+        const leader = world.leader()!;
+        const views = world.nodes().map(({ machine }) => machine!.status(world.nowMs));
+        expect(views, `seed ${seed}, leader ${round}`).toMatchObject(
+          views.map(() => ({ leader: { slot: leader } })),
+        );
+        if (views.some(({ term }) => term > world.lease.term)) ahead += 1;
+        for (const slot of ['a', 'b', 'c']) world.cutAuthority(slot, slot === leader);
+      }
+      for (const { event } of world.eventsOf('leader-changed'))
+        if (event.type === 'leader-changed' && event.leader)
+          expect(world.elected.get(event.term)).toEqual(new Set([`${event.leader.slot}@1`]));
+    }
+    expect(ahead).toBeGreaterThan(0);
+  });
+
   it('elects a new leader when the leader cannot reach the control API', () => {
     for (const seed of seeds) {
       const { world, leader } = settledRing(seed);

@@ -160,14 +160,17 @@ export class Election {
   ): readonly ElectionOutput[] {
     const { leader, term } = info;
     const direct = sameMember(leader?.member, from);
-    if (!direct && term >= this.term && sameMember(from, this.leader)) this.#vacate(now);
-    if (leader === undefined || leader.term < this.term || this.#voter(leader.member) === undefined)
-      return this.#take();
+    if (!direct && term >= this.#leaderTracker.term && sameMember(from, this.leader)) this.#vacate(now);
+    if (leader === undefined || this.#voter(leader.member) === undefined) return this.#take();
+    // A node that began to campaign just as another won is a term ahead, and gets no votes while the lease is
+    // valid. It must follow the lease holder, or it would have no leader until the next election.
+    const minTerm = direct && leader.leaseMs > 0 ? this.#leaderTracker.term : this.term;
+    if (leader.term < minTerm) return this.#take();
     // Ignore reports that name a leader that has died or left, because they were sent before that. If the
     // leader is in fact alive, its reports count again once it has refuted its death.
     if (this.#isGone(leader.member)) return this.#take();
     const isOwn = sameMember(leader.member, this.#self);
-    if (!direct && (isOwn || !this.#leaderTracker.isNewer(leader, this.term))) return this.#take();
+    if (!direct && (isOwn || !this.#leaderTracker.isNewer(leader))) return this.#take();
     if (leader.term > this.term) this.#adoptTerm(now, leader.term);
     // A term cannot have two winners. If a bug causes that anyway, let the lease decide between them.
     if (this.#role !== 'leader') this.#followLeader(now, leader, direct);
@@ -251,7 +254,7 @@ export class Election {
 
   #followLeader(now: number, info: LeaderInfo, direct: boolean): void {
     this.#role = 'follower';
-    this.#setLeader(info.member);
+    this.#setLeader(info.member, info.term);
     this.#leaderTracker.recordLease(now, info, direct);
     this.#deadlineMs = now + this.#waits.timeoutMs();
     this.#resetBackoff();
@@ -441,9 +444,9 @@ export class Election {
     this.#deadlineMs = now + waitMs;
   }
 
-  #setLeader(leader: MemberId | undefined): void {
+  #setLeader(leader: MemberId | undefined, term = this.term): void {
     if (this.#leaderTracker.setLeader(leader))
-      this.#outputs.push({ type: 'event', event: { type: 'leader-changed', term: this.term, leader } });
+      this.#outputs.push({ type: 'event', event: { type: 'leader-changed', term, leader } });
   }
 
   #answer(to: MemberId, kind: 'pre-vote-answer' | 'vote-answer', round: number, granted: boolean): void {

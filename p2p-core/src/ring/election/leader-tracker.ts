@@ -10,7 +10,6 @@ export class LeaderTracker {
   #leader: MemberId | undefined;
   #heardMs = Number.NEGATIVE_INFINITY;
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
-  /** The leader's term. This node's own term may be higher by now. */
   #term = 0;
   #grant = 0;
   #former: MemberId | undefined;
@@ -19,6 +18,11 @@ export class LeaderTracker {
 
   get leader(): MemberId | undefined {
     return this.#leader;
+  }
+
+  /** The term of the latest leader that this node has followed. Its own term may be higher. */
+  get term(): number {
+    return this.#term;
   }
 
   /** The leader at the last call to `end`. */
@@ -47,9 +51,9 @@ export class LeaderTracker {
   }
 
   /** Whether a relayed report of a leader is newer than the one that this node has. */
-  isNewer({ term, grant, leaseMs }: LeaderInfo, ownTerm: number): boolean {
+  isNewer({ term, grant, leaseMs }: LeaderInfo): boolean {
     if (leaseMs <= 0 || term <= this.#vacatedTerm) return false;
-    return term > ownTerm || this.#leader === undefined || grant > this.#grant;
+    return term > this.#term || this.#leader === undefined || grant > this.#grant;
   }
 
   /** Records that `term` no longer has a leader. `leader` keeps its value until `setLeader` is called. */
