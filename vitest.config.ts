@@ -53,6 +53,8 @@ export default defineConfig({
     setupFiles: 'test/setup/compare-bytes.ts',
     testTimeout: 60_000,
     hookTimeout: 60_000,
+    // The default of one second is too short for a busy machine.
+    expect: { poll: { timeout: 20_000 } },
     // Sharing loaded modules between test files saves about 90 seconds. It makes vi.mock depend on the order
     // of the files, so use vi.spyOn instead.
     isolate: false,

@@ -252,13 +252,13 @@ describe('system failures', () => {
     const args = ['get', UNSEEDED_MAGNET, '-o', join(directory, 'x'), ...local, ...tracker, '--timeout', '1'];
     const child = spawn('unshare', ['-n', 'sh', '-c', dropAllPackets, process.execPath, shim, ...args], {
       stdio: 'ignore',
-      env: { ...process.env, SKEP_STATE: join(directory, 'state') },
+      env: { ...process.env, SKEP_STATE: join(directory, 'state'), RES_OPTIONS: 'timeout:30 attempts:5' },
     });
     cleanups.push(() => child.kill('SIGKILL'));
-    // A DNS lookup takes 10 s to fail. If the command waited for that, the test would time out after 9 s.
+    // With RES_OPTIONS, a DNS lookup takes 150 s to fail. If the command waited for that, the test would time out.
     const code = await new Promise((resolve) => child.once('exit', resolve));
     expect(code).toBe(8);
-  }, 9_000);
+  });
 
   it('seed, get and the control API report a port that is in use', async () => {
     const taken = createServer().listen(0, '127.0.0.1');

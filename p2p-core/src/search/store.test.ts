@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { createNodeHost } from '../host/node/index.ts';
 import { type IndexStore, openIndexStore } from './store.ts';
 import { decodeRows, encodeRows, infoNamed, rowOf } from './testing/index.ts';
@@ -220,7 +220,7 @@ it('opens a large file without reading it, and replaces it after a call has met 
   expect(damaged.rowCount).toBe(1);
   expect(() => found(damaged, 'precious')).toThrow(expect.objectContaining({ code: 'damaged' }));
   await damaged.close();
-  await vi.waitUntil(() => existsSync(`${path}-damaged`));
+  await expect.poll(() => existsSync(`${path}-damaged`)).toBe(true);
   const fresh = await open('index', { maxCheckedBytes: 0 });
   await fresh.add(named('other', 'more'));
   await fresh.close();
