@@ -179,7 +179,8 @@ describe('a ring on loopback', () => {
     const friend = configuration.members[1]!;
     const suspicion = {
       member: self,
-      incarnation: 0,
+      // The node raises its incarnation whenever the process stalls, and ignores claims about older ones.
+      incarnation: 1_000,
       standing: 'suspect',
       accuser: friend,
       silentMs: 600,

@@ -23,6 +23,7 @@ export async function serveFolder(
     if (size === 0) return void response.end();
     const [range, first = 0, last] = /(\d+)-(\d+)?/.exec(request.headers.range ?? '') ?? [];
     const [start, end] = [Number(first), Math.min(size - 1, Number(last ?? size))];
+    if (start >= size) return void response.writeHead(416, { 'content-range': `bytes */${size}` }).end();
     const part = range === undefined ? {} : { 'content-range': `bytes ${start}-${end}/${size}` };
     response.writeHead(range === undefined ? 200 : 206, { ...part, 'content-length': end - start + 1 });
     createReadStream(path, { start, end }).pipe(response);
