@@ -20,7 +20,7 @@ const projects = {
  * `.ci/run` runs the simulations at a low priority, which can make them ten times slower. Their time is virtual,
  * so this timeout only ends a test that hangs. Do not give them shorter timeouts of their own.
  */
-const SIMULATION_MS = 900_000;
+const SIMULATION_MS = 1_800_000;
 
 export default defineConfig({
   test: {
