@@ -162,8 +162,8 @@ export class Election {
     const direct = sameMember(leader?.member, from);
     if (!direct && term >= this.#leaderTracker.term && sameMember(from, this.leader)) this.#vacate(now);
     if (leader === undefined || this.#voter(leader.member) === undefined) return this.#take();
-    // A node that began to campaign just as another won is a term ahead, and gets no votes while the lease is
-    // valid. It must follow the lease holder, or it would have no leader until the next election.
+    // If a node starts a campaign just as another node wins, its term is higher than the leader's. It gets no votes
+    // while the lease is valid. So it must follow that leader, or it would have none until the next election.
     const minTerm = direct && leader.leaseMs > 0 ? this.#leaderTracker.term : this.term;
     if (leader.term < minTerm) return this.#take();
     // Ignore reports that name a leader that has died or left, because they were sent before that. If the
