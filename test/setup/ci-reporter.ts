@@ -1,6 +1,7 @@
 /**
  * Writes the results for `.ci/run` to the file that `--outputFile` names: a line `PASSED` for each passed test, and a
  * line `FAILED NAME` with the indented errors for each failure. Unlike vitest's JSON, it has the errors outside of tests.
+ * Each file also gets a line `TIME SECONDS PATH`.
  */
 import { writeFileSync } from 'node:fs';
 import type { Reporter, SerializedError, TestModule, Vitest } from 'vitest/node';
@@ -12,6 +13,12 @@ function failure(name: string, errors: readonly SerializedError[]): string[] {
   return texts.length === 0 ? [] : [`FAILED ${name}`, texts.join('\n').replace(/^/gm, '  ')];
 }
 
+/** The time for which a file occupied its worker, with imports and hooks. */
+function secondsOf(file: TestModule): number {
+  const { collectDuration, duration } = file.diagnostic();
+  return Math.round((collectDuration + duration) / 1000);
+}
+
 export default class CiReporter implements Reporter {
   #path = '';
 
@@ -21,6 +28,7 @@ export default class CiReporter implements Reporter {
 
   onTestRunEnd(files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
     const lines = files.flatMap((file) => [
+      `TIME ${secondsOf(file)} ${file.relativeModuleId}`,
       ...[file, ...file.children.allSuites()].flatMap((suite) =>
         failure(file.relativeModuleId, suite.errors()),
       ),
