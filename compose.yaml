@@ -7,13 +7,14 @@
 #
 # Each file or directory in ./content is shared as one torrent. If it is empty, the Node binary is shared.
 #
-# SKEP_IMAGE        an existing image to use instead of building one
-# SKEP_BASE_IMAGE   base image for the build: Debian with Node 24 and npm
-# SKEP_CONTENT      directory with the content to share
-# SKEP_OFFLINE      set to 1 to block public addresses
-# SKEP_PORT         local port for the page and the API
-# SKEP_SUBNET       a /22 subnet for the nodes
-# SKEP_SUBNET_REST  the last /26 of that subnet, for containers that have no slot
+# SKEP_IMAGE          an existing image to use instead of building one
+# SKEP_BASE_IMAGE     base image for the build: Debian with Node 24 and npm
+# SKEP_CONTENT        directory with the content to share
+# SKEP_DOCKER_SOCKET  path of the Docker daemon's socket, if it is not /var/run/docker.sock
+# SKEP_OFFLINE        set to 1 to block public addresses
+# SKEP_PORT           local port for the page and the API
+# SKEP_SUBNET         a /22 subnet for the nodes
+# SKEP_SUBNET_REST    the last /26 of that subnet, for containers that have no slot
 x-container: &container
   image: ${SKEP_IMAGE:-skep:compose}
   read_only: true
@@ -54,7 +55,7 @@ services:
       SKEP_OFFLINE: "${SKEP_OFFLINE:-}"
     volumes:
       - state:/state
-      - /var/run/docker.sock:/var/run/docker.sock
+      - ${SKEP_DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
       - ${SKEP_CONTENT:-./content}:/content:ro
     ports: ["127.0.0.1:${SKEP_PORT:-7700}:7700"]
     healthcheck: { test: [CMD, health-check], interval: 2s, timeout: 5s, retries: 30 }

@@ -4,9 +4,17 @@ import { defineConfig } from 'vitest/config';
 const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
 const notSources = ['**/node_modules/**', '**/dist/**'];
 
+/** These files test our additions to the AWS emulators, and not the product. `npm run soak -- emulators` runs them. */
+const emulatorTests = [
+  'test/aws/emulators.test.ts',
+  'test/aws/front/{front,instances,launch,metadata,query-protocol}.test.ts',
+  'test/aws/instance/instance.test.ts',
+];
+
 /** The projects besides `unit`, which has all other tests. CONTRIBUTING.md says what each one needs. */
 const projects = {
   smoke: ['test/smoke/*.test.ts'],
+  emulators: emulatorTests,
   system: [
     testsIn('test/api,test/aws,test/chaos,test/check,test/cli,test/containers'),
     testsIn('test/dashboard,test/engine,test/fuzz,test/kernel,test/packages,test/server'),
@@ -40,6 +48,7 @@ export default defineConfig({
         test: {
           name,
           include,
+          exclude: name === 'emulators' ? [] : emulatorTests,
           // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
           maxWorkers: 2,
           sequence: { groupOrder: index + 1 },
@@ -50,7 +59,7 @@ export default defineConfig({
     exclude: notSources,
     // Build once, before parallel tests start `skep`.
     globalSetup: ['test/setup/build.ts', 'test/setup/cdk-output.ts'],
-    setupFiles: 'test/setup/compare-bytes.ts',
+    setupFiles: ['test/setup/compare-bytes.ts', 'test/setup/seed.ts'],
     testTimeout: 60_000,
     hookTimeout: 60_000,
     // The default of one second is too short for a busy machine.

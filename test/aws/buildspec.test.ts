@@ -10,6 +10,7 @@ import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-
 import { readBuildSpec } from '@skep/infra/image-builder';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BASE_IMAGE, productImage } from '../containers/image.ts';
+import { dockerSocket } from '../containers/socket.ts';
 import type { Emulator } from './emulator.ts';
 import { startMiniStack } from './ministack.ts';
 
@@ -109,7 +110,7 @@ describe('the buildspec (needs a Docker engine, and test/aws/install-emulators)'
       'docker',
       [
         ...['run', '--rm', '--network', 'host', '--workdir', '/source'],
-        ...['--volume', `${root}:/source:ro`, '--volume', '/var/run/docker.sock:/var/run/docker.sock'],
+        ...['--volume', `${root}:/source:ro`, '--volume', `${dockerSocket}:/var/run/docker.sock`],
         ...['--volume', `${docker}:/usr/bin/docker:ro`, '--volume', `${programs}:/programs`],
         ...[
           '--env',

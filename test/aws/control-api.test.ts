@@ -211,6 +211,7 @@ describe('the control API of a deployment', () => {
 
   it('writes heartbeats, processes orders and registers its DNS name', async () => {
     const named = `control-api.${ZONE}`;
+    const startedAtMs = Date.now();
     const child = spawn(process.execPath, [controlApi], {
       env: { ...environment, SKEP_NAME: named, SKEP_HOSTED_ZONE: zoneId },
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -227,7 +228,7 @@ describe('the control API of a deployment', () => {
       waitOptions,
     );
     const { atMs } = (await store.get(tableKeys.heartbeat))!.value as { atMs: number };
-    expect(Date.now() - atMs).toBeLessThan(60_000);
+    expect(atMs).toBeGreaterThanOrEqual(startedAtMs);
     const record = await until('the record', async () => {
       const { ResourceRecordSets = [] } = await route53.send(
         new ListResourceRecordSetsCommand({ HostedZoneId: zoneId }),

@@ -4,7 +4,7 @@
  * - Only data that was in flight was downloaded twice.
  * - Every slot has exactly one machine.
  *
- * SKEP_CHAOS_SEED repeats the same kills, although process timing varies. SKEP_CHAOS_ROUNDS sets the number
+ * SKEP_TEST_SEED repeats the same kills, although process timing varies. SKEP_CHAOS_ROUNDS sets the number
  * of rounds.
  */
 import { rm } from 'node:fs/promises';
@@ -12,13 +12,13 @@ import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
 import { signalProcess } from '@skep/p2p-core/process-identity';
 import { afterEach, expect, test } from 'vitest';
+import { testSeed } from '../setup/seed.ts';
 import { ChaosCluster } from './cluster.ts';
 import { type Content, sha256Of, shareContent } from './content.ts';
 import { DownloadLedger } from './download-ledger.ts';
 import { seededRandom } from './random.ts';
 import { pause, until } from './waiting.ts';
 
-const seed = Number(process.env.SKEP_CHAOS_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 10);
 const MEBIBYTE = 1024 * 1024;
 const PIECE_LENGTH = 128 * 1024;
@@ -51,10 +51,10 @@ afterEach(async () => {
   expect(await cluster.end()).toEqual({ processes: [], files: [] });
 });
 
-test(`downloads survive ${rounds} rounds of kill -9, seed ${seed}`, {
+test(`downloads survive ${rounds} rounds of kill -9, seed ${testSeed}`, {
   timeout: 20 * 60_000,
 }, async () => {
-  const random = seededRandom(seed);
+  const random = seededRandom(testSeed);
   cluster = await ChaosCluster.start({
     bootstrap: 3,
     peers: 5,
@@ -81,11 +81,11 @@ test(`downloads survive ${rounds} rounds of kill -9, seed ${seed}`, {
     } catch (cause) {
       const plan = kills.map(({ victim, afterMs }) => `${victim} after ${afterMs} ms`).join(', ');
       const message = cause instanceof Error ? cause.message : String(cause);
-      throw new Error(`seed ${seed}, round ${round} (${length} bytes; ${plan}): ${message}`, { cause });
+      throw new Error(`testSeed ${seed}, round ${round} (${length} bytes; ${plan}): ${message}`, { cause });
     }
   }
   console.log(
-    `seed ${seed}: a kill lost at most ${lost.killed} bytes in flight; ` +
+    `testSeed ${seed}: a kill lost at most ${lost.killed} bytes in flight; ` +
       `surviving machines received at most ${lost.finished} surplus bytes`,
   );
 });

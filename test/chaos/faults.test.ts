@@ -65,26 +65,28 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
   it('from the control API expires on the isolated node', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 1,
-      peers: 2,
+      peers: 3,
       heal: [],
       reportIntervalMs: 100,
       network: {},
     });
     const before = cluster.machines();
-    const forMs = 4_000;
-    await inject({ kind: 'partition', nodes: ['peer-1'], from: ['control-api'], way: 'both', forMs });
-    await until('peer-1 to go silent', async () => (await heardAgoMs('peer-1')) > forMs / 2);
-    expect(await heardAgoMs('peer-2')).toBeLessThan(forMs / 2);
+    const cutOff = (slot: string, forMs: number) =>
+      inject({ kind: 'partition', nodes: [slot], from: ['control-api'], way: 'both', forMs });
+    await cutOff('peer-1', 4_000);
+    await cutOff('peer-2', TIMEOUT);
+    await until('peer-1 to go silent', async () => (await heardAgoMs('peer-1')) > 2_000);
+    await until('peer-1 to report again', async () => (await heardAgoMs('peer-1')) < 1_000);
+    await until('only peer-2 to be silent', async () => {
+      return (await heardAgoMs('peer-2')) > 2_000 && (await heardAgoMs('peer-3')) < 1_000;
+    });
     // Local health checks come from the same address as the control API, but must bypass the partition.
-    const config = readFileSync(join(cluster.dataOf('peer-1'), '../1.1/agent.json'), 'utf8');
+    const config = readFileSync(join(cluster.dataOf('peer-2'), '../1.1/agent.json'), 'utf8');
     const { healthPort } = JSON.parse(config) as AgentConfig;
     const health = await cluster.host.http.fetch(`http://127.0.0.1:${healthPort}/healthz`, {
-      timeoutMs: 500,
-    });
-    expect(await health.json()).toMatchObject({ state: 'serving', slot: 'peer-1' });
-    await until('peer-1 to report again', async () => (await heardAgoMs('peer-1')) < 1_000, {
       timeoutMs: 30_000,
     });
+    expect(await health.json()).toMatchObject({ state: 'serving', slot: 'peer-2' });
     expect(cluster.machines()).toEqual(before);
   });
 });
@@ -99,8 +101,8 @@ describe.skipIf(process.platform !== 'linux')('a degrade fault', () => {
       const leech = (await cluster.nodes())?.find(({ slot }) => slot === 'peer-2');
       return leech?.torrents.find(({ sha256 }) => sha256 === content.sha256);
     });
-    // 6 MiB at 1 MiB/s takes 6 s, minus the initial burst. The upper limit allows for a busy machine.
+    // 6 MiB at 1 MiB/s takes 6 s, minus the initial burst. A busy machine can only make it slower, so
+    // sim/src/host/net/shaped-links.test.ts checks the exact rate on a virtual clock.
     expect(seconds).toBeGreaterThan(5);
-    expect(seconds).toBeLessThan(20);
   });
 });

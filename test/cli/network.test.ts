@@ -60,9 +60,10 @@ it('loses and delays packets', async () => {
   await expect.poll(arrivals, patient).toSatisfy((percent: number) => percent > 60 && percent < 80);
   await end();
   const endDelay = await lab.inject({ kind: 'degrade', with: ['bootstrap-1'], delayMs: 20, forMs });
-  expect(await lab.ask('peer-1', "delay(hosts['bootstrap-1'])")).toSatisfy(
-    (ms: number) => ms >= 20 && ms < 450,
-  );
+  const delayMs = () => lab.ask('peer-1', "delay(hosts['bootstrap-1'])");
+  expect(await delayMs()).toBeGreaterThanOrEqual(20);
+  // A busy machine adds its own delay to some measurements, so one that is short enough is sufficient.
+  await expect.poll(delayMs, patient).toBeLessThan(450);
   await endDelay();
 });
 

@@ -24,7 +24,7 @@ async function copyExample(name: string) {
   const copy = join(directory, name);
   cpSync(join(examples, name), copy, { recursive: true, filter: (path) => !path.endsWith('node_modules') });
   if (existsSync(join(copy, 'package.json')))
-    await promisify(execFile)('npm', ['install', '--ignore-scripts'], { cwd: copy });
+    await promisify(execFile)('npm', ['ci', '--ignore-scripts'], { cwd: copy });
   const path = join(copy, 'scenario.yaml');
   const { vary: _vary, repeats: _repeats, ...scenario } = parse(readFileSync(path, 'utf8'));
   const runWith = (fields: object, runner?: string) => {

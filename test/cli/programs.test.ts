@@ -135,10 +135,10 @@ it('fails a run whose program cannot start again after its last fault', async ()
 });
 
 it('ends a run as soon as a script fails on one node', async () => {
-  const timeline = [{ at: '0s', script: 'test $SKEP_SLOT = app-1 && sleep 25' }];
-  const { said, read } = await run('script', { count: 2, command: 'sleep 60' }, { timeline, for: '45s' });
+  // A run that waited for app-1 would exceed the timeout of this test, or report two failed nodes.
+  const timeline = [{ at: '0s', script: 'test $SKEP_SLOT = app-1 && sleep 600' }];
+  const { said } = await run('script', { count: 2, command: 'sleep 600' }, { timeline, for: '9m' });
   expect(said).toMatch(/✗ script .*failed on 1 of 2 nodes\. app-2/);
-  expect(JSON.parse(read('run.json')).durationMs).toBeLessThan(25_000);
 });
 
 it('replaces a machine that dies, and calls the run inconclusive', async () => {

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../chaos/waiting.ts';
 import { freePort } from '../interop/clients/client.ts';
 import { freeSubnet, productImage } from './image.ts';
+import { dockerSocket } from './socket.ts';
 
 const root = join(import.meta.dirname, '../..');
 const BUILD_MS = 900_000;
@@ -75,6 +76,7 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
       ...process.env,
       SKEP_IMAGE: productImage(),
       SKEP_CONTENT: content,
+      SKEP_DOCKER_SOCKET: dockerSocket,
       SKEP_PORT: String(port),
       SKEP_SUBNET: subnet,
       SKEP_SUBNET_REST: rest,

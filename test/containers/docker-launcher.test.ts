@@ -22,6 +22,7 @@ import {
   type LauncherWorld,
 } from '../../control-api/src/ports/launcher-compliance.ts';
 import { fixtureImage } from './image.ts';
+import { dockerSocket } from './socket.ts';
 
 const BUILD_MS = 900_000;
 const TEST_MS = 240_000;
@@ -203,7 +204,7 @@ async function openProxy() {
   let isOpen = true;
   const server = createServer((near) => {
     if (!isOpen) return near.destroy();
-    const far = connect('/var/run/docker.sock');
+    const far = connect(dockerSocket);
     for (const [from, to] of [
       [near, far],
       [far, near],

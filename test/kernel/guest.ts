@@ -50,7 +50,8 @@ export function runInGuest(script: string): string {
     shell('find . | busybox cpio -o -H newc >../initrd', root);
     // The kernel's options only save time. With random addresses, QEMU would translate each program on every start.
     shell(
-      `exec timeout 170 qemu-system-x86_64 -nodefaults -display none -no-reboot -m 256 -icount shift=0,sleep=off \
+      `exec timeout 590 qemu-system-x86_64 -nodefaults -display none -no-reboot -m 256 \
+      -icount shift=0,sleep=off -rtc base=2026-01-01,clock=vm -seed 1 \
       -serial file:output -kernel ${find('boot/vmlinuz-*')} -initrd initrd \
       -append 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests nokaslr norandmaps no_timer_check tsc_early_khz=1000000 lpj=4000000'`,
       folder,

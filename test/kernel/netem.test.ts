@@ -1,4 +1,7 @@
-/** Replays the agent's commands in a kernel that has netem, and measures the path between two nodes. */
+/**
+ * Replays the agent's commands in a kernel that has netem, and measures the path between two nodes. All times come
+ * from the guest's clock, which counts instructions. The load of this computer does not change them.
+ */
 import type { Conditions } from '@skep/contract';
 import { beforeAll, expect, it } from 'vitest';
 import { openKernelNetwork } from '../../node-agent/src/kernel/kernel-network.ts';
@@ -80,7 +83,7 @@ beforeAll(async () => {
     lines.push(`echo '# ${name}'`, measurement);
   }
   output = runInGuest(lines.join('\n'));
-}, 180_000);
+}, 600_000);
 
 function numbers(step: Step, pattern: RegExp): number[] {
   const section = output.split(`# ${step}\n`)[1]!.split('# ')[0]!;

@@ -8,6 +8,7 @@ import { soakMemory } from './memory.ts';
 import { soakModel } from './model.ts';
 import { soakRing } from './ring.ts';
 import { soakSim } from './sim.ts';
+import { soakEmulators, soakProperties } from './vitest.ts';
 
 interface Search {
   readonly description: string;
@@ -66,6 +67,16 @@ const searches: Readonly<Record<string, Search>> = {
       'fuzz the control API with Schemathesis, and check its responses against the OpenAPI document',
     options: '[--minutes N] [--seed SEED]',
     run: soakApi,
+  },
+  properties: {
+    description: 'run the property tests and the random kills with random seeds, instead of their fixed seed',
+    options: '[--rounds N] | --seed SEED',
+    run: soakProperties,
+  },
+  emulators: {
+    description: 'test our additions to the AWS emulators; run this after a change to test/aws/front or instance',
+    options: '(no options)',
+    run: soakEmulators,
   },
 };
 

@@ -130,7 +130,7 @@ it('keeps the invariants of healing under any interleaving', async () => {
         await Promise.all([world.api.stop(), world.advance(2_000)]);
       }
     }),
-    { numRuns: 12, seed: 42 },
+    { numRuns: 12 },
   );
   // Make sure that enough requests were accepted for the test to be meaningful.
   expect(replaced).toBeGreaterThan(12);
