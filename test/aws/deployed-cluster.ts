@@ -1,5 +1,6 @@
 /** Test access to a deployed cluster through its control API, Lambda functions and containers. */
 import { AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
+import { CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import { DynamoDBClient, ListTablesCommand } from '@aws-sdk/client-dynamodb';
 import {
   DescribeNetworkInterfacesCommand,
@@ -26,7 +27,7 @@ import type { NodeHost } from '@skep/p2p-core/host/node';
 import Docker from 'dockerode';
 import type * as z from 'zod';
 import { until } from '../chaos/waiting.ts';
-import { type Deployment, STACK_NAME } from './deployment.ts';
+import type { EmulatedUser } from './emulated-user.ts';
 import type { Instance } from './front/instances.ts';
 
 const CALL_TIMEOUT_MS = 10_000;
@@ -40,28 +41,34 @@ export interface Machine {
 
 export class DeployedCluster {
   readonly api: ApiClient;
-  readonly name = STACK_NAME.toLowerCase();
+  readonly name = 'hive';
   readonly params = { cluster: this.name };
-  readonly #deployment: Deployment;
+  /** The stack's outputs by name. */
+  readonly outputs: Readonly<Record<string, string>>;
+  readonly #user: EmulatedUser;
   readonly #docker = new Docker();
 
-  private constructor(deployment: Deployment, host: NodeHost, token: string) {
-    this.#deployment = deployment;
+  private constructor(user: EmulatedUser, host: NodeHost, outputs: Record<string, string>, token: string) {
+    this.#user = user;
+    this.outputs = outputs;
     this.api = createApiClient({
-      baseUrl: deployment.controlUrl,
+      baseUrl: user.controlUrl,
       token,
       fetch: (url, init) => host.http.fetch(url, { timeoutMs: CALL_TIMEOUT_MS, ...init }),
     });
   }
 
   /** Reads the admin token from Secrets Manager, as a user would. */
-  static async of(deployment: Deployment, host: NodeHost): Promise<DeployedCluster> {
-    const secrets = new SecretsManagerClient(clientOf(deployment));
+  static async of(user: EmulatedUser, host: NodeHost, stack: string): Promise<DeployedCluster> {
+    const cloudFormation = new CloudFormationClient(clientOf(user));
+    const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stack }));
+    const outputs = Object.fromEntries(Stacks[0]!.Outputs!.map((each) => [each.OutputKey, each.OutputValue]));
+    const secrets = new SecretsManagerClient(clientOf(user));
     const { SecretString } = await secrets.send(
-      new GetSecretValueCommand({ SecretId: deployment.outputs.AdminTokenSecret }),
+      new GetSecretValueCommand({ SecretId: outputs.AdminTokenSecret }),
     );
     const { token } = JSON.parse(SecretString!) as { token: string };
-    return new DeployedCluster(deployment, host, token);
+    return new DeployedCluster(user, host, outputs, token);
   }
 
   view(): Promise<ClusterView> {
@@ -84,7 +91,7 @@ export class DeployedCluster {
 
   /** Invokes a Lambda function and parses its response. Throws if the function fails. */
   async invoke<T>(functionName: string, payload: unknown, answer: z.ZodType<T>): Promise<T> {
-    const lambda = new LambdaClient(clientOf(this.#deployment));
+    const lambda = new LambdaClient(clientOf(this.#user));
     const { FunctionError, Payload } = await lambda.send(
       new InvokeCommand({ FunctionName: functionName, Payload: JSON.stringify(payload) }),
     );
@@ -101,9 +108,9 @@ export class DeployedCluster {
     return { ...leader, term: lease.term };
   }
 
-  /** The instance that a slot's machine runs on. */
+  /** The instance that a slot's machine runs on. Earlier clusters had the same slots, so this takes the latest. */
   instanceOf({ slot, generation }: Machine): Instance | undefined {
-    return this.#deployment.account.front.instances.all().find(({ launch }) => {
+    return this.#user.account.front.instances.all().findLast(({ launch }) => {
       const tag = (key: string) => launch.instanceTags.find(({ Key }) => Key === key)?.Value;
       return tag('skep:slot') === slot && tag('skep:generation') === String(generation);
     });
@@ -121,7 +128,7 @@ export class DeployedCluster {
   }
 
   #container({ instanceId }: Instance): Docker.Container {
-    return this.#docker.getContainer(`${this.#deployment.account.label}-${instanceId}`);
+    return this.#docker.getContainer(`${this.#user.account.label}-${instanceId}`);
   }
 
   /** Waits until a later generation is serving in the slot. */
@@ -146,7 +153,7 @@ export class DeployedCluster {
    * ones.
    */
   async resources(): Promise<string[]> {
-    const client = clientOf(this.#deployment);
+    const client = clientOf(this.#user);
     const ec2 = new EC2Client(client);
     const Filters = [{ Name: 'tag-key', Values: [tagKeys.deployment] }];
     const [tagged, tables, groups, vpcs, subnets, interfaces] = await Promise.all([
@@ -174,7 +181,7 @@ export class DeployedCluster {
   /** Node states and console output, for timeout errors. */
   async describe(): Promise<string> {
     const nodes = await this.nodes().catch(() => []);
-    const { instances } = this.#deployment.account.front;
+    const { instances } = this.#user.account.front;
     const consoles = instances.all().map(async ({ instanceId, state, address }) => {
       const output = await instances.consoleOutput(instanceId).catch((error: Error) => error.message);
       return `${instanceId} ${state} at ${address}:\n${output.slice(-CONSOLE_TAIL)}`;
@@ -184,7 +191,7 @@ export class DeployedCluster {
   }
 }
 
-function clientOf({ account }: Deployment) {
+function clientOf({ account }: EmulatedUser) {
   return {
     endpoint: account.environment.AWS_ENDPOINT_URL!,
     region: account.region,

@@ -7,50 +7,53 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { EC2Client, TerminateInstancesCommand } from '@aws-sdk/client-ec2';
 import { tagKeys } from '@skep/contract';
-import { until } from '../chaos/waiting.ts';
 import { productImage } from '../containers/image.ts';
-import { startAccount } from './account.ts';
-import { CONTROL_PORT, pushImage } from './deployment.ts';
-import type { Instances } from './front/instances.ts';
+import { type Account, startAccount } from './account.ts';
+import type { BuildEnvironment } from './front/builds.ts';
+import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession } from './session.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
 
 export interface EmulatedUser {
+  readonly account: Account;
   /** The command line's state directory. */
   readonly state: string;
   readonly environment: Readonly<Record<string, string>>;
   /** The `--context` arguments that `skep aws deploy` needs for this account. */
   readonly context: readonly string[];
-  readonly verification: Instances['verification'];
+  /** Local URL of the control API. It keeps working when the instance is replaced. */
+  readonly controlUrl: string;
   /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;
   /** Ids of the nodes' instances that are not terminated. */
   machines(): string[];
-  /** Terminates the control API's instance, and waits until it is gone. */
-  terminateControlApi(): Promise<void>;
+  /** The control API's instance, unless it is terminated. */
+  controlInstance(): Instance | undefined;
   /** Stops the account and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;
 }
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '../..');
-const SERVING_MS = 180_000;
+/** The control API's loopback port on its instance. */
+const CONTROL_PORT = 7701;
 
 export async function emulatedUser(): Promise<EmulatedUser> {
   const image = productImage();
   const account = await startAccount({
     instanceImage: buildInstanceImage(image),
     build: (environment, registry) => pushImage(image, environment, registry),
+    onError: (message) => console.error(message),
   });
   const directory = mkdtempSync(join(tmpdir(), 'skep-user-'));
   const living = () => account.front.instances.all().filter(({ state }) => state !== 'terminated');
   const tagged = (key: string) =>
     living().filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === key));
-  const session = await openSession({ address: () => tagged(GROUP_TAG)[0]?.address, port: CONTROL_PORT });
+  const controlInstance = () => tagged(GROUP_TAG)[0];
+  const session = await openSession({ address: () => controlInstance()?.address, port: CONTROL_PORT });
   const state = join(directory, 'state');
   const environment = {
     ...account.environment,
@@ -62,6 +65,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
     TUNNEL_LOG: join(directory, 'tunnels'),
   };
   return {
+    account,
     state,
     environment,
     context: [
@@ -69,7 +73,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       `amiParameter=${account.amiParameter}`,
       `cidr=${account.vpcCidr}`,
     ].flatMap((each) => ['--context', each]),
-    verification: account.front.instances.verification,
+    controlUrl: `http://127.0.0.1:${session.port}`,
     async bootstrap() {
       const output = ['--output', join(directory, 'assembly')];
       const cdk = join(root, 'node_modules/aws-cdk/bin/cdk');
@@ -79,23 +83,27 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       });
     },
     machines: () => tagged(tagKeys.token).map(({ instanceId }) => instanceId),
-    async terminateControlApi() {
-      const { instanceId } = tagged(GROUP_TAG)[0]!;
-      const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-      const ec2 = new EC2Client({
-        endpoint: account.environment.AWS_ENDPOINT_URL,
-        region: account.region,
-        credentials,
-      });
-      await ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
-      await until('the instance to end', () => !living().some((each) => each.instanceId === instanceId), {
-        timeoutMs: SERVING_MS,
-      });
-    },
+    controlInstance,
     async stop() {
       await session.close();
       rmSync(directory, { recursive: true, force: true });
       return account.stop();
     },
   };
+}
+
+/** Replaces the CodeBuild build: pushes a prebuilt image with the requested tag. */
+async function pushImage(
+  image: string,
+  environment: BuildEnvironment,
+  registry: string,
+): Promise<void> {
+  const { SKEP_REPOSITORY = '', SKEP_IMAGE_TAG } = environment;
+  const pushed = `${registry}/${SKEP_REPOSITORY.split('/').slice(1).join('/')}:${SKEP_IMAGE_TAG}`;
+  await execute('docker', ['tag', image, pushed]);
+  try {
+    await execute('docker', ['push', '--quiet', pushed]);
+  } finally {
+    await execute('docker', ['rmi', '--no-prune', pushed]);
+  }
 }

@@ -1,56 +1,202 @@
 /**
- * Tests a deployment from `cdk deploy` to `cdk destroy` in an emulated account (see README.md). The tests
- * share the deployment and depend on their order.
+ * Runs `npm run aws:acceptance` against an emulated account (see README.md). While the script pauses, the other tests
+ * use its stack, so they depend on their order. fake-tunnel.js replaces Session Manager.
  */
+
+import { spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { once } from 'node:events';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
-import { type NodeView, RunTestsAnswer } from '@skep/contract';
-import { fromHex, toHex } from '@skep/p2p-core/bytes';
+import { BEING_VERIFIED, type NodeView, RunTestsAnswer, StandUpAnswer } from '@skep/contract';
+import { fromHex } from '@skep/p2p-core/bytes';
 import { createDht } from '@skep/p2p-core/discovery/dht';
-import { createNodeHost, type NodeHost } from '@skep/p2p-core/host/node';
-import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { runRumours } from '../cli/rumours.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { type Deployment, startDeployment } from './deployment.ts';
+import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
-const DEPLOY_MS = 600_000;
-const STEP_MS = 300_000;
-const counts = { bootstrap: 3, index: 1, peers: 4 };
-const nodeCount = counts.bootstrap + counts.index + counts.peers;
-const CONTENT_BYTES = 24_000_000;
-const SEED_SLOT = 'peer-1';
+const STACK = 'Bees';
+const ACCEPTANCE = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
+const SET_UP_MS = 600_000;
+const STEP_MS = 600_000;
+const SCENARIO = `name: small
+cluster: { bootstrap: 1, peers: 2 }
+network: { latency: 5ms }
+content: [{ name: a.bin, bytes: 2 MiB, seeders: 1 }]
+expect: { downloads: { within: 2m } }
+`;
 
-describe('a deployment (needs a Docker engine, and test/aws/install-emulators)', () => {
-  const host: NodeHost = createNodeHost();
-  const scratch = mkdtempSync(join(tmpdir(), 'skep-end-to-end-'));
-  let deployment: Deployment;
+describe('a deployment (needs a Docker engine and test/aws/install-emulators)', () => {
+  const host = createNodeHost();
+  let user: EmulatedUser;
   let cluster: DeployedCluster;
-  let infoHash: string;
-  let sha256: string;
+  const running: Pick<Running, 'child' | 'finished'>[] = [];
+  let acceptance: ReturnType<typeof startAcceptance>;
 
   beforeAll(async () => {
-    deployment = await startDeployment({
-      context: Object.fromEntries(Object.entries(counts).map(([role, count]) => [role, String(count)])),
-      onProgress: (message) => process.stderr.write(`${seconds().padStart(6)} s  ${message}\n`),
-    });
-    cluster = await DeployedCluster.of(deployment, host);
-  }, DEPLOY_MS);
-
+    user = await emulatedUser();
+  }, SET_UP_MS);
   afterAll(async () => {
+    for (const { child, finished } of running.splice(0)) {
+      child.kill('SIGKILL');
+      await finished;
+    }
     await host.close();
-    rmSync(scratch, { recursive: true, force: true });
-    // `deployment` is undefined if setup failed. Stopping it again after the last test is harmless.
-    await deployment?.stop();
-  }, STEP_MS);
+    expect((await user?.stop()) ?? []).toEqual([]);
+  }, SET_UP_MS);
+
+  const skep = (...args: string[]): Promise<Finished> => runCli(args, user.state, user.environment);
+  const runJson = async (...args: string[]) => {
+    const { code, stdout, stderr } = await skep(...args, '--json');
+    expect({ code, stderr }).toMatchObject({ code: 0 });
+    return JSON.parse(stdout);
+  };
+
+  /** The script works in the state directory, so its report and its folder `runs` are there. */
+  function startAcceptance(...args: string[]) {
+    mkdirSync(user.state, { recursive: true });
+    // The price table lacks the default type for x86_64.
+    const options = ['--stack', STACK, '--yes', '--instance-type', 't3.small', ...user.context, ...args];
+    const child = spawn(process.execPath, [ACCEPTANCE, ...options], {
+      cwd: user.state,
+      env: { ...process.env, ...user.environment },
+    });
+    let stdout = '';
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on('data', (text) => {
+        stdout += text;
+      });
+    }
+    const finished = once(child, 'close').then(([code]) => ({ code, stdout, stderr: '' }));
+    running.push({ child, finished });
+    const report = () => readFileSync(join(user.state, 'aws-acceptance.md'), 'utf8');
+    return { child, finished, report, output: () => stdout };
+  }
 
   it(
-    'has all nodes serving in two zones when cdk deploy finishes',
+    'the acceptance run cleans up and reports if the account is not bootstrapped',
+    async () => {
+      const { finished, report } = startAcceptance();
+      const { code, stdout } = await finished;
+      expect(stdout).toContain('npx cdk bootstrap aws://000000000000/eu-central-1');
+      expect(report()).toMatch(/Deploy \| failed.*Destroy, and look for leftovers \| passed/s);
+      expect(code).toBe(1);
+    },
+    STEP_MS,
+  );
+
+  it(
+    'deploy stops the CDK on Ctrl-C and reports the state of the stack',
+    async () => {
+      await user.bootstrap();
+      const deploying = startCli(
+        ['aws', 'deploy', '--stack', STACK, '--yes', ...user.context],
+        user.state,
+        user.environment,
+      );
+      running.push(deploying);
+      // The command recreates this log when it starts the CDK.
+      rmSync(join(user.state, 'deployments'), { recursive: true, force: true });
+      const log = join(user.state, 'deployments', `${STACK}.log`);
+      await expect.poll(() => existsSync(log), { timeout: 60_000 }).toBe(true);
+      deploying.child.kill('SIGINT');
+      const { code, stderr } = await deploying.finished;
+      expect({ code, stderr }).toMatchObject({
+        code: 130,
+        stderr: expect.stringMatching(/Stopped before CloudFormation/),
+      });
+    },
+    STEP_MS,
+  );
+
+  it(
+    'the acceptance run deploys in a new region, extends, expires, replaces the leader and runs a study',
+    async () => {
+      const { verification } = user.account.front.instances;
+      verification.isPending = true;
+      acceptance = startAcceptance('--pause');
+      const { finished, output, report } = acceptance;
+      const isWaiting = () => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED);
+      await Promise.race([finished, expect.poll(isWaiting, { timeout: STEP_MS }).toBe(true)]);
+      verification.isPending = false;
+      await Promise.race([
+        finished,
+        expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
+      ]);
+      expect(report(), output()).toMatch(
+        /Extend the time to live \| passed.*Let it expire \| passed.*Run a study \| passed/s,
+      );
+      expect(report(), report()).not.toContain('| failed |');
+      expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
+      expect(user.machines()).toEqual([]);
+    },
+    2 * STEP_MS,
+  );
+
+  it(
+    'demo runs on instances and terminates them afterwards',
+    async () => {
+      const report = await runJson('demo', '--runner', 'aws', '--stack', STACK, '--exit', '--peers', '3');
+      expect(report).toMatchObject({ nodes: 9, search: { answeredBy: 'index-1@2' }, ok: true });
+      expect(report.downloads.map(({ sha256Ok }: { sha256Ok: boolean }) => sha256Ok)).toEqual([
+        true,
+        true,
+        true,
+      ]);
+      expect(Object.keys(report.healing).sort()).toEqual([
+        'detectedMs',
+        'electedMs',
+        'firstLookupMs',
+        'redeployedMs',
+      ]);
+      expect(user.machines()).toEqual([]);
+    },
+    STEP_MS,
+  );
+
+  /** Starts `skep run`, and waits until the run's three instances exist. */
+  async function startRun(text: string, ...args: string[]): Promise<Running> {
+    const file = join(user.state, 'scenario.yaml');
+    const before = user.machines().length;
+    writeFileSync(file, text);
+    const run = startCli(
+      ['run', file, '--runner', 'aws', '--stack', STACK, '--out', join(user.state, 'runs'), ...args],
+      user.state,
+      user.environment,
+    );
+    running.push(run);
+    await Promise.race([
+      expect.poll(() => user.machines().length, { timeout: STEP_MS }).toBe(before + 3),
+      run.finished.then(({ stderr }) => expect.fail(stderr)),
+    ]);
+    return run;
+  }
+
+  describe('a cluster of the deploy function', () => {
+    const spec = { name: 'hive', bootstrap: 3, index: 0, peers: 2, orphanMs: STEP_MS };
+    const NODE_COUNT = spec.bootstrap + spec.peers;
+    let infoHash: string;
+
+    beforeAll(async () => {
+      cluster = await DeployedCluster.of(user, host, STACK);
+      const request = { action: 'stand-up', spec, waitMs: STEP_MS };
+      const answer = await cluster.invoke(cluster.outputs.DeployFunction!, request, StandUpAnswer);
+      expect(answer).toMatchObject({ complete: true });
+    }, STEP_MS);
+    afterAll(async () => {
+      for (const { name } of await cluster.api.listClusters())
+        await cluster.api.deleteCluster({ params: { cluster: name } });
+      await cluster.until('the instances to end', async () => user.machines().length === 0);
+    }, STEP_MS);
+
+  it(
+    'has all nodes serving in two zones when the function returns',
     async () => {
       const nodes = await cluster.nodes();
-      expect(nodes.map(({ slot, state, generation }) => [slot, state, generation])).toHaveLength(nodeCount);
+      expect(nodes.map(({ slot, state, generation }) => [slot, state, generation])).toHaveLength(NODE_COUNT);
       expect(nodes.filter(({ state }) => state !== 'serving')).toEqual([]);
       const zones = new Set(nodes.map((node) => cluster.instanceOf(node)?.subnet.zone));
       expect(zones.size).toBe(2);
@@ -60,51 +206,10 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
   );
 
   it('requires a token except for /healthz', async () => {
-    const status = async (path: string) => (await fetch(`${deployment.controlUrl}${path}`)).status;
+    const status = async (path: string) => (await fetch(`${user.controlUrl}${path}`)).status;
     expect(await status('/v1/clusters')).toBe(401);
     expect(await status('/healthz')).toBe(200);
   });
-
-  it(
-    'distributes an intact file to every peer',
-    async () => {
-      const path = join(scratch, 'content.bin');
-      const content = randomBytes(CONTENT_BYTES);
-      writeFileSync(path, content);
-      const metainfo = await createMetainfo(host, path, {});
-      infoHash = toHex(metainfo.info.infoHash);
-      sha256 = createHash('sha256').update(content).digest('hex');
-      const { environment, region } = deployment.account;
-      const s3 = new S3Client({
-        endpoint: environment.AWS_ENDPOINT_URL!,
-        region,
-        forcePathStyle: true,
-        credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
-      });
-      const { BundlesBucket } = deployment.outputs;
-      await s3.send(new PutObjectCommand({ Bucket: BundlesBucket, Key: 'content.bin', Body: content }));
-      const contentUrl = `${deployment.account.urlForInstances}/${BundlesBucket}/content.bin`;
-      await cluster.api.addTorrent({
-        params: cluster.params,
-        body: {
-          metainfo: Buffer.from(encodeMetainfo(metainfo)).toString('base64'),
-          seeds: [{ slot: SEED_SLOT, contentUrl }],
-          leeches: 'all',
-        },
-      });
-      const leeches = Array.from({ length: counts.peers - 1 }, (_, at) => `peer-${at + 2}`);
-      await cluster.until('every leech to have the file', async () => {
-        const nodes = await cluster.nodes();
-        const had = (slot: string) => torrentOf(nodes, slot, infoHash)?.sha256 !== undefined;
-        return leeches.every(had);
-      });
-      const nodes = await cluster.nodes();
-      expect(leeches.map((slot) => torrentOf(nodes, slot, infoHash)?.sha256)).toEqual(
-        leeches.map(() => sha256),
-      );
-    },
-    STEP_MS,
-  );
 
   it(
     'spreads a file that was uploaded as in the dashboard',
@@ -116,19 +221,10 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
       const imported = await api.importTorrent({ params, body: { kind: 'upload', upload } });
       const found = await cluster.until(
         'the seed to have the upload',
-        async () => torrentOf(await cluster.nodes(), SEED_SLOT, imported.infoHash)?.sha256,
+        async () => (await cluster.node('peer-1'))?.torrents[0]?.sha256,
       );
       expect(found).toBe(createHash('sha256').update(bytes).digest('hex'));
-      await api.removeTorrent({ params: { ...params, infoHash: imported.infoHash } });
-    },
-    STEP_MS,
-  );
-
-  it(
-    'finds the file by its name',
-    async () => {
-      const answer = await cluster.api.search({ params: cluster.params, query: { q: 'content' } });
-      expect(answer).toMatchObject({ results: [{ infoHash }], answeredBy: { slot: 'index-1' } });
+      infoHash = imported.infoHash;
     },
     STEP_MS,
   );
@@ -141,7 +237,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
     'runs the script %s on every node through the run-tests function',
     async (file, source) => {
       const request = { cluster: cluster.name, script: { file, source } };
-      const answer = await cluster.invoke(deployment.outputs.RunTestsFunction!, request, RunTestsAnswer);
+      const answer = await cluster.invoke(cluster.outputs.RunTestsFunction!, request, RunTestsAnswer);
       expect(answer).toMatchObject({ ok: true });
       for (const { slot, checks } of answer.results) expect(checks[0]?.output).toBe(`${slot}\n`);
     },
@@ -161,34 +257,46 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
   );
 
   it(
-    'replaces a killed control API without replacing any node',
+    'terminates and replaces the instance of a peer whose agent crashed',
     async () => {
-      const before = (await cluster.nodes()).map(({ slot, generation }) => `${slot}@${generation}`);
-      const control = deployment.controlInstance()!;
-      await cluster.cutPower(control);
-      await cluster.until('a new control API to see all nodes serving', async () => {
-        const now = deployment.controlInstance();
-        if (now === undefined || now.instanceId === control.instanceId) return false;
-        const nodes = await cluster.nodes();
-        return nodes.length === nodeCount && nodes.every(({ state }) => state === 'serving');
+      const peer = (await cluster.node('peer-2'))!;
+      const instance = cluster.instanceOf(peer)!;
+      await cluster.crashAgent(instance);
+      await cluster.replacement(peer);
+      expect(user.account.front.instances.get(instance.instanceId)).toMatchObject({
+        state: 'terminated',
+        reason: { code: 'Client.InstanceInitiatedShutdown' },
       });
-      const after = (await cluster.nodes()).map(({ slot, generation }) => `${slot}@${generation}`);
-      expect(after).toEqual(before);
     },
     STEP_MS,
   );
 
   it(
-    'terminates and replaces the instance of a peer whose agent crashed',
+    'keeps its nodes, and run collects a study, after both the command and the control API’s instance have died',
     async () => {
-      const peer = (await cluster.node('peer-4'))!;
-      const instance = cluster.instanceOf(peer)!;
-      await cluster.crashAgent(instance);
-      await cluster.replacement(peer);
-      expect(deployment.account.front.instances.get(instance.instanceId)).toMatchObject({
-        state: 'terminated',
-        reason: { code: 'Client.InstanceInitiatedShutdown' },
+      const ofCluster = user.machines();
+      const { child } = await startRun(SCENARIO, '--repeats', '2');
+      const first = user.machines();
+      child.kill('SIGKILL');
+      await expect
+        .poll(() => user.machines().some((id) => !first.includes(id)), { timeout: STEP_MS })
+        .toBe(true);
+      const control = user.controlInstance()!;
+      await cluster.cutPower(control);
+      await cluster.until('the instance to end', async () => user.controlInstance() !== control);
+
+      const folder = join(user.state, 'runs/small-study-aws');
+      const { code, stdout, stderr } = await skep('run', folder, '--stack', STACK);
+      expect(code, stdout + stderr).toBe(0);
+      expect(stderr.match(/run \d began again/g)).toEqual(['run 2 began again']);
+      const read = (file: string) => readFileSync(join(folder, file), 'utf8');
+      expect(read('runs.csv').match(/,aws,passed,/g)).toHaveLength(2);
+      expect(read('runs/0001-small-seed-1/samples.ndjson')).toContain('"haveBytes":2097152');
+      await cluster.until('the new control API to see all nodes serving', async () => {
+        const nodes = await cluster.nodes();
+        return nodes.length === NODE_COUNT && nodes.every(({ state }) => state === 'serving');
       });
+      expect(user.machines()).toEqual(ofCluster);
     },
     STEP_MS,
   );
@@ -214,23 +322,6 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
     STEP_MS,
   );
 
-  it(
-    'leaves nothing when it is destroyed',
-    async () => {
-      const { instances } = deployment.account.front;
-      await deployment.destroy();
-      await cluster.until(
-        'the control API to be gone',
-        async () => deployment.controlInstance() === undefined,
-      );
-      const living = () => instances.all().filter(({ state }) => state !== 'terminated');
-      await cluster.until('every instance to be terminated', async () => living().length === 0);
-      expect(await cluster.resources()).toEqual([]);
-      expect(await deployment.stop()).toEqual([]);
-    },
-    STEP_MS,
-  );
-
   /** Kills a node, waits for its replacement and bootstraps a DHT lookup from only that replacement. */
   async function replaceAndLookUp(node: NodeView): Promise<void> {
     const instance = cluster.instanceOf(node)!;
@@ -247,7 +338,7 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
   async function lookUpThrough({ address }: NodeView): Promise<void> {
     const peers = (await cluster.nodes()).filter(({ role }) => role === 'peer');
     const expected = new Set(peers.map((peer) => peer.address!.host));
-    const local = { host: deployment.account.gateway, port: 0 };
+    const local = { host: user.account.gateway, port: 0 };
     const dht = await createDht({ host }, { local, bootstrap: [address!], readOnly: true });
     try {
       const found = new Promise<void>((resolve) => {
@@ -264,11 +355,60 @@ describe('a deployment (needs a Docker engine, and test/aws/install-emulators)',
   }
 });
 
-/** Seconds since the test process started. */
-function seconds(): string {
-  return (performance.now() / 1_000).toFixed(1);
-}
+  it(
+    'run sends the files of the Python example to its instances',
+    async () => {
+      await runRumours(join(user.state, 'rumours'), (args) =>
+        skep(...args, '--runner', 'aws', '--stack', STACK),
+      );
+    },
+    STEP_MS,
+  );
 
-function torrentOf(nodes: readonly NodeView[], slot: string, infoHash: string) {
-  return nodes.find((node) => node.slot === slot)?.torrents.find((torrent) => torrent.infoHash === infoHash);
-}
+  it(
+    'run terminates its instances on Ctrl-C',
+    async () => {
+      const { child, finished } = await startRun(`${SCENARIO}for: 4m`);
+      child.kill('SIGINT');
+      expect(await finished).toMatchObject({ code: 130, stderr: expect.stringContaining('Cancelled.') });
+      expect(user.machines()).toEqual([]);
+    },
+    STEP_MS,
+  );
+
+  it(
+    'build finds the image of the deployed stack',
+    async () => {
+      expect(await runJson('aws', 'build', '--stack', STACK, '--wait')).toMatchObject({
+        state: 'built',
+        image: expect.stringMatching(/@sha256:[0-9a-f]{64}$/),
+      });
+    },
+    STEP_MS,
+  );
+
+  it(
+    'the acceptance run saves missing results, destroys the stack with a study in progress, and finds no leftovers',
+    async () => {
+      (await startRun(`${SCENARIO}for: 4m`, '--repeats', '2')).child.kill('SIGKILL');
+      rmSync(join(user.state, 'runs/small-study-aws'), { recursive: true });
+      acceptance.child.stdin.write('\n');
+      const { code, stdout } = await acceptance.finished;
+      expect(code, stdout).toBe(0);
+      expect(acceptance.report()).toContain(`Destroyed ${STACK}`);
+      expect(user.machines()).toEqual([]);
+      expect(user.controlInstance()).toBeUndefined();
+      expect(await cluster.resources()).toEqual([]);
+      const saved = globSync(`runs/${STACK}/results/*/runs/*/samples.ndjson`, { cwd: user.state });
+      expect(saved.map((path) => path.split('/').at(-2)).sort()).toEqual([
+        // Its test has put its results into another folder, so they count as missing too.
+        '0001-rumours-seed-1',
+        '0001-small-seed-1',
+        '0002-small-seed-2',
+      ]);
+      expect(await skep('aws', 'destroy', '--stack', STACK, '--yes')).toMatchObject({ code: 3 });
+      expect(existsSync(join(user.state, 'deployments', `${STACK}.json`))).toBe(false);
+    },
+    STEP_MS,
+  );
+});

@@ -1,6 +1,6 @@
 /**
  * `npm run aws:acceptance` tries Skep on an AWS account once, from the deployment to its removal. It writes
- * one report with timings and logs. test/aws/command-line.test.ts runs it against the emulator.
+ * one report with timings and logs. test/aws/end-to-end.test.ts runs it against the emulator.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
