@@ -782,9 +782,9 @@ describe('changes while seeding', () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 300_000, 'b.bin': 300_000 });
     const torrent = await swarm.seed(await swarm.makeNode(), metainfo);
     await rename(original('content'), original('away'));
-    const { error, pieces } = await torrent.waitFor((status) => status.error !== undefined);
+    // The folder can move between the checks of its two files, so the first error may name only one of them.
+    const { error } = await torrent.waitFor(({ error, pieces }) => error !== undefined && pieces.have === 0);
     expect(error?.message).toContain('Nothing is offered until the original is restored.');
-    expect(pieces.have).toBe(0);
     await rename(original('away'), original('content'));
     await torrent.waitFor((status) => status.error === undefined && status.progress === 1);
   });
