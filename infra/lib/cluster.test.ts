@@ -122,6 +122,25 @@ describe('the logs', () => {
   });
 });
 
+describe('the service-linked roles', () => {
+  /** The services whose roles exist before the resource of this type is created. */
+  const servicesBefore = (all: Record<string, Resource>, type: string) =>
+    Object.values(all)
+      .find(({ Type }) => Type === type)!
+      .DependsOn!.flatMap((id) => all[id]!.Properties.Service ?? []);
+
+  it.each(['AWS::CodeBuild::Project', 'AWS::AutoScaling::AutoScalingGroup'])('exist before %s', (type) => {
+    expect(servicesBefore(resources, type)).toEqual(['autoscaling.amazonaws.com']);
+  });
+
+  it('exist before the load balancer', () => {
+    const all = resourcesOf(Template.fromStack(skepStack({ domain })));
+    expect(servicesBefore(all, 'AWS::ElasticLoadBalancingV2::LoadBalancer')).toContain(
+      'elasticloadbalancing.amazonaws.com',
+    );
+  });
+});
+
 describe('options', () => {
   const image = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/own/skep@sha256:${'a'.repeat(64)}`;
   const alerts = { alertEmail: 'ada@example.org', budgetUsd: 50 };

@@ -24,6 +24,7 @@ import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
 import { type INetwork, Network } from './network.ts';
 import { NodeFleet, type NodeRole } from './node-fleet.ts';
+import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { tagDeployment } from './tags.ts';
 import { Watchdog } from './watchdog.ts';
 import { connectFunctions, invokePolicy } from './wiring.ts';
@@ -140,11 +141,17 @@ export class Cluster extends Construct {
     const logGroup = deploymentLogs(this, deploymentName);
     this.logGroup = logGroup;
     this.functions = new Functions(this, 'Functions', { logGroup });
-    const createdLogs = createLogs(this, logGroup, this.functions.get('lifecycle'), deploymentName);
+    const lifecycle = this.functions.get('lifecycle');
+    // The build and the control API's group and load balancer wait for these resources.
+    const preparations = [
+      createLogs(this, logGroup, lifecycle, deploymentName),
+      createServiceLinkedRole(this, 'AutoScaling', lifecycle),
+      ...(props.domain ? [createServiceLinkedRole(this, 'ElasticLoadBalancing', lifecycle)] : []),
+    ];
     const { baseImage, image } = props;
     if (image === undefined) {
       this.imageBuilder = new ImageBuilder(this, 'Image', { architecture, logGroup, baseImage });
-      this.imageBuilder.project.node.addDependency(createdLogs);
+      this.imageBuilder.project.node.addDependency(...preparations);
       this.image = this.#buildImage(this.imageBuilder);
     } else {
       if (baseImage !== undefined) throw new Error('A prebuilt image is not built again. Remove baseImage.');
@@ -173,14 +180,15 @@ export class Cluster extends Construct {
       logGroup,
       deploy: this.functions.get('deploy'),
       teardown: this.functions.get('teardown'),
-      lifecycle: this.functions.get('lifecycle'),
+      lifecycle,
       nodeSecurityGroup: this.fleet.securityGroup,
       instanceType: props.controlInstanceType,
       ...(props.domain === undefined ? {} : { domain: props.domain }),
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
     this.fleet.allowControlFrom(this.controlPlane.securityGroup);
-    this.controlPlane.group.node.addDependency(createdLogs);
+    this.controlPlane.group.node.addDependency(...preparations);
+    this.controlPlane.door?.loadBalancer.node.addDependency(...preparations);
     // `reap` must know a new expiry time first. Otherwise it could delete the load balancer after the check.
     this.controlPlane.door?.naming.node.addDependency(this.functions.get('reap'));
     connectFunctions({

@@ -427,13 +427,15 @@ describe('function roles', () => {
   });
 
   it('no role may extend its own permissions', async () => {
+    const expected: Record<string, string[]> = {
+      FunctionsDeployRole: ['iam:PassRole', 'iam:CreateServiceLinkedRole'],
+      FunctionsLifecycleRole: ['iam:CreateServiceLinkedRole'],
+    };
     for (const role of everyRole) {
       const iam = permissions
         .of(role)
         .actions.filter((action) => /^(iam|sts):/.test(action) || action === '*');
-      expect(iam).toEqual(
-        role === 'FunctionsDeployRole' ? ['iam:PassRole', 'iam:CreateServiceLinkedRole'] : [],
-      );
+      expect(iam).toEqual(expected[role] ?? []);
     }
   });
 });

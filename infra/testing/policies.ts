@@ -67,7 +67,7 @@ export async function isAllowed(
       request: {
         principal,
         action,
-        resource: { resource, accountId: ACCOUNT },
+        resource: { resource, accountId: principal.split(':')[4]! },
         contextVariables: context as Record<string, string | string[]>,
       },
       identityPolicies,

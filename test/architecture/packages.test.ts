@@ -39,6 +39,16 @@ it('each install script is allowed or denied, and none is telemetry', () => {
   expect(names).not.toContain('@scarf/scarf');
 });
 
+it('the AWS SDK clients have one version', () => {
+  const versions = ['.', ...workspaces].flatMap((folder) => {
+    const { dependencies, devDependencies } = JSON.parse(read(`${folder}/package.json`));
+    // "Dependencies" in CONTRIBUTING.md explains the exception.
+    const { '@aws-sdk/client-freetier': _, ...all } = { ...dependencies, ...devDependencies };
+    return Object.keys(all).flatMap((name) => (name.startsWith('@aws-sdk/') ? all[name] : []));
+  });
+  expect([...new Set(versions)]).toHaveLength(1);
+});
+
 it('no dependency is deprecated', () => {
   expect(locked.filter(([, { deprecated }]) => deprecated)).toEqual([]);
 });

@@ -11,7 +11,7 @@ import { CreateSubnetCommand, CreateVpcCommand, EC2Client, RunInstancesCommand }
 import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
 import { tagKeys } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import type { Emulator } from './emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack } from './outputs-stack.ts';
@@ -24,7 +24,14 @@ const programs = installFakeTunnel(join(state, 'bin'));
 let moto: Emulator;
 /** Values by quota code. The user may not read the others. */
 let quotas: Record<string, number>;
+/** The account's plan, or the error with which AWS answers the question for it. */
+let plan: 'FREE' | 'PAID' | 'ResourceNotFoundException' | 'AccessDeniedException';
 const server = createServer(async (request, response) => {
+  if (request.url?.startsWith('/plan')) {
+    if (plan.endsWith('Exception')) response.writeHead(400, { 'x-amzn-errortype': plan });
+    response.end(JSON.stringify({ accountPlanType: plan }));
+    return;
+  }
   const isLambda = request.url?.includes('account-settings');
   const value = quotas[isLambda ? 'lambda' : ((await json(request)) as { QuotaCode: string }).QuotaCode];
   if (value === undefined) response.writeHead(403, { 'x-amzn-errortype': 'AccessDeniedException' }).end('{}');
@@ -38,6 +45,9 @@ beforeAll(async () => {
   moto = await startMoto();
   await once(server.listen(0, '127.0.0.1'), 'listening');
 });
+beforeEach(() => {
+  plan = 'PAID';
+});
 afterAll(async () => {
   server.close();
   await moto?.stop();
@@ -50,6 +60,7 @@ function environment() {
     ...moto.environment,
     AWS_ENDPOINT_URL_SERVICE_QUOTAS: url,
     AWS_ENDPOINT_URL_LAMBDA: url,
+    AWS_ENDPOINT_URL_FREETIER: `${url}/plan`,
     PATH: `${programs}:${process.env.PATH}`,
   };
 }
@@ -67,15 +78,20 @@ it('a new account fails before the confirmation, and learns what fits and how to
   expect(code).toBe(5);
 });
 
-it('the acceptance run fits the vCPUs of a new account', async () => {
+it.each([
+  ['PAID', /ok +on-demand vCPUs\n.*Skep needs 4 for 4 instances.*c7g.medium/],
+  ['FREE', /ok +a plan that allows.*\n.*Free plan.*\n.*\n.*Skep needs 8 for 4 instances/],
+  ['AccessDeniedException', /^Warning: the account's plan is unknown.*Skep needs 4 for 4 instances/s],
+] as const)('the acceptance run chooses its instance type if the plan is %s', async (answer, expected) => {
   // The missing CodeBuild quota ends the run before it deploys.
   quotas = { 'L-1216C47A': 5, 'L-5ED1D25B': 0 };
+  plan = answer;
   const script = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
   const options = { cwd: state, env: { ...process.env, ...environment() } };
   const stdout = await new Promise((done) =>
     execFile(process.execPath, [script, '--yes'], options, (_, text) => done(text)),
   );
-  expect(stdout).toMatch(/ok +on-demand vCPUs\n.*Skep needs 4 for 4 instances/);
+  expect(stdout).toMatch(expected);
 });
 
 it('a quota that the user may not read is unknown, so the account is not called ready, but may be used', async () => {
@@ -91,6 +107,21 @@ it('a quota that the user may not read is unknown, so the account is not called 
     stdout: expect.stringMatching(/^aws: not fully checked.*unknown +on-demand vCPUs\n +AWS denied/s),
   });
   expect(deploy).toMatchObject({ code: 2, stderr: expect.stringContaining('Use --yes') });
+});
+
+it.each([
+  ['FREE', 5, /missing +a plan that allows.*\n.*does not allow m7g.large or c7g.large. Use t3.micro/],
+  ['ResourceNotFoundException', 2, /ok +a plan that allows/],
+  ['AccessDeniedException', 2, /unknown +a plan that allows.*\n +AWS denied/],
+] as const)('if the plan is %s, a deployment with large types exits with %i', async (answer, exitCode, text) => {
+  quotas = {};
+  plan = answer;
+  const spec = join(state, 'large.yaml');
+  writeFileSync(spec, '{ name: lab, placement: { instanceTypes: [t4g.small, c7g.large] } }');
+  const { code, stderr } = await skep('aws', 'deploy', spec, '--control-instance-type', 'm7g.large');
+  expect(stderr).toMatch(text);
+  // With 2, the command has passed its checks and asks for --yes.
+  expect(code).toBe(exitCode);
 });
 
 it('a zone that lacks an instance type fails before the confirmation', async () => {
@@ -111,7 +142,7 @@ it('a zone that lacks an instance type fails before the confirmation', async () 
   );
 });
 
-it('a study that exceeds the quota does not start', async () => {
+it('a study that exceeds the quota or the plan does not start', async () => {
   quotas = { 'L-1216C47A': 32, 'L-34B43A08': 32 };
   const resources = { Queue: { Type: 'AWS::SQS::Queue' } };
   await createOutputsStack(moto, 'Small', resources, {});
@@ -132,6 +163,10 @@ it('a study that exceeds the quota does not start', async () => {
   const single = await run('--stack', 'Large');
   expect(single.stderr).toMatch(/missing +Spot vCPUs\n.*Skep needs 8 for 2 instances/);
   expect(single.code).toBe(5);
+  quotas = {};
+  plan = 'FREE';
+  const free = await run('--stack', 'Large');
+  expect(free).toMatchObject({ code: 5, stderr: expect.stringContaining('does not allow c7g.xlarge') });
 });
 
 it('counts the instances of others, Spot by itself, and the free addresses of an existing VPC', async () => {

@@ -8,7 +8,8 @@ import {
   DescribeVpcsCommand,
   EC2Client,
 } from '@aws-sdk/client-ec2';
-import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
+import { GetRolePolicyCommand, IAMClient, ListRolePoliciesCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
+import { GetFunctionConfigurationCommand, InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import {
   GetResourcesCommand,
   ResourceGroupsTaggingAPIClient,
@@ -98,6 +99,25 @@ export class DeployedCluster {
     const text = Buffer.from(Payload!).toString('utf8');
     if (FunctionError !== undefined) throw new Error(`${functionName}: ${text}`);
     return answer.parse(JSON.parse(text));
+  }
+
+  /** Runs `work` while a function's role lacks one action. */
+  async withoutPermission<T>(FunctionName: string, action: string, work: () => Promise<T>): Promise<T> {
+    const [iam, lambda] = [new IAMClient(clientOf(this.#user)), new LambdaClient(clientOf(this.#user))];
+    const { Role } = await lambda.send(new GetFunctionConfigurationCommand({ FunctionName }));
+    const RoleName = Role!.split('/').at(-1);
+    const { PolicyNames = [] } = await iam.send(new ListRolePoliciesCommand({ RoleName }));
+    const policy = { RoleName, PolicyName: PolicyNames[0] };
+    const original = decodeURIComponent((await iam.send(new GetRolePolicyCommand(policy))).PolicyDocument!);
+    const reduced = JSON.stringify(JSON.parse(original), (key, value) =>
+      key === 'Action' ? [value].flat().filter((each) => each !== action) : value,
+    );
+    await iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument: reduced }));
+    try {
+      return await work();
+    } finally {
+      await iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument: original }));
+    }
   }
 
   /** Returns the current lease holder. */
@@ -191,7 +211,7 @@ export class DeployedCluster {
   }
 }
 
-function clientOf({ account }: EmulatedUser) {
+export function clientOf({ account }: Pick<EmulatedUser, 'account'>) {
   return {
     endpoint: account.environment.AWS_ENDPOINT_URL!,
     region: account.region,

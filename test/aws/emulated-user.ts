@@ -7,9 +7,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { IAMClient, ListRolesCommand } from '@aws-sdk/client-iam';
 import { tagKeys } from '@skep/contract';
 import { productImage } from '../containers/image.ts';
 import { type Account, startAccount } from './account.ts';
+import { clientOf } from './deployed-cluster.ts';
 import type { BuildEnvironment } from './front/builds.ts';
 import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
@@ -26,6 +28,8 @@ export interface EmulatedUser {
   readonly context: readonly string[];
   /** Local URL of the control API. It keeps working when the instance is replaced. */
   readonly controlUrl: string;
+  /** The services that have a service-linked role now, and those that had one at the start of each image build. */
+  serviceLinkedRoles(): Promise<{ now: string[]; atBuilds: string[][] }>;
   /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;
   /** Ids of the nodes' instances that are not terminated. */
@@ -43,9 +47,13 @@ const CONTROL_PORT = 7701;
 
 export async function emulatedUser(): Promise<EmulatedUser> {
   const image = productImage();
-  const account = await startAccount({
+  const atBuilds: string[][] = [];
+  const account: Account = await startAccount({
     instanceImage: buildInstanceImage(image),
-    build: (environment, registry) => pushImage(image, environment, registry),
+    build: async (environment, registry) => {
+      atBuilds.push(await linkedServices(account));
+      await pushImage(image, environment, registry);
+    },
     onError: (message) => console.error(message),
   });
   const directory = mkdtempSync(join(tmpdir(), 'skep-user-'));
@@ -74,6 +82,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       `cidr=${account.vpcCidr}`,
     ].flatMap((each) => ['--context', each]),
     controlUrl: `http://127.0.0.1:${session.port}`,
+    serviceLinkedRoles: async () => ({ now: await linkedServices(account), atBuilds }),
     async bootstrap() {
       const output = ['--output', join(directory, 'assembly')];
       const cdk = join(root, 'node_modules/aws-cdk/bin/cdk');
@@ -90,6 +99,11 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       return account.stop();
     },
   };
+}
+
+async function linkedServices(account: Account): Promise<string[]> {
+  const { Roles = [] } = await new IAMClient(clientOf({ account })).send(new ListRolesCommand({}));
+  return Roles.flatMap(({ Path = '' }) => /^\/aws-service-role\/(.+)\/$/.exec(Path)?.[1] ?? []);
 }
 
 /** Replaces the CodeBuild build: pushes a prebuilt image with the requested tag. */

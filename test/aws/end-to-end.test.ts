@@ -13,7 +13,7 @@ import { fromHex } from '@skep/p2p-core/bytes';
 import { createDht } from '@skep/p2p-core/discovery/dht';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { runRumours } from '../cli/rumours.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
@@ -47,6 +47,10 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
     await host.close();
     expect((await user?.stop()) ?? []).toEqual([]);
   }, SET_UP_MS);
+
+  afterEach(() => {
+    expect([...new Set(user.account.front.permissions.denials.splice(0))]).toEqual([]);
+  });
 
   const skep = (...args: string[]): Promise<Finished> => runCli(args, user.state, user.environment);
   const runJson = async (...args: string[]) => {
@@ -187,7 +191,7 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
       expect(answer).toMatchObject({ complete: true });
     }, STEP_MS);
     afterAll(async () => {
-      for (const { name } of await cluster.api.listClusters())
+      for (const { name } of await cluster.api.listClusters({ query: {} }))
         await cluster.api.deleteCluster({ params: { cluster: name } });
       await cluster.until('the instances to end', async () => user.machines().length === 0);
     }, STEP_MS);
@@ -243,6 +247,14 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
     },
     STEP_MS,
   );
+
+  it('denies the call of a function that has lost one permission', async () => {
+    const name = cluster.outputs.RunTestsFunction!;
+    const runTests = () => cluster.invoke(name, { cluster: cluster.name }, RunTestsAnswer);
+    await expect(cluster.withoutPermission(name, 'dynamodb:PutItem', runTests)).rejects.toThrow();
+    const denials = user.account.front.permissions.denials.splice(0);
+    expect(denials[0]).toMatch(/RunTestsRole.* may not dynamodb:PutItem on .*"order\/"/);
+  });
 
   it(
     'replaces a killed bootstrap node in the same zone and at the same address',
@@ -411,4 +423,15 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
     },
     STEP_MS,
   );
+
+  it('has created the role of Auto Scaling before the image build, and has kept it', async () => {
+    const services = ['autoscaling.amazonaws.com'];
+    expect(await user.serviceLinkedRoles()).toEqual({ now: services, atBuilds: [services] });
+  });
+
+  it('has judged calls of each function, of the control API and of the nodes', () => {
+    const callers = [...user.account.front.permissions.callers].join();
+    const functions = ['Build', 'Deploy', 'RunTests', 'Teardown', 'Watchdog', 'Reap', 'Lifecycle'];
+    for (const name of [...functions, 'ControlPlane', 'Fleet']) expect(callers).toContain(`${name}Role`);
+  });
 });

@@ -22,6 +22,8 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { AwsAccount } from 'skep/aws/account';
 import { parseContext } from 'skep/aws/app-context';
 import { runCdk } from 'skep/aws/cdk';
+import { deploymentDefaults } from 'skep/aws/cost/deployment-size';
+import { isOnFreePlan } from 'skep/aws/free-plan';
 import { findLeftovers } from 'skep/aws/leftovers';
 import { requireSessionManager } from 'skep/aws/session-manager';
 import { STACK_ID } from 'skep/aws/stack-change';
@@ -35,7 +37,8 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
   --region REGION, --profile NAME   select the account
   --stack NAME                      name of the new stack (default: SkepAcceptance- and a random suffix)
   --context KEY=VALUE               option for skep aws deploy; repeatable
-  --instance-type TYPE              default: c7g.medium, or c7a.medium for x86_64; both have one vCPU
+  --instance-type TYPE              default: c7g.medium, or c7a.medium for x86_64; both have one vCPU.
+                                    On AWS's Free plan: t4g.small, or t3.small for x86_64
   --report FILE                     default: aws-acceptance.md
   --pause                           wait for Enter before destroying the stack
   --yes                             do not ask for confirmation`;
@@ -52,6 +55,7 @@ expect: { downloads: { within: 2m } }
 const TTL = '2h';
 const STEP_MS = 2_400_000;
 const WAIT_MS = 600_000;
+const PLAN_MS = 20_000;
 const NOT_FOUND = 3;
 
 const { values: flags } = parseArgs({
@@ -75,9 +79,7 @@ if (flags.help) {
 const { region, profile, stack } = flags;
 const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
 const inAccount = [...option('region', region), ...option('profile', profile)];
-/** Four instances with one vCPU each fit the 5 vCPUs of a new account. The study uses the same type. */
-const type =
-  flags['instance-type'] ?? (flags.context.includes('architecture=x86_64') ? 'c7a.medium' : 'c7g.medium');
+const type = flags['instance-type'] ?? (await defaultInstanceType());
 const context = [
   '--control-instance-type',
   type,
@@ -102,6 +104,19 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   });
 // The cleanup must go on after the terminal has closed.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+
+/** The type of all instances, also of those of the study. */
+async function defaultInstanceType(): Promise<string> {
+  const architecture = flags.context.includes('architecture=x86_64') ? 'x86_64' : 'arm64';
+  const asked = new AwsAccount({ region, profile, signal: AbortSignal.timeout(PLAN_MS) });
+  const isFree = await isOnFreePlan(asked).catch((error) => {
+    console.log(`Warning: the account's plan is unknown, so this script assumes a paid plan. ${messageOf(error)}`);
+    return false;
+  });
+  if (isFree) return deploymentDefaults.instanceTypes[architecture];
+  // Four instances with one vCPU each fit the 5 vCPUs of a new account.
+  return architecture === 'x86_64' ? 'c7a.medium' : 'c7g.medium';
+}
 
 /** Runs a step, and returns whether it passed. */
 async function step(name: string, work: () => Promise<unknown>, { cleansUp = false } = {}): Promise<boolean> {

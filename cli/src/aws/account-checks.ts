@@ -12,6 +12,7 @@ import type { AwsAccount } from './account.ts';
 import { type AppContext, costSettings } from './app-context.ts';
 import type { DeploymentSize } from './cost/cost.ts';
 import type { TargetDeployment } from './deployment.ts';
+import { freePlanTypes, isOnFreePlan } from './free-plan.ts';
 
 export interface AccountNeeds {
   /** The stack's present instances count as free, because the deployment keeps or replaces them. */
@@ -62,7 +63,9 @@ const OwnNetwork = z.object({
   controlSubnets: SubnetList.optional(),
 });
 
-export const vcpuChecks: readonly AccountCheck[] = [
+/** The checks that a run repeats, because its instances come on top of the deployment. */
+export const instanceChecks: readonly AccountCheck[] = [
+  { name: 'a plan that allows the instance types', check: checkPlan },
   {
     name: 'on-demand vCPUs',
     applies: (needs) => instancesOf(needs, 'onDemand').length > 0,
@@ -79,7 +82,7 @@ export const vcpuChecks: readonly AccountCheck[] = [
 
 export const accountChecks: readonly AccountCheck[] = [
   { name: 'the CDK bootstrap', check: checkBootstrap },
-  ...vcpuChecks,
+  ...instanceChecks,
   { name: 'the instance types in each zone', check: checkOfferings },
   { name: 'concurrent Lambda functions', check: checkLambda },
   {
@@ -179,15 +182,30 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
   return { state: 'ok', note: `${note} There is room for ${Math.floor(free / sum([last]))} more ${last}.` };
 }
 
+/** A node may get any type of its placement. */
+function typesOf({ size, placement }: AccountNeeds) {
+  const nodeTypes = size.nodes.flatMap(({ instanceType }) => placement?.instanceTypes ?? instanceType);
+  const controlTypes = [size.controlInstanceType ?? []].flat();
+  return { nodeTypes, controlTypes, types: [...new Set([...controlTypes, ...nodeTypes])] };
+}
+
+async function checkPlan(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
+  if (!(await isOnFreePlan(account))) return { state: 'ok' };
+  const refused = typesOf(needs).types.filter((type) => !freePlanTypes.includes(type));
+  if (refused.length === 0)
+    return { state: 'ok', note: 'The account is on the Free plan, which may lack a service that Skep needs.' };
+  const either = new Intl.ListFormat('en', { type: 'disjunction' });
+  const problem = `The account is on the Free plan, which does not allow ${either.format(refused)}.`;
+  return { state: 'missing', note: `${problem} Use ${either.format(freePlanTypes)}, or upgrade the plan.` };
+}
+
 /** A node may get any type of its placement in any zone, so each zone must offer all of them. */
 async function checkOfferings(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
   const { size, placement, context } = needs;
   const own = OwnNetwork.safeParse(jsonOf(context.network ?? '')).data;
   const ownZones = (...kinds: (Subnets | 'controlSubnets')[]) =>
     own && kinds.flatMap((kind) => own[kind] ?? []).flatMap(({ zone }) => zone ?? []);
-  const nodeTypes = size.nodes.flatMap(({ instanceType }) => placement?.instanceTypes ?? instanceType);
-  const controlTypes = [size.controlInstanceType ?? []].flat();
-  const types = [...new Set([...controlTypes, ...nodeTypes])];
+  const { nodeTypes, controlTypes, types } = typesOf(needs);
   const { all, offered } = await offeringsOf(account, types);
   const zones = placement?.zones ?? ownZones('nodeSubnets', 'peerSubnets') ?? all.slice(0, size.zones);
   const lacking = (types: readonly string[], zones: readonly string[]) =>

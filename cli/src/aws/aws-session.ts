@@ -13,7 +13,7 @@ import type { DemoContent } from '../demo/content.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, describeFailure, isTransient, usageError } from '../failure.ts';
 import { until } from '../timing.ts';
-import { requireAccount, vcpuChecks } from './account-checks.ts';
+import { instanceChecks, requireAccount } from './account-checks.ts';
 import type { AppContext } from './app-context.ts';
 import { type UploadedContent, uploadContent } from './content-upload.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
@@ -84,23 +84,24 @@ export class AwsSession {
     return this.#connection.api;
   }
 
-  /** Rejects with `CliError` if a run would exceed a vCPU quota, beside the instances that are running. */
+  /** Rejects with `CliError` if the account's plan or its vCPU quota does not allow the instances of a run. */
   async requireRoom(plans: readonly ScenarioPlan[]): Promise<void> {
     const { flags, ownStack } = this.#options;
     const deployment = await resolveDeployment(this.#context, { stack: ownStack, ...flags });
     const { NodeInstanceType, Spot, OnDemandFallback } = await deployment.account.outputs(deployment.stack);
     const options = { region: deployment.region, nodeInstanceType: NodeInstanceType };
-    const sizes = plans.map(({ name, cluster, timeline }) => {
+    const runs = plans.map(({ name, cluster, timeline }) => {
       // The peers of a churn also leave, so their total says little about the largest size.
       const peers = cluster.peers + peersAdded(timeline.filter(({ churn }) => churn === undefined));
       const { nodes, zones } = deploymentSize({ ...cluster, name, ephemeral: false, peers }, options);
-      return { nodes, zones, count: cluster.bootstrap + cluster.index + peers };
+      const count = cluster.bootstrap + cluster.index + peers;
+      return { size: { nodes, zones }, placement: cluster.placement, count };
     });
-    // One run follows the other, so only the largest run of each instance type matters.
-    sizes.sort((a, b) => b.count - a.count);
+    // One run follows the other, so only the largest run of each list of instance types matters.
+    runs.sort((a, b) => b.count - a.count);
     const context = { spot: Spot, onDemandFallback: OnDemandFallback };
-    for (const [size] of Map.groupBy(sizes, ({ nodes }) => nodes[0]?.instanceType).values())
-      await requireAccount(this.#context, deployment, { size: size!, context }, vcpuChecks);
+    for (const [largest] of Map.groupBy(runs, ({ placement }) => placement?.instanceTypes?.join()).values())
+      await requireAccount(this.#context, deployment, { ...largest!, context }, instanceChecks);
   }
 
   /** Finds or creates the deployment, and connects to its control API. Rejects with `CliError`. */

@@ -260,6 +260,8 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
   }),
   /** The deployment's log group. A rollback keeps it, because it shows why the deployment failed. */
   z.object({ Kind: z.literal('logs'), Name: z.string(), Deployment: z.string() }),
+  /** Creates the service-linked role of a service, such as `autoscaling.amazonaws.com`. Deletion keeps the role. */
+  z.object({ Kind: z.literal('service-linked-role'), Service: z.string() }),
   /**
    * Its id is the name of the load balancer. The name changes only if `reap` has deleted the load balancer,
    * which makes CloudFormation create a new one.

@@ -1,6 +1,6 @@
 /** Test scripts: programs that every node runs as a self-test. A script passes if it exits with 0. */
 import * as z from 'zod';
-import { SlotName } from './identity.ts';
+import { nameList, SlotName } from './identity.ts';
 
 export const scriptLimits = {
   /** Size of the source as a JSON string. The source shares a stored row with the run's list of machines. */
@@ -48,7 +48,7 @@ export const Script = z
         'The script is too long. Keep it under 64 KiB.',
       )
       .describe('The text of the script.'),
-    nodes: z.array(SlotName).min(1).max(10_000).optional().describe('By default, every serving node.'),
+    nodes: nameList(SlotName, 10_000).optional().describe('By default, every serving node.'),
     limitMs: z
       .int()
       .min(1, 'Use a time limit above 0.')

@@ -3,7 +3,7 @@
  * A fault with a duration expires automatically.
  */
 import * as z from 'zod';
-import { SlotName } from '../cluster/identity.ts';
+import { nameList, SlotName } from '../cluster/identity.ts';
 import { DiskConditions, LinkConditions, MAX_REMOTES, PathImpairments, SkewMs } from './conditions.ts';
 import { FaultId } from './fault-id.ts';
 
@@ -20,12 +20,8 @@ export const FaultNode = z.union([SlotName, z.literal(CONTROL_API_NODE)]).meta({
 });
 export type FaultNode = z.infer<typeof FaultNode>;
 
-const Slots = z
-  .array(SlotName)
-  .min(1)
-  .max(MAX_REMOTES)
-  .describe('The affected nodes. This fault does not support the control API.');
-const Nodes = z.array(FaultNode).min(1).max(MAX_REMOTES).describe('The affected nodes.');
+const Slots = nameList(SlotName, MAX_REMOTES).describe('The affected nodes. This fault does not support the control API.');
+const Nodes = nameList(FaultNode, MAX_REMOTES).describe('The affected nodes.');
 /** One day. Permanent conditions belong in the cluster's network spec. */
 const MAX_DURATION_MS = 86_400_000;
 const ForMs = z.int().min(1).max(MAX_DURATION_MS).describe('Duration of the fault.');

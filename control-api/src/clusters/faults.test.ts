@@ -35,6 +35,12 @@ const partition: Injection = {
 };
 
 describe('faults', () => {
+  it('take one name instead of a list', async () => {
+    await createServing();
+    const { fault } = await inject({ ...partition, nodes: 'peer-1', from: 'peer-2' });
+    expect(fault).toEqual(partition);
+  });
+
   it('can be injected and cancelled by admins, and appear in the fault list and the journal', async () => {
     await createServing();
     const body = JSON.stringify(partition);

@@ -3,6 +3,7 @@ import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balancing-v2';
+import { IAMClient } from '@aws-sdk/client-iam';
 import { LambdaClient } from '@aws-sdk/client-lambda';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { AwsFunctions } from '@skep/control-api/launchers/aws-functions';
@@ -23,6 +24,7 @@ export async function handler(event: unknown, context: LambdaContext): Promise<v
     autoScaling: new AutoScalingClient(),
     balancing: new ElasticLoadBalancingV2Client(),
     cloudFormation: new CloudFormationClient(),
+    iam: new IAMClient(),
     logs: new CloudWatchLogsClient(),
   });
   const withinMs = Math.max(0, context.getRemainingTimeInMillis() - RESERVED_MS);

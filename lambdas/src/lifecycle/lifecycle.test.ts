@@ -296,7 +296,7 @@ describe('the parts that CloudFormation cannot manage alone', () => {
         return answer;
       },
     };
-    const clients = { autoScaling: client, balancing: client, cloudFormation: client, logs: client };
+    const clients = { autoScaling: client, balancing: client, cloudFormation: client, iam: client, logs: client };
     const parts = stackParts(clients as unknown as StackClients);
     const { answer } = await serve(event, () => serving, { parts });
     expect(answer.Status).toBe('SUCCESS');
@@ -320,6 +320,20 @@ describe('the parts that CloudFormation cannot manage alone', () => {
       { DescribeStacks: [{ Stacks: [{ StackStatus }] }] },
     );
     expect(sent.DeleteLogGroup).toEqual(deleted);
+  });
+
+  const role = { ResourceProperties: { Kind: 'service-linked-role', Service: 'autoscaling.amazonaws.com' } };
+
+  it.each([
+    ['a new account', {}],
+    ['an account that has it', 'InvalidInputException'],
+  ])('creates a service-linked role in %s, once its permissions have arrived', async (_, answer) => {
+    const { sent } = await serveWith(role, { CreateServiceLinkedRole: ['AccessDenied', answer] });
+    expect(sent).toEqual({ CreateServiceLinkedRole: { AWSServiceName: 'autoscaling.amazonaws.com' } });
+  });
+
+  it('never deletes a service-linked role', async () => {
+    expect((await serveWith({ ...role, RequestType: 'Delete' })).sent).toEqual({});
   });
 
   it('renames the load balancer only if it is gone', async () => {

@@ -49,6 +49,8 @@ const CALL_WAIT_MS = 60_000;
 const MAX_REASON_LENGTH = 1_000;
 /** Max time for new IAM permissions to take effect. */
 const PERMISSIONS_WAIT_MS = 120_000;
+/** Time for a new role to become usable. With a prebuilt image, no build delays its first use. */
+const NEW_ROLE_WAIT_MS = 10_000;
 const MAX_RESPONSE_ATTEMPTS = 6;
 const MAX_LISTED_SLOTS = 10;
 /** Extra time for a call to return after its `waitMs`. */
@@ -120,10 +122,13 @@ async function handleEvent(
         if (RequestType === 'Update' && (await parts.isRollingBack(StackId).catch(() => false))) return {};
         throw error;
       }
-    case 'logs': {
-      const isDenied = (error: Error) => error.name === 'AccessDeniedException';
-      const untilMs = Math.min(deadlineMs, components.clock.now() + PERMISSIONS_WAIT_MS);
-      await retrying(components, untilMs, isDenied, () => parts.createLogGroup(data.Name, data.Deployment));
+    case 'logs':
+      await whenPermitted(components, deadlineMs, () => parts.createLogGroup(data.Name, data.Deployment));
+      return {};
+    case 'service-linked-role': {
+      const create = () => parts.createServiceLinkedRole(data.Service);
+      const isNew = await whenPermitted(components, deadlineMs, create);
+      if (isNew) await sleep(components.clock, NEW_ROLE_WAIT_MS);
       return {};
     }
     case 'balancer-name': {
@@ -195,7 +200,17 @@ function call<Answer extends z.ZodType>(
   );
 }
 
-/** The first requests may be denied, because new IAM permissions take time to propagate. */
+/** Retries a request that is denied, because the function's new IAM permissions take time to propagate. */
+function whenPermitted<T>(
+  components: LifecycleComponents,
+  deadlineMs: number,
+  request: () => Promise<T>,
+): Promise<T> {
+  const isDenied = (error: Error) => error.name.startsWith('AccessDenied');
+  const untilMs = Math.min(deadlineMs, components.clock.now() + PERMISSIONS_WAIT_MS);
+  return retrying(components, untilMs, isDenied, request);
+}
+
 async function retrying<T>(
   { clock, random }: LifecycleComponents,
   deadlineMs: number,

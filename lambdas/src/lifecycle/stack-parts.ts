@@ -1,4 +1,4 @@
-/** The parts of a stack that CloudFormation cannot manage alone, because they must outlive a rollback or expire. */
+/** The parts of a stack that CloudFormation cannot manage alone, because they must outlive the stack or a rollback, or expire. */
 import { type AutoScalingClient, UpdateAutoScalingGroupCommand } from '@aws-sdk/client-auto-scaling';
 import { type CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import {
@@ -11,18 +11,20 @@ import {
   DescribeLoadBalancersCommand,
   type ElasticLoadBalancingV2Client,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
+import { CreateServiceLinkedRoleCommand, type IAMClient } from '@aws-sdk/client-iam';
 import { tagKeys } from '@skep/contract';
 
 export interface StackClients {
   readonly autoScaling: AutoScalingClient;
   readonly balancing: ElasticLoadBalancingV2Client;
   readonly cloudFormation: CloudFormationClient;
+  readonly iam: IAMClient;
   readonly logs: CloudWatchLogsClient;
 }
 
 const LOG_RETENTION_DAYS = 14;
 
-export function stackParts({ autoScaling, balancing, cloudFormation, logs }: StackClients) {
+export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }: StackClients) {
   async function isRollingBack(stackId: string): Promise<boolean> {
     const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
     return Stacks[0]?.StackStatus?.includes('ROLLBACK') ?? false;
@@ -42,6 +44,12 @@ export function stackParts({ autoScaling, balancing, cloudFormation, logs }: Sta
     async deleteLogGroup(logGroupName: string, stackId: string): Promise<void> {
       if (await isRollingBack(stackId)) return;
       await ignoring('ResourceNotFoundException', logs.send(new DeleteLogGroupCommand({ logGroupName })));
+    },
+
+    /** Returns false if the account already has the role. IAM reports that as invalid input. */
+    async createServiceLinkedRole(AWSServiceName: string): Promise<boolean> {
+      const create = new CreateServiceLinkedRoleCommand({ AWSServiceName });
+      return (await ignoring('InvalidInputException', iam.send(create))) !== undefined;
     },
 
     /** Changes nothing if the group already has its instance. */

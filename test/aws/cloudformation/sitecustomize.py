@@ -1,5 +1,5 @@
 """
-Adds missing CloudFormation features to MiniStack without changing its installed files.
+Adds missing CloudFormation and Lambda features to MiniStack without changing its installed files.
 Python runs this file at startup when its folder is in PYTHONPATH.
 """
 
@@ -73,7 +73,21 @@ def _bucket_create(original, bucket_tags):
     return create
 
 
+def _execution_credentials(original):
+    """Names a function's role in its session token, so that the front proxy knows who calls."""
+
+    def execution_credentials(config):
+        return {**original(config), "AWS_SESSION_TOKEN": "role:" + config["Role"].rsplit("/", 1)[-1]}
+
+    return execution_credentials
+
+
 def _patch():
+    from ministack.core import lambda_runtime
+
+    # The services import this function by name, so replace it before they load.
+    lambda_runtime.execution_credentials = _execution_credentials(lambda_runtime.execution_credentials)
+
     from ministack.services import ec2, s3
     from ministack.services.cloudformation import provisioners
 

@@ -1,11 +1,12 @@
 /**
  * The front proxy sits between clients and MiniStack. It adds missing features of EC2, Auto Scaling, instance
- * metadata, EventBridge, CodeBuild and private DNS.
+ * metadata, EventBridge, CodeBuild, private DNS and IAM.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { EventBridgeClient } from '@aws-sdk/client-eventbridge';
+import { IAMClient } from '@aws-sdk/client-iam';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { SQSClient } from '@aws-sdk/client-sqs';
 import type Docker from 'dockerode';
@@ -15,6 +16,7 @@ import { DockerGuests } from './guests.ts';
 import { Instances, SERVER_ERROR } from './instances.ts';
 import { LinkLocal } from './link-local.ts';
 import { Metadata } from './metadata.ts';
+import { Permissions } from './permissions.ts';
 import { PrivateNames } from './private-names.ts';
 import { MiniStackProxy } from './proxy.ts';
 import { MiniStackRecords } from './records.ts';
@@ -42,6 +44,7 @@ export interface FrontOptions {
 
 export interface Front {
   readonly instances: Instances;
+  readonly permissions: Permissions;
   /** Terminates all instances and closes the servers. */
   stop(): Promise<void>;
 }
@@ -62,9 +65,10 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     { region, account, onError },
   );
   const guestEnvironment: Record<string, string> = {};
+  const records = new MiniStackRecords({ ec2: new EC2Client(client) });
   const instances = new Instances(
     {
-      records: new MiniStackRecords({ ec2: new EC2Client(client) }),
+      records,
       guests: new DockerGuests({ docker }, { network, label, environment: guestEnvironment }),
     },
     {
@@ -81,12 +85,16 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     metadata: new Metadata({ region, account, nowMs: () => Date.now() }),
     names: new PrivateNames({ route53: new Route53Client(client) }),
   });
-  const groups = new ScalingGroups({ autoScaling: new AutoScalingClient(client), instances });
+  const autoScaling = new AutoScalingClient(client);
+  const groups = new ScalingGroups({ autoScaling, instances });
+  const iam = new IAMClient(client);
+  const permissions = new Permissions({ iam, instances, records, autoScaling }, { region, account });
   const proxy = new MiniStackProxy(
     {
       ec2: new Ec2({ instances }, { account }),
       builds: new Builds({ work: options.build }, { onError }),
       groups,
+      permissions,
     },
     { upstream },
   );
@@ -105,6 +113,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
 
   return {
     instances,
+    permissions,
     stop: async () => {
       stopping.abort();
       await reconciling;

@@ -1,10 +1,14 @@
 /**
- * Routes each request: handles it locally, or forwards it to MiniStack and patches the response if needed.
+ * Routes each request: denies it, handles it locally, or forwards it to MiniStack and patches the response if needed.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http';
+import { buffer, text } from 'node:stream/consumers';
+import type { Call } from './actions.ts';
 import type { Builds } from './builds.ts';
 import type { Ec2 } from './ec2.ts';
+import type { Permissions } from './permissions.ts';
+import { Ec2Error, writeError } from './query-protocol.ts';
 import type { ScalingGroups } from './scaling-groups.ts';
 
 export interface ProxyOptions {
@@ -12,19 +16,19 @@ export interface ProxyOptions {
   readonly upstream: string;
 }
 
-const CODE_BUILD = 'CodeBuild_20161006';
-
 export class MiniStackProxy {
   readonly #ec2: Ec2;
   readonly #builds: Builds;
   readonly #groups: ScalingGroups;
+  readonly #permissions: Permissions;
   readonly #upstream: URL;
   readonly #servers: Server[] = [];
 
-  constructor(components: { ec2: Ec2; builds: Builds; groups: ScalingGroups }, { upstream }: ProxyOptions) {
+  constructor(components: { ec2: Ec2; builds: Builds; groups: ScalingGroups; permissions: Permissions }, { upstream }: ProxyOptions) {
     this.#ec2 = components.ec2;
     this.#builds = components.builds;
     this.#groups = components.groups;
+    this.#permissions = components.permissions;
     this.#upstream = new URL(upstream);
   }
 
@@ -51,51 +55,47 @@ export class MiniStackProxy {
 
   async #handle(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     const service = serviceOf(incoming);
-    if (service === 'ec2') {
-      const form = await textOf(incoming);
-      const answer = await this.#ec2.answer(form);
-      if (answer === undefined) return this.#forward(incoming, outgoing, form);
-      outgoing.writeHead(answer.status, { 'content-type': 'text/xml;charset=UTF-8' }).end(answer.body);
+    if (service === undefined) return this.#forward(incoming, outgoing);
+    const bytes = await buffer(incoming);
+    const body = bytes.toString('utf8');
+    const operation = incoming.headers['x-amz-target']?.toString().split('.')[1];
+    const url = new URL(incoming.url!, this.#upstream);
+    const call = { service, method: incoming.method!, url, operation, body };
+    const denial = await this.#permissions.denialOf(incoming, call);
+    if (denial !== undefined) return deny(outgoing, call, denial);
+
+    const ofEc2 = service === 'ec2' ? await this.#ec2.answer(body) : undefined;
+    if (ofEc2 !== undefined) {
+      outgoing.writeHead(ofEc2.status, { 'content-type': 'text/xml;charset=UTF-8' }).end(ofEc2.body);
       return;
     }
-    if (service === 'autoscaling') {
-      return this.#corrected(incoming, outgoing, (_, answer) => this.#groups.corrected(answer));
-    }
-    const target = incoming.headers['x-amz-target'];
-    if (target === `${CODE_BUILD}.StartBuild`) {
-      return this.#corrected(incoming, outgoing, (requestBody, answer) =>
-        JSON.stringify(this.#builds.startBuild(JSON.parse(requestBody), JSON.parse(answer))),
-      );
-    }
-    if (target === `${CODE_BUILD}.BatchGetBuilds`) {
-      return this.#corrected(incoming, outgoing, (_, answer) =>
-        JSON.stringify(this.#builds.patchBatchGet(JSON.parse(answer))),
-      );
-    }
-    return this.#forward(incoming, outgoing);
-  }
-
-  async #corrected(
-    incoming: IncomingMessage,
-    outgoing: ServerResponse,
-    correct: (requestBody: string, answer: string) => string,
-  ): Promise<void> {
-    const requestBody = await textOf(incoming);
-    const answer = await this.#sendUpstream(incoming, requestBody);
-    const body = await textOf(answer);
-    const corrected = answer.statusCode === 200 ? correct(requestBody, body) : body;
+    const correct = this.#correctionOf(call);
+    if (correct === undefined) return this.#forward(incoming, outgoing, bytes);
+    const answer = await this.#sendUpstream(incoming, bytes);
+    const original = await text(answer);
     const { 'content-length': _, ...headers } = answer.headers;
-    outgoing.writeHead(answer.statusCode!, headers).end(corrected);
+    outgoing.writeHead(answer.statusCode!, headers).end(answer.statusCode === 200 ? correct(original) : original);
   }
 
-  async #forward(incoming: IncomingMessage, outgoing: ServerResponse, body?: string): Promise<void> {
+  /** Returns the function that patches MiniStack's response to a call, if the response needs one. */
+  #correctionOf({ service, operation, body }: Call): ((answer: string) => string) | undefined {
+    if (service === 'autoscaling') return (answer) => this.#groups.corrected(answer);
+    if (service !== 'codebuild') return undefined;
+    if (operation === 'StartBuild')
+      return (answer) => JSON.stringify(this.#builds.startBuild(JSON.parse(body), JSON.parse(answer)));
+    if (operation === 'BatchGetBuilds')
+      return (answer) => JSON.stringify(this.#builds.patchBatchGet(JSON.parse(answer)));
+    return undefined;
+  }
+
+  async #forward(incoming: IncomingMessage, outgoing: ServerResponse, body?: Buffer): Promise<void> {
     const answer = await this.#sendUpstream(incoming, body);
     outgoing.writeHead(answer.statusCode!, answer.statusMessage, answer.headers);
     answer.pipe(outgoing);
   }
 
   /** Sends the request to MiniStack. Pass `body` if the request stream has already been read. */
-  async #sendUpstream(incoming: IncomingMessage, body?: string): Promise<IncomingMessage> {
+  async #sendUpstream(incoming: IncomingMessage, body?: Buffer): Promise<IncomingMessage> {
     const upstreamRequest = request({
       host: this.#upstream.hostname,
       port: this.#upstream.port,
@@ -113,13 +113,20 @@ export class MiniStackProxy {
   }
 }
 
-/** Reads the service name from the SigV4 credential scope. */
-function serviceOf({ headers }: IncomingMessage): string | undefined {
+/** Reads the service name from the SigV4 credential scope. A pull from the registry has no signature. */
+function serviceOf({ method, url = '', headers }: IncomingMessage): string | undefined {
+  if (method === 'GET' && /^\/v2\/.+\/(manifests|blobs)\//.test(url)) return 'registry';
   return /Credential=[^/]+\/\d+\/[^/]+\/([^/]+)\/aws4_request/.exec(headers.authorization ?? '')?.[1];
 }
 
-async function textOf(stream: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of stream) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks).toString('utf8');
+/** Answers in the error format of the call's protocol. */
+function deny(outgoing: ServerResponse, { service, operation }: Call, message: string): void {
+  if (service === 'ec2') {
+    outgoing.writeHead(403).end(writeError(new Ec2Error('UnauthorizedOperation', message)));
+  } else if (operation !== undefined || service === 'lambda') {
+    outgoing.writeHead(403, { 'x-amzn-errortype': 'AccessDeniedException' }).end(JSON.stringify({ message }));
+  } else {
+    const error = `<Error><Code>AccessDenied</Code><Message><![CDATA[${message}]]></Message></Error>`;
+    outgoing.writeHead(403).end(service === 's3' ? error : `<ErrorResponse>${error}</ErrorResponse>`);
+  }
 }

@@ -1,0 +1,250 @@
+/**
+ * Translates an API call into the IAM actions, resources and condition keys that AWS checks for it.
+ * https://docs.aws.amazon.com/service-authorization/latest/reference/reference_policies_actions-resources-contextkeys.html
+ *
+ * A call that has no translation here needs its own action on the resource `*`. Most roles lack that, so a new call
+ * fails the test until it gets a translation.
+ */
+import { type AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
+import type { Request } from '../../../infra/testing/policies.ts';
+import type { Instances } from './instances.ts';
+import { launchOf } from './launch.ts';
+import { readForm } from './query-protocol.ts';
+import type { Records } from './records.ts';
+import { CreateFleet, RunInstances, type Tag } from './requests.ts';
+
+export interface Call {
+  /** The service that the call is signed for, or `registry` for a call of `docker pull`. */
+  readonly service: string;
+  readonly method: string;
+  readonly url: URL;
+  /** The operation, if the call uses a JSON protocol. */
+  readonly operation: string | undefined;
+  readonly body: string;
+}
+
+export interface ActionSources {
+  readonly instances: Instances;
+  readonly records: Records;
+  readonly autoScaling: AutoScalingClient;
+  /** Returns the ARN of the role in an instance profile. */
+  roleOfProfile(profile: string): Promise<string>;
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: each operation has its own JSON body.
+type Json = any;
+
+const transactionActions: Record<string, string> = {
+  Put: 'PutItem',
+  Update: 'UpdateItem',
+  Delete: 'DeleteItem',
+  ConditionCheck: 'ConditionCheckItem',
+};
+const s3Actions: Record<string, string> = {
+  GET: 'GetObject',
+  HEAD: 'GetObject',
+  PUT: 'PutObject',
+  DELETE: 'DeleteObject',
+};
+
+export class Actions {
+  readonly #sources: ActionSources;
+  readonly #region: string;
+  readonly #account: string;
+
+  constructor(sources: ActionSources, { region, account }: { region: string; account: string }) {
+    this.#sources = sources;
+    this.#region = region;
+    this.#account = account;
+  }
+
+  /** The caller needs all of the returned permissions. */
+  async of(call: Call): Promise<Request[]> {
+    const { service, operation, body } = call;
+    if (operation !== undefined) return this.#ofJson(service, operation, JSON.parse(body));
+    if (['registry', 'lambda', 'route53', 's3'].includes(service)) return [this.#ofRest(call)];
+    return this.#ofForm(service, body);
+  }
+
+  arn(service: string, resource: string): string {
+    return `arn:aws:${service}:${this.#region}:${this.#account}:${resource}`;
+  }
+
+  #ofJson(service: string, operation: string, input: Json): Request[] {
+    const action = `${service}:${operation}`;
+    const on = (resource: string) => ({ action, resource: this.arn(service, resource) });
+    switch (service) {
+      case 'dynamodb':
+        return this.#ofDynamoDb(operation, input);
+      case 'sqs':
+        return [{ ...on(input.QueueUrl.split('/').at(-1)), action: action.replace(/Batch$/, '') }];
+      case 'secretsmanager':
+        return [on(`secret:${input.SecretId}`)];
+      case 'codebuild':
+        return (input.ids ?? [input.projectName]).map((id: string) => on(`project/${id.split(':')[0]}`));
+      case 'ecr':
+        return [input.repositoryName === undefined ? { action } : on(`repository/${input.repositoryName}`)];
+      case 'logs': {
+        const stream = input.logStreamName === undefined ? '' : `:log-stream:${input.logStreamName}`;
+        const request = on(`log-group:${input.logGroupName}${stream}`);
+        if (input.tags === undefined) return [request];
+        const tags = Object.entries<string>(input.tags).map(([Key, Value]) => ({ Key, Value }));
+        const tagged = { ...request, context: tagKeys('RequestTag', tags) };
+        return [tagged, { ...tagged, action: 'logs:TagResource' }];
+      }
+      default:
+        return [{ action }];
+    }
+  }
+
+  #ofDynamoDb(operation: string, input: Json): Request[] {
+    const on = (action: string, table: string, keys: Json[]): Request => ({
+      action: `dynamodb:${action}`,
+      resource: this.arn('dynamodb', `table/${table}`),
+      context: keys.length === 0 ? {} : { 'dynamodb:LeadingKeys': keys.map(({ S }) => S) },
+    });
+    const keysOf = (part: Json) => (part.Item ?? part.Key)?.pk ?? part.ExpressionAttributeValues?.[':pk'] ?? [];
+    const partsOf = (list: Json[]) => list.flatMap((each) => Object.entries<Json>(each));
+    if (operation === 'TransactWriteItems') {
+      return partsOf(input.TransactItems).map(([kind, part]) =>
+        on(transactionActions[kind]!, part.TableName, [keysOf(part)].flat()),
+      );
+    }
+    if (operation === 'BatchWriteItem') {
+      return Object.entries<Json[]>(input.RequestItems).map(([table, writes]) => {
+        const keys = partsOf(writes).flatMap(([, part]) => keysOf(part));
+        return on(operation, table, keys);
+      });
+    }
+    return [on(operation, input.TableName, [keysOf(input)].flat())];
+  }
+
+  #ofRest({ service, method, url, body }: Call): Request {
+    const path = decodeURIComponent(url.pathname);
+    const [, repository, part] = /^\/v2\/(.+)\/(manifests|blobs)\//.exec(path) ?? [];
+    if (service === 'registry') {
+      const action = part === 'manifests' ? 'ecr:BatchGetImage' : 'ecr:GetDownloadUrlForLayer';
+      return { action, resource: this.arn('ecr', `repository/${repository}`) };
+    }
+    const [, invoked] = /\/functions\/([^/]+)\/invocations$/.exec(path) ?? [];
+    if (service === 'lambda' && invoked !== undefined)
+      return { action: 'lambda:InvokeFunction', resource: this.arn('lambda', `function:${invoked}`) };
+    const [, zone] = /\/(hostedzone\/\w+)\/rrset\/?$/.exec(path) ?? [];
+    if (service === 'route53' && zone !== undefined) return recordsRequest(method, zone, body);
+    const [, bucket, key] = /^\/([^/]+)\/?(.*)$/.exec(path) ?? [];
+    if (service === 's3' && key) return { action: `s3:${s3Actions[method]}`, resource: `arn:aws:s3:::${bucket}/${key}` };
+    if (service === 's3' && url.searchParams.has('list-type')) {
+      const context = { 's3:prefix': url.searchParams.get('prefix') ?? '' };
+      return { action: 's3:ListBucket', resource: `arn:aws:s3:::${bucket}`, context };
+    }
+    throw new Error(`actions.ts cannot translate ${method} ${path} of ${service}`);
+  }
+
+  async #ofForm(service: string, body: string): Promise<Request[]> {
+    const input: Json = readForm(body);
+    const action = `${service}:${input.Action}`;
+    switch (action) {
+      case 'ec2:RunInstances':
+        return this.#ofLaunch('RunInstances', RunInstances.parse(input));
+      case 'ec2:CreateFleet':
+        return this.#ofFleet(CreateFleet.parse(input));
+      case 'ec2:TerminateInstances':
+      case 'ec2:GetConsoleOutput':
+        return [input.InstanceId].flat().map((id) => ({
+          action,
+          resource: this.arn('ec2', `instance/${id}`),
+          context: tagKeys('ResourceTag', this.#sources.instances.get(id).launch.instanceTags),
+        }));
+      case 'ec2:DeleteNetworkInterface': {
+        const id = input.NetworkInterfaceId;
+        const owner = this.#sources.instances.all().find((each) => each.networkInterfaceId === id);
+        const context = tagKeys('ResourceTag', owner?.launch.interfaceTags ?? []);
+        return [{ action, resource: this.arn('ec2', `network-interface/${id}`), context }];
+      }
+      case 'autoscaling:UpdateAutoScalingGroup': {
+        const name = input.AutoScalingGroupName;
+        const describe = new DescribeAutoScalingGroupsCommand({ AutoScalingGroupNames: [name] });
+        const [group] = (await this.#sources.autoScaling.send(describe)).AutoScalingGroups ?? [];
+        const context = tagKeys('ResourceTag', group?.Tags ?? []);
+        return [{ action, resource: group!.AutoScalingGroupARN!, context }];
+      }
+      case 'cloudformation:DescribeStacks':
+        return [{ action, resource: input.StackName }];
+      case 'iam:CreateServiceLinkedRole': {
+        const name = input.AWSServiceName;
+        const role = `aws-service-role/${name}/${serviceLinkedRoles[name]}`;
+        const resource = `arn:aws:iam::${this.#account}:role/${role}`;
+        return [{ action, resource, context: { 'iam:AWSServiceName': name } }];
+      }
+      default:
+        return [{ action }];
+    }
+  }
+
+  /** A fleet needs its own permissions, and then launches with the caller's permissions for RunInstances. */
+  async #ofFleet({ LaunchTemplateConfigs: [config], TagSpecification }: CreateFleet): Promise<Request[]> {
+    const requests: Request[] = [{ action: 'ec2:CreateFleet', resource: this.arn('ec2', 'fleet/*') }];
+    for (const { SubnetId } of config.Overrides) {
+      const LaunchTemplate = config.LaunchTemplateSpecification;
+      const launch = { MinCount: '1', MaxCount: '1', LaunchTemplate, SubnetId, TagSpecification } as const;
+      const ofLaunch = await this.#ofLaunch('CreateFleet', launch);
+      const ofFleet = ofLaunch
+        .filter(({ action }) => action === 'ec2:RunInstances')
+        .filter(({ resource }) => /:(instance|volume|image|subnet|launch-template)\//.test(resource!))
+        .map((each) => ({ ...each, action: 'ec2:CreateFleet' }));
+      requests.push(...ofLaunch, ...ofFleet);
+    }
+    return requests;
+  }
+
+  async #ofLaunch(operation: 'RunInstances' | 'CreateFleet', request: RunInstances): Promise<Request[]> {
+    const { records, roleOfProfile } = this.#sources;
+    const launch = launchOf(request, await records.template(request.LaunchTemplate!));
+    const template = this.arn('ec2', `launch-template/${request.LaunchTemplate!.LaunchTemplateId}`);
+    const action = 'ec2:RunInstances';
+    const used = [
+      template,
+      `arn:aws:ec2:${this.#region}::image/${launch.imageId}`,
+      this.arn('ec2', `subnet/${launch.subnetId}`),
+      ...launch.securityGroupIds.map((id) => this.arn('ec2', `security-group/${id}`)),
+    ];
+    // AWS does not document that a fleet supplies this key.
+    const fromTemplate = operation === 'RunInstances' ? { 'ec2:LaunchTemplate': template } : {};
+    const created = ['instance', 'volume', 'network-interface'].flatMap((kind) => {
+      const resource = this.arn('ec2', `${kind}/*`);
+      const tags = request.TagSpecification.find(({ ResourceType }) => ResourceType === kind)?.Tag ?? [];
+      const creation = { action, resource, context: { ...tagKeys('RequestTag', tags), ...fromTemplate } };
+      const tagging = { action: 'ec2:CreateTags', resource, context: { 'ec2:CreateAction': operation } };
+      return tags.length === 0 ? [creation] : [creation, tagging];
+    });
+    const passRole = {
+      action: 'iam:PassRole',
+      resource: await roleOfProfile(launch.instanceProfile!),
+      context: { 'iam:PassedToService': 'ec2.amazonaws.com' },
+    };
+    return [...used.map((resource) => ({ action, resource })), ...created, passRole];
+  }
+}
+
+const serviceLinkedRoles: Record<string, string> = {
+  'autoscaling.amazonaws.com': 'AWSServiceRoleForAutoScaling',
+  'elasticloadbalancing.amazonaws.com': 'AWSServiceRoleForElasticLoadBalancing',
+};
+
+function tagKeys(kind: 'RequestTag' | 'ResourceTag', tags: readonly Partial<Tag>[]): Record<string, string> {
+  return Object.fromEntries(tags.map(({ Key, Value = '' }) => [`aws:${kind}/${Key}`, Value]));
+}
+
+function recordsRequest(method: string, zone: string, xml: string): Request {
+  const resource = `arn:aws:route53:::${zone}`;
+  if (method === 'GET') return { action: 'route53:ListResourceRecordSets', resource };
+  const all = (element: string) =>
+    [...xml.matchAll(new RegExp(`<${element}>([^<]+)<`, 'g'))].map(([, text]) => text!);
+  const names = all('Name').map((name) => name.toLowerCase().replace(/\.$/, ''));
+  const context = {
+    'route53:ChangeResourceRecordSetsNormalizedRecordNames': names,
+    'route53:ChangeResourceRecordSetsRecordTypes': all('Type'),
+    'route53:ChangeResourceRecordSetsActions': all('Action'),
+  };
+  return { action: 'route53:ChangeResourceRecordSets', resource, context };
+}
