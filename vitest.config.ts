@@ -1,20 +1,13 @@
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { SlowFilesFirst } from './test/setup/sequencer.ts';
 
 const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
 const notSources = ['**/node_modules/**', '**/dist/**'];
 
-/** These files test our additions to the AWS emulators, and not the product. `npm run soak -- emulators` runs them. */
-const emulatorTests = [
-  'test/aws/emulators.test.ts',
-  'test/aws/front/{front,instances,launch,metadata,query-protocol}.test.ts',
-  'test/aws/instance/instance.test.ts',
-];
-
 /** The projects besides `unit`, which has all other tests. CONTRIBUTING.md says what each one needs. */
 const projects = {
   smoke: ['test/smoke/*.test.ts'],
-  emulators: emulatorTests,
   system: [
     testsIn('test/api,test/aws,test/chaos,test/check,test/cli,test/containers'),
     testsIn('test/dashboard,test/engine,test/fuzz,test/kernel,test/packages,test/server'),
@@ -24,10 +17,7 @@ const projects = {
   simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
 };
 
-/**
- * `.ci/run` runs the simulations at a low priority, which can make them ten times slower. Their time is virtual,
- * so this timeout only ends a test that hangs. Do not give them shorter timeouts of their own.
- */
+/** The time of a simulation is virtual, so this timeout only ends a test that hangs. Do not set shorter ones. */
 const SIMULATION_MS = 1_800_000;
 
 export default defineConfig({
@@ -48,15 +38,17 @@ export default defineConfig({
         test: {
           name,
           include,
-          exclude: name === 'emulators' ? [] : emulatorTests,
-          // Each project runs alone. A real cluster that waits for a core replaces its own nodes.
-          maxWorkers: 2,
+          // Each project runs alone. System tests wait for about a third of their time, so three of them fill two
+          // cores. More would be too many, because a real cluster that waits for a core replaces its own nodes.
+          maxWorkers: name === 'system' ? 3 : 2,
           sequence: { groupOrder: index + 1 },
           ...(name === 'simulation' && { testTimeout: SIMULATION_MS, hookTimeout: SIMULATION_MS }),
         },
       })),
     ],
     exclude: notSources,
+    tags: [{ name: 'soak', description: 'A full `.ci/run` skips these tests. `npm run soak -- tests` runs them.' }],
+    sequence: { sequencer: SlowFilesFirst },
     // Build once, before parallel tests start `skep`.
     globalSetup: ['test/setup/build.ts', 'test/setup/cdk-output.ts'],
     setupFiles: ['test/setup/compare-bytes.ts', 'test/setup/seed.ts'],

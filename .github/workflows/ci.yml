@@ -35,7 +35,7 @@ jobs:
   debian:
     name: ${{ matrix.project }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     container:
       image: node:24-bookworm
       options: --privileged --init --volume /var/lib/docker

@@ -1,3 +1,4 @@
+/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import { startMiniStack } from './ministack.ts';
 import { startMoto } from './moto.ts';

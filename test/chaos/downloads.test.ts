@@ -1,11 +1,11 @@
 /**
- * Kills random processes during downloads, for 10 rounds in one cluster. After each round:
+ * Kills random processes during downloads, for 3 rounds in one cluster. After each round:
  * - Every download is complete and verified.
  * - Only data that was in flight was downloaded twice.
  * - Every slot has exactly one machine.
  *
  * SKEP_TEST_SEED repeats the same kills, although process timing varies. SKEP_CHAOS_ROUNDS sets the number
- * of rounds.
+ * of rounds. `npm run soak -- properties` runs 10 of them with random seeds.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ import { DownloadLedger } from './download-ledger.ts';
 import { seededRandom } from './random.ts';
 import { pause, until } from './waiting.ts';
 
-const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 10);
+const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 3);
 const MEBIBYTE = 1024 * 1024;
 const PIECE_LENGTH = 128 * 1024;
 /** Makes a download last one to two seconds, so that the kills happen during it. */
@@ -81,11 +81,11 @@ test(`downloads survive ${rounds} rounds of kill -9, seed ${testSeed}`, {
     } catch (cause) {
       const plan = kills.map(({ victim, afterMs }) => `${victim} after ${afterMs} ms`).join(', ');
       const message = cause instanceof Error ? cause.message : String(cause);
-      throw new Error(`testSeed ${seed}, round ${round} (${length} bytes; ${plan}): ${message}`, { cause });
+      throw new Error(`seed ${testSeed}, round ${round} (${length} bytes; ${plan}): ${message}`, { cause });
     }
   }
   console.log(
-    `testSeed ${seed}: a kill lost at most ${lost.killed} bytes in flight; ` +
+    `seed ${testSeed}: a kill lost at most ${lost.killed} bytes in flight; ` +
       `surviving machines received at most ${lost.finished} surplus bytes`,
   );
 });

@@ -40,7 +40,7 @@ it('cuts off the leader of etcd, which interrupts the writes', async () => {
   expect(metrics['client.outageMs']).toBeGreaterThan(800);
 }, 120_000);
 
-it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', async () => {
+it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', { tags: ['soak'], timeout: 240_000 }, async () => {
   const { scenario, runWith } = await copyExample('redis-sentinel');
   const lostWith = async (MIN_REPLICAS: number) => {
     scenario.cluster.groups.redis.env = { MIN_REPLICAS };
@@ -52,14 +52,14 @@ it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write',
     return metrics['client.lost'];
   };
   expect(await lostWith(1)).toBeLessThan((await lostWith(0)) / 2);
-}, 240_000);
+});
 
-it('delays the messages of gossipsub', async () => {
+it('delays the messages of gossipsub', { tags: ['soak'], timeout: 240_000 }, async () => {
   const { scenario, runWith } = await copyExample('gossipsub');
   scenario.cluster.groups.gossip.count = 3;
   const arrival = { metric: 'gossip.delayMs.p50', atLeast: '20ms', within: '90s' };
   await runWith({ for: '1s', expect: { metrics: [arrival] } });
-}, 240_000);
+});
 
 it.each(['sim', 'process'])(
   'keeps leeches behind NAT from trading pieces on %s',
@@ -74,7 +74,7 @@ it.each(['sim', 'process'])(
   120_000,
 );
 
-it('lets WebTorrent finish its download after a partition', async () => {
+it('lets WebTorrent finish its download after a partition', { tags: ['soak'], timeout: 300_000 }, async () => {
   const { scenario, runWith } = await copyExample('webtorrent');
   scenario.cluster.peers = 3;
   scenario.cluster.groups.skep.count = 2;
@@ -84,4 +84,4 @@ it('lets WebTorrent finish its download after a partition', async () => {
   const { faults, metrics } = await runWith({ timeline: [{ at: '1s', fault }] });
   expect(faults).toMatchObject([{ kind: 'partition', nodes: [expect.any(String)] }]);
   expect(metrics.webtorrentDownload).toBeGreaterThan(0);
-}, 300_000);
+});

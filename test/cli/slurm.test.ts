@@ -1,4 +1,7 @@
-/** Submits the job file of docs/how-to/split-a-study.md to a real Slurm with one node. Needs root. */
+/**
+ * Submits the job file of docs/how-to/split-a-study.md to a real Slurm with one node. Needs root.
+ * @module-tag soak
+ */
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -111,7 +111,7 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
     await settled(more, 1);
   });
 
-  it('resumes after a restart, and after down and up', async () => {
+  it('resumes after a restart, and after down and up', { tags: ['soak'] }, async () => {
     const addresses = (found: NodeView[]) => found.map(({ slot, address }) => [slot, address]);
     const before = await nodes();
     // `compose restart` starts some containers while it stops others. Docker 20.10 then miscounts the network's

@@ -1,4 +1,7 @@
-/** Builds the site as the release does, and uses it in a browser. */
+/**
+ * Builds the site as the release does, and uses it in a browser.
+ * @module-tag soak
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';

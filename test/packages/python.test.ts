@@ -25,5 +25,5 @@ describe.concurrent('the Python bindings', { timeout: TIMEOUT }, () => {
 
   it('pass mypy --strict', () => run('.venv/bin/mypy', '--strict'));
   it('pass their tests', () => pytest('--ignore', 'tests/test_examples.py'));
-  it('run the example scripts and the notebook', () => pytest('tests/test_examples.py'));
+  it('run the example scripts and the notebook', { tags: ['soak'] }, () => pytest('tests/test_examples.py'));
 });

@@ -8,44 +8,42 @@ import { describe, expect, it } from 'vitest';
 import { allPlanted, type Planted } from './planted.ts';
 import { runSafety, type SafetyResult } from './search.ts';
 
-const SEEDS = 50;
-const SEEDS_PER_TEST = 25;
+const seedsFrom = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
 /** Seeds that exposed bugs in longer searches (`npm run soak -- sim`). */
 const found = JSON.parse(readFileSync(join(import.meta.dirname, 'found-seeds.json'), 'utf8')) as number[];
 
-/** Runs the seeds. Returns one message per violation, with the command that replays it. */
-async function violationsOf(searched: readonly number[]): Promise<string[]> {
+/** Runs the seeds. A violation fails the test, with the command that replays it. */
+async function expectSafe(seeds: readonly number[]): Promise<SafetyResult[]> {
+  const results: SafetyResult[] = [];
   const messages: string[] = [];
-  for (const seed of searched) {
-    const { violations } = await runSafety(seed);
-    for (const { invariant, atMs, detail } of violations) {
+  for (const seed of seeds) {
+    const result = await runSafety(seed);
+    results.push(result);
+    for (const { invariant, atMs, detail } of result.violations) {
       messages.push(`${invariant}, at ${Math.round(atMs)} ms: ${detail}; npm run soak -- sim --seed ${seed}`);
     }
   }
-  return messages;
+  expect(messages).toEqual([]);
+  return results;
 }
 
 describe('safety', () => {
-  for (let first = 1; first <= SEEDS; first += SEEDS_PER_TEST) {
-    const searched = Array.from({ length: SEEDS_PER_TEST }, (_, index) => first + index);
-    it(`holds for seeds ${first} to ${first + SEEDS_PER_TEST - 1}`, async () => {
-      expect(await violationsOf(searched)).toEqual([]);
-    });
-  }
-
-  it.runIf(found.length > 0)('holds for seeds that exposed bugs in the past', async () => {
-    expect(await violationsOf(found)).toEqual([]);
-  });
-
-  it('is tested on runs that include redeployments and elections', async () => {
-    const results: SafetyResult[] = [];
-    for (let seed = 1; seed <= 10; seed++) results.push(await runSafety(seed));
+  it('holds for seeds 1 to 10, whose runs include redeployments and elections', async () => {
+    const results = await expectSafe(seedsFrom(1, 10));
     const sum = (count: (result: SafetyResult) => number) =>
       results.reduce((total, result) => total + count(result), 0);
     expect(sum(({ redeployments }) => redeployments)).toBeGreaterThan(10);
     expect(results.filter(({ redeployments }) => redeployments > 0).length).toBeGreaterThan(5);
     const elections = ({ story }: SafetyResult) => story.filter((line) => / elected /.test(line)).length;
     expect(sum(elections)).toBeGreaterThan(15);
+  });
+
+  it('holds for seeds 11 to 50', { tags: ['soak'] }, async () => {
+    await expectSafe(seedsFrom(11, 50));
+  });
+
+  it.runIf(found.length > 0)('holds for seeds that exposed bugs in the past', async () => {
+    await expectSafe(found);
   });
 });
 

@@ -1,4 +1,7 @@
-/** The limits of the `shares` policy, on a few random seeds. The reputation study checks them on 20. */
+/**
+ * The limits of the `shares` policy, on a few random seeds. The reputation study checks them on 20.
+ * @module-tag soak
+ */
 import { expect, test } from 'vitest';
 import { median, type Others, runSwarm, type SwarmResult } from './reputation-swarm.ts';
 

@@ -9,35 +9,24 @@ import { expect, it, onTestFinished } from 'vitest';
 
 const scenarios = join(import.meta.dirname, '../../scenarios');
 
-it.each([
-  ['all-bootstraps-die', 1],
-  ['bootstrap-dies', 1],
-  ['distribution-bound', 1],
-  ['kraken', 1],
-  ['leader-dies', 1],
-  // A comparison of variants needs five repeats.
-  ['leech-resumes', 5],
-  ['partition', 1],
-])('%s passes', async (name, repeats) => {
+async function expectToPass(name: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'skep-scenarios-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const args = ['run', join(scenarios, `${name}.yaml`), '--repeats', `${repeats}`, '--out', directory];
+  // A comparison of variants needs five repeats.
+  const repeats = name === 'leech-resumes' ? '5' : '1';
+  const args = ['run', join(scenarios, `${name}.yaml`), '--repeats', repeats, '--out', directory];
   const { code, stdout } = await runCli(args, join(directory, 'state'));
   expect(code, stdout).toBe(0);
-});
+}
 
-/** Each of these waits for a machine to start or stop, so it depends on the speeds. */
-it.each([
-  'all-bootstraps-die',
-  'bootstrap-dies',
-  'churn',
-  'false-alarms',
-  'fidelity',
-  'healing-steps',
-  'index-heals',
-  'leader-dies',
-  'partition',
-])('%s passes at the speeds of EC2', async (name) => {
+it.each(['all-bootstraps-die', 'leader-dies', 'partition'])('%s passes', expectToPass);
+it.each(['bootstrap-dies', 'distribution-bound', 'kraken', 'leech-resumes'])(
+  '%s passes',
+  { tags: ['soak'] },
+  expectToPass,
+);
+
+async function expectToPassOnEc2(name: string): Promise<void> {
   const text = readFileSync(join(scenarios, `${name}.yaml`), 'utf8');
   const { runs } = planStudy(text, { seed: '1', runner: 'aws', version: '', repeats: 1 });
   const silent = { onEvent() {}, onSample() {}, onProgress() {}, signal: new AbortController().signal };
@@ -45,4 +34,12 @@ it.each([
     const record = await runInSim(variant.plan, { ...silent, seed, version: '', fleet: 'aws' });
     expect(record.verdict, `${variant.name}: ${JSON.stringify(record.expectations)}`).toBe('passed');
   }
-});
+}
+
+// Each of these waits for a machine to start or stop, so it depends on the speeds.
+it.each(['all-bootstraps-die', 'leader-dies'])('%s passes at the speeds of EC2', expectToPassOnEc2);
+it.each(['bootstrap-dies', 'churn', 'false-alarms', 'fidelity', 'healing-steps', 'index-heals', 'partition'])(
+  '%s passes at the speeds of EC2',
+  { tags: ['soak'] },
+  expectToPassOnEc2,
+);

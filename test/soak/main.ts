@@ -8,7 +8,7 @@ import { soakMemory } from './memory.ts';
 import { soakModel } from './model.ts';
 import { soakRing } from './ring.ts';
 import { soakSim } from './sim.ts';
-import { soakEmulators, soakProperties } from './vitest.ts';
+import { soakProperties, soakTests } from './vitest.ts';
 
 interface Search {
   readonly description: string;
@@ -73,10 +73,10 @@ const searches: Readonly<Record<string, Search>> = {
     options: '[--rounds N] | --seed SEED',
     run: soakProperties,
   },
-  emulators: {
-    description: 'test our additions to the AWS emulators; run this after a change to test/aws/front or instance',
-    options: '(no options)',
-    run: soakEmulators,
+  tests: {
+    description: 'run the tests that a full .ci/run skips: those of our emulators, and long forms of other tests',
+    options: '[PATH]...',
+    run: soakTests,
   },
 };
 

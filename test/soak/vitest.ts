@@ -1,4 +1,4 @@
-/** The searches that are runs of vitest: `npm run soak -- properties` and `npm run soak -- emulators`. */
+/** The searches that are runs of vitest: `npm run soak -- properties` and `npm run soak -- tests`. */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
@@ -14,9 +14,20 @@ export function soakProperties(args: readonly string[]): Promise<number> {
 }
 
 /** Returns the exit code: 0 for success, 1 for a failed test, 2 for invalid options. */
-export function soakEmulators(args: readonly string[]): Promise<number> {
-  const rejectOptions = () => parseArgs({ args: [...args] });
-  return withOptions(rejectOptions, async () => (vitest(['--project', 'emulators']) ? 0 : 1));
+export function soakTests(args: readonly string[]): Promise<number> {
+  const readPaths = () => parseArgs({ args: [...args], allowPositionals: true }).positionals;
+  return withOptions(readPaths, async (paths) => {
+    const tagged = testFilesWith(/@module-tag soak|tags: \['soak'\]/);
+    const files = tagged.filter((file) => paths.length === 0 || paths.some((path) => file.startsWith(path)));
+    if (files.length > 0) return vitest([...files, '--tags-filter', 'soak']) ? 0 : 1;
+    console.error(`No test in ${paths.join(' or ')} has the tag soak.`);
+    return 2;
+  });
+}
+
+function testFilesWith(pattern: RegExp): string[] {
+  const all = globSync('**/*.test.ts', { cwd: root, exclude: ['**/node_modules'] });
+  return all.filter((path) => pattern.test(readFileSync(join(root, path), 'utf8')));
 }
 
 function readSeeds(args: readonly string[]): number[] {
@@ -30,12 +41,10 @@ function readSeeds(args: readonly string[]): number[] {
 }
 
 async function runProperties(seeds: readonly number[]): Promise<number> {
-  const files = globSync('**/*.test.ts', { cwd: root, exclude: ['**/node_modules'] }).filter((path) =>
-    /from '(fast-check|.*\/setup\/seed\.ts)'/.test(readFileSync(join(root, path), 'utf8')),
-  );
+  const files = testFilesWith(/from '(fast-check|.*\/setup\/seed\.ts)'/);
   for (const seed of seeds) {
     console.log(`Running ${files.length} files with seed ${seed}.`);
-    if (vitest(files, { SKEP_TEST_SEED: String(seed) })) continue;
+    if (vitest(files, { SKEP_TEST_SEED: String(seed), SKEP_CHAOS_ROUNDS: '10' })) continue;
     console.log(`To repeat this failure: SKEP_TEST_SEED=${seed} npx vitest run FILE`);
     return 1;
   }

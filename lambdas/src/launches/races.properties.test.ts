@@ -115,10 +115,12 @@ const fleets = {
 };
 
 describe('concurrent deploy and teardown', () => {
-  it.each(['machine', 'cluster'] as const)('leave no instance in any interleaving (%s)', async (teardown) => {
+  const exploreAllWith = (teardown: Race['teardown']) => async () => {
     const orders = await exploreAll((schedule) => race(schedule, { ...one, teardown }));
     expect(orders).toBeGreaterThan(10_000);
-  });
+  };
+  it('leave no instance in any interleaving (machine)', exploreAllWith('machine'));
+  it('leave no instance in any interleaving (cluster)', { tags: ['soak'] }, exploreAllWith('cluster'));
 
   it.each(['machine', 'cluster'] as const)(
     'leave no instance with three deploys of the same machine (%s)',

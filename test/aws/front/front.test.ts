@@ -1,4 +1,7 @@
-/** Tests the front proxy through the AWS SDK, with MiniStack and real containers. */
+/**
+ * Tests the front proxy through the AWS SDK, with MiniStack and real containers.
+ * @module-tag soak
+ */
 import {
   AutoScalingClient,
   DescribeAutoScalingGroupsCommand,

@@ -1,3 +1,4 @@
+/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import type { Guest, Guests } from './guests.ts';
 import { type Instance, Instances } from './instances.ts';

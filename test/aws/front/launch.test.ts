@@ -1,3 +1,4 @@
+/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import { takeAddress } from './addresses.ts';
 import { ClientTokens } from './client-tokens.ts';

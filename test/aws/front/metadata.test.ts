@@ -1,3 +1,4 @@
+/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import type { Instance } from './instances.ts';
 import { Metadata } from './metadata.ts';

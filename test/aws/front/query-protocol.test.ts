@@ -1,4 +1,7 @@
-/** Checks our EC2 query protocol against the real SDK. */
+/**
+ * Checks our EC2 query protocol against the real SDK.
+ * @module-tag soak
+ */
 import { DescribeInstancesCommand, EC2Client, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { describe, expect, it } from 'vitest';
 import { Ec2Error, readForm, writeError, writeResponse } from './query-protocol.ts';

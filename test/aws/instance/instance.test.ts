@@ -1,4 +1,7 @@
-/** Tests the fake `docker`, `systemctl` and `poweroff` commands of an emulated instance. */
+/**
+ * Tests the fake `docker`, `systemctl` and `poweroff` commands of an emulated instance.
+ * @module-tag soak
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';
