@@ -45,7 +45,7 @@ export interface HuntFlags extends RunnerFlags {
 }
 
 export const DEFAULT_RUNS = 30;
-/** The default of `skep run`. With another seed, a finding's file could pass unless the user remembers that seed. */
+/** All runs use the default seed of `skep run`, so that a finding's file fails again without `--seed`. */
 const RUN_SEED = '1';
 /** A computer whose cores are busy for more than this share of a run may have delayed the programs. */
 const MAX_BUSY_SHARE = 0.85;
@@ -179,7 +179,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
     isComplete = true;
   } finally {
     await Promise.all(workers.map((worker) => worker.close()));
-    // A run that was no longer needed may have finished before it could be cancelled.
+    // A cancelled run may have finished and saved its bundle anyway. No finding refers to such a bundle.
     for (const path of unused) rmSync(path, { recursive: true });
     if (readdirSync(folder).length === 0) rmSync(folder, { recursive: true });
     if (output.progress.isTTY) board.show([]);

@@ -53,7 +53,11 @@ export function linesOf(
     ),
     leaderHitMs: new Set(story.faults.filter(({ hitLeader }) => hitLeader).map(({ fromMs }) => fromMs)),
     // Every ring member reports the same death, and the first report is enough.
-    isFirst: (key) => told.size < told.add(key).size,
+    isFirst(key) {
+      const isNew = !told.has(key);
+      told.add(key);
+      return isNew;
+    },
     forget: (key) => told.delete(key),
   };
   return withElectionsInOrder(events).map((event) => {

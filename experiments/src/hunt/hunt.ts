@@ -63,7 +63,7 @@ export class Hunt {
   readonly findings: Finding[] = [];
   /** The runs of the search, without those that shrink and confirm. */
   readonly results: TrialResult[] = [];
-  /** The runs that show a fault of the test, and not of its subject. */
+  /** The runs that show a mistake in the test itself, such as a client that crashes. */
   readonly broken: TrialResult[] = [];
   targets: Targets;
   readonly #port: HuntPort;
@@ -79,18 +79,22 @@ export class Hunt {
   async run(): Promise<void> {
     const { runs, forMs, keepsGoing } = this.#options;
     const endMs = this.#port.now() + forMs;
-    await this.#each(
-      [{ phase: 'baseline', number: 1, faults: [] }],
-      (result) => void this.results.push(result),
-    );
+    await this.#each([{ phase: 'baseline', number: 1, faults: [] }], (result) => {
+      this.results.push(result);
+    });
     const baseline = this.results[0]!;
-    if (baseline.record.verdict !== 'passed') return void this.broken.push(baseline);
+    if (baseline.record.verdict !== 'passed') {
+      this.broken.push(baseline);
+      return;
+    }
     this.targets = new Targets(this.targets.plan, baseline.record.startupMs);
     for (;;) {
       const alarm = await this.#each(this.#search(runs), (result) => this.#judge(result), endMs);
       if (alarm === undefined) return;
-      for (const finding of this.findings.filter(({ reruns }) => !reruns))
-        await this.#confirm(finding, await this.#shrink(finding));
+      for (const finding of this.findings.filter(({ reruns }) => !reruns)) {
+        const failing = await this.#shrink(finding);
+        await this.#confirm(finding, failing);
+      }
       if (!keepsGoing) return;
     }
   }
@@ -99,13 +103,11 @@ export class Hunt {
     const { seed } = this.#options;
     const singles = singleFaults(this.targets, seed);
     for (let number = this.results.length + 1; number <= runs; number++) {
-      const single = singles[number - 2];
-      const faults = single ?? randomFaults(this.targets, seed, number - 2 - singles.length);
-      yield {
-        phase: single ? 'single' : 'random',
-        number,
-        faults,
-      };
+      // Run 1 is the baseline.
+      const index = number - 2;
+      const single = singles[index];
+      const faults = single ?? randomFaults(this.targets, seed, index - singles.length);
+      yield { phase: single ? 'single' : 'random', number, faults };
     }
   }
 
@@ -113,7 +115,10 @@ export class Hunt {
   #judge(result: TrialResult): boolean {
     this.results.push(result);
     const symptoms = symptomsOf(result.record, this.targets);
-    if (symptoms.some(({ isOutside }) => isOutside)) return this.broken.push(result) > 0;
+    if (symptoms.some(({ isOutside }) => isOutside)) {
+      this.broken.push(result);
+      return true;
+    }
     const known = this.findings.filter(({ symptom }) => symptoms.some(({ key }) => key === symptom.key));
     for (const finding of known) finding.alarms += 1;
     // The later failures of a run often follow from its first one.
@@ -157,11 +162,12 @@ export class Hunt {
     }
   }
 
-  /** Shrinking can make a failure rare. Then this tries the timeline of half way, and at last the first one. */
+  /** Repeats the smallest timeline. If it rarely fails, tries one from the middle of the shrinking, then the original. */
   async #confirm(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
     const of = this.#options.isRepeatable ? 1 : RERUNS;
     let best = { run: failing.at(-1)!, failed: -1 };
-    for (const run of new Set([best.run, failing[Math.floor((failing.length - 1) / 2)]!, failing[0]!])) {
+    const middle = failing[Math.floor((failing.length - 1) / 2)]!;
+    for (const run of new Set([best.run, middle, failing[0]!])) {
       const { faults } = run;
       const trials = Array.from(
         { length: of },

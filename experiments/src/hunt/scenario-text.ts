@@ -26,7 +26,7 @@ export function scenarioWith(text: string, plan: HuntPlan, faults: readonly Time
     if (!isSeq(document.getIn(path))) document.setIn(path, document.createNode([]));
     document.addIn(path, inOneLine(value));
   };
-  // An edit of a shared value would change all its uses.
+  // Replace YAML aliases by copies. Otherwise an edit below would change every use of the anchor.
   for (const key of ['expect', 'timeline']) {
     let isShared = isAlias(document.get(key));
     visit(document.get(key) as null, {

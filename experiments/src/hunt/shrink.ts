@@ -7,7 +7,7 @@ import { lengthOf, type Targets, type TimedFault } from './targets.ts';
 import { FIRST_FAULT_MS, SHORTEST_FAULT_MS } from './timelines.ts';
 
 export interface Step {
-  /** Names the change. Real runs are slow, so a hunt does not try a change again after it has lost the failure. */
+  /** Names the change. Real runs are slow, so a hunt tries each change only once. */
   readonly id: string;
   readonly faults: readonly TimedFault[];
 }
@@ -34,7 +34,7 @@ function* allSteps(targets: Targets, faults: readonly TimedFault[], violationMs:
   for (const part of partsOf(faults)) yield without(part);
   for (const each of faults) {
     const sides = each.fault as { nodes: string[]; from?: string[]; lossRate?: number };
-    // Such a fault cuts the links among its own nodes.
+    // A loss of 100 % cuts the links among the fault's own nodes, so it needs at least two of them.
     const isInner = sides.lossRate === 1;
     for (const side of ['nodes', 'from'] as const) {
       for (const part of partsOf(sides[side] ?? [])) {

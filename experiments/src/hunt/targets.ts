@@ -144,7 +144,7 @@ export class Targets {
     return 2 * this.plan.cluster.graceMs;
   }
 
-  /** Whether no fault of a timeline, which is in order of time, hits a node that is down. */
+  /** True if no fault hits a node that is down. `faults` must be in order of time. */
   allows(faults: readonly TimedFault[]): boolean {
     return faults.every((each, index) => this.firstFreeTime(each, faults.slice(0, index)) === each.atMs);
   }
@@ -154,30 +154,26 @@ export class Targets {
 export function huntIssues(plan: ScenarioPlan): ScenarioIssue[] {
   if (plan.hunt === undefined) return [];
   const issues: ScenarioIssue[] = [];
-  const add = (message: unknown, ...path: (string | number)[]) =>
-    typeof message === 'string' && issues.push({ path, message });
-  const nodes = candidatesOf(plan, plan.hunt.nodes);
+  const add = (path: ScenarioIssue['path'], message: string) => issues.push({ path, message });
   for (const word of [plan.hunt.nodes].flat()) {
-    const isKnown = word !== 'leader' && candidatesOf(plan, word).length > 0;
-    const unknown = !isKnown && `${word} names no fixed nodes: name a group, a role or a node`;
-    add(choiceRefusal(word, plan.cluster) ?? unknown, 'hunt', 'nodes');
+    const refusal = choiceRefusal(word, plan.cluster);
+    if (refusal !== undefined) add(['hunt', 'nodes'], refusal);
+    else if (word === 'leader' || candidatesOf(plan, word).length === 0)
+      add(['hunt', 'nodes'], `${word} names no fixed nodes: name a group, a role or a node`);
   }
+  const nodes = candidatesOf(plan, plan.hunt.nodes);
   const isMixed = new Set(nodes.map(runsProgram)).size > 1;
-  add(isMixed && 'name either programs or BitTorrent nodes, but not both', 'hunt', 'nodes');
+  if (isMixed) add(['hunt', 'nodes'], 'name either programs or BitTorrent nodes, but not both');
   const { loseDisks, faults = ['crash'] } = plan.hunt;
-  const cannotLose = loseDisks && !faults.includes('crash');
-  add(
-    cannotLose && 'only a crash loses a disk: add crash to faults, or remove this field',
-    'hunt',
-    'loseDisks',
-  );
+  if (loseDisks && !faults.includes('crash'))
+    add(['hunt', 'loseDisks'], 'only a crash loses a disk: add crash to faults, or remove this field');
   plan.timeline.forEach(({ when }, index) => {
-    add(when && 'a hunt must know the time of each action: use at or every', 'timeline', index, 'when');
+    if (when) add(['timeline', index, 'when'], 'a hunt must know the time of each action: use at or every');
   });
   plan.expect.metrics?.forEach(({ holds, untilMs, fromMs, withinMs }, index) => {
     const hasWindow = untilMs !== undefined || (typeof fromMs === 'number' && withinMs !== undefined);
     const message = 'a hunt judges this after the last fault: remove from and until, or use holds: always';
-    add(hasWindow && holds !== 'always' && holds !== 'never' && message, 'expect', 'metrics', index);
+    if (hasWindow && holds !== 'always' && holds !== 'never') add(['expect', 'metrics', index], message);
   });
   return issues;
 }

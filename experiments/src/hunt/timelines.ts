@@ -61,7 +61,8 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
       // One fault cuts every link within a set of nodes. Partitions would need one entry per node.
       if (kind === 'partition' && scope === 'all' && pool.length > 1)
         return parse({ kind: 'degrade', with: nodes, lossRate: 1, forMs });
-      // One node stays within reach of the clients. A majority loses them too, or it would only mirror that case.
+      // A single node is cut off only from the other targets, so its clients still reach it. A majority is cut off
+      // from the clients too. Otherwise it would be the same cut, seen from the other side.
       const from = scope === 'one' && rest.length > 0 ? rest : outside;
       const way = kind === 'partition' ? 'both' : random.float() < 0.5 ? 'in' : 'out';
       return parse({ kind: 'partition', from, way, forMs });
@@ -80,7 +81,7 @@ function drawLosing({ plan, nodes }: Targets, random: Random): string[] | undefi
 const kindsOf = ({ plan }: Targets) =>
   huntFaultKinds.filter((kind) => plan.hunt.faults?.includes(kind) ?? true);
 
-/** One timeline for each kind and scope of fault, with the longest duration. Every kind comes before a wider scope. */
+/** One timeline for each kind and scope of fault, with the longest duration. All kinds hit one node first. */
 export function singleFaults(targets: Targets, seed: string): TimedFault[][] {
   const random = new RandomStream(seed, 'hunt/single');
   const losing = drawLosing(targets, random);
@@ -95,7 +96,9 @@ export function singleFaults(targets: Targets, seed: string): TimedFault[][] {
       const fault = faultOf(targets, recipe, random);
       const atMs = fault ? targets.firstFreeTime({ atMs: FIRST_FAULT_MS, fault }, []) : Infinity;
       // In a small cluster, two recipes can give the same fault.
-      const isNew = seen.size < seen.add(JSON.stringify(fault)).size;
+      const key = JSON.stringify(fault);
+      const isNew = !seen.has(key);
+      seen.add(key);
       return atMs < Infinity && isNew ? [[{ id: 0, atMs, fault: fault! }]] : [];
     }),
   );

@@ -25,11 +25,11 @@ interface Watched {
   generation: number;
   /** Time of the last report. Undefined until the slot serves. */
   heardAtMs?: number;
-  /** Set while a fault excuses the slot. The excuse ends when it serves and reports after this time. */
+  /** Set while a fault can explain the slot's silence or death. Cleared when it serves and reports after this time. */
   excusedUntilMs?: number | undefined;
 }
 
-/** The sign that a fault has reached one node. */
+/** A fault that has not yet shown in the state of one of its nodes. */
 interface Effect {
   readonly slot: string;
   readonly kind: string;
@@ -57,7 +57,7 @@ export class Audit {
     return this.#cause ?? this.#problem;
   }
 
-  /** Records a problem. The run goes on, so that one node cannot end it for all others. */
+  /** Records a problem. The run goes on, so that it still measures the other nodes. */
   flag(problem: string): void {
     this.#problem ??= problem;
   }
@@ -68,7 +68,7 @@ export class Audit {
     this.flag(problem);
   }
 
-  /** A problem that time may still solve. The run waits for that, and is inconclusive if it cannot. */
+  /** A problem that may still go away. The run waits for that, and is inconclusive if it reaches its limit first. */
   get doubt(): string | undefined {
     if (this.#problem !== undefined) return undefined;
     const [effect] = this.#effects;
@@ -148,7 +148,7 @@ export class Audit {
       this.#nodeDoubt = `The program of ${slot} is still ${node.program!.state}. Increase limit.`;
     const isLost = state === 'dead' || generation !== watched.generation;
     const isExcused = this.#updateExcuse(node, watched);
-    // No fault ends the machine of a program.
+    // Faults hit only the processes of a program, so they never explain the loss of its machine.
     if (isLost && runsProgram(slot)) this.flagCause(unplanned(`The machine of ${slot} died`));
     if (isExcused) return;
     if (isLost) this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
@@ -164,7 +164,7 @@ export class Audit {
     }
   }
 
-  /** Returns true if a fault can explain the node's state. A node that never recovers is a finding. */
+  /** Returns true if a fault can explain the node's state. If the node never recovers, the expectations judge that. */
   #updateExcuse(node: NodeView, watched: Watched): boolean {
     for (const { fault, untilMs } of this.#faults) {
       if (disturbs(fault, node)) watched.excusedUntilMs = Math.max(watched.excusedUntilMs ?? 0, untilMs);
@@ -186,6 +186,7 @@ export class Audit {
     const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
+    // A short fault can end before a sample shows that the node is silent.
     if (fault.forMs! < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
     return blocksReports(fault, before.slot) ? isAway : undefined;
   }
@@ -207,7 +208,7 @@ function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
   if (fault.nodes.includes(slot)) return true;
   if (fault.kind !== 'partition' && fault.kind !== 'degrade') return false;
   const others = fault.kind === 'partition' ? fault.from : fault.with;
-  // Ring members judge each other, so both sides of a cut can lose one.
+  // Ring members declare each other dead, so a node on either side of a cut can be replaced.
   return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(CONTROL_API_NODE));
 }
 

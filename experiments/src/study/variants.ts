@@ -109,7 +109,11 @@ function label(key: string, keys: readonly string[], value: unknown, index: numb
 
 function firstDuplicate(texts: readonly string[]): string | undefined {
   const seen = new Set<string>();
-  return texts.find((text) => seen.size === seen.add(text).size);
+  for (const text of texts) {
+    if (seen.has(text)) return text;
+    seen.add(text);
+  }
+  return undefined;
 }
 
 /**

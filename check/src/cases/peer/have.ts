@@ -16,7 +16,9 @@ export const peerHave: Case = {
     // Piece 0 comes last. Otherwise a client that ignores "have" and asks blindly would pass.
     const announced = new Set<Wire>();
     const announceFirst = (wire: Wire) => {
-      if (announced.size < announced.add(wire).size) wire.send({ type: 'have', index: 0 });
+      if (announced.has(wire)) return;
+      announced.add(wire);
+      wire.send({ type: 'have', index: 0 });
     };
     await session.downloadFrom({
       greet(wire) {
