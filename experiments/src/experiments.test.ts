@@ -3,9 +3,9 @@ import { ClusterSpec, type ClusterView, type NodeView, type ScenarioPlan } from 
 import { describe, expect, it } from 'vitest';
 import { minimumDistributionMs, slotRates } from './bound.ts';
 import { DownloadTracker, timeQuantile } from './downloads.ts';
-import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { type Draw, needsLeader, resolveFault } from './selectors.ts';
+import { expectationsOf, type Observations, outcomeOf, verdictOf } from './verdicts/expectations.ts';
 
 const infoHash = 'a'.repeat(40);
 const sha256 = 'b'.repeat(64);

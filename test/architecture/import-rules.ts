@@ -66,6 +66,12 @@ const forbidden: IForbiddenRuleType[] = [
     },
   },
   {
+    // The rest of experiments imports the verdicts, so an import in the other direction would close a cycle.
+    name: 'verdicts-stand-alone',
+    from: { ...product, path: '^experiments/src/verdicts/' },
+    to: { path: '^experiments/', pathNot: '^experiments/src/verdicts/' },
+  },
+  {
     name: 'no-cycles-between-folders',
     from: { path: '^(.+)/[^/]+$' },
     to: { circular: true, pathNot: '^$1/[^/]+$' },

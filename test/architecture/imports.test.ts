@@ -38,6 +38,8 @@ it('each rule finds a violation', () => {
     'biome.json': '{}',
     'p2p-core/src/a.ts': "import 'node:fs'; import './missing.ts'; await import('../../sim/src/a.ts');",
     'sim/src/a.ts': "import type { A } from '../../p2p-core/src/a.ts';",
+    'experiments/src/a.ts': 'export type A = 1;',
+    'experiments/src/verdicts/a.ts': "import type { A } from '../a.ts';",
     'sim/src/b.ts': "export * from './c.ts';",
     'sim/src/c.ts': "export * from './b.ts';",
   };
@@ -45,13 +47,16 @@ it('each rule finds a violation', () => {
     mkdirSync(dirname(join(scratch, path)), { recursive: true });
     writeFileSync(join(scratch, path), text);
   }
-  expect(new Set(violations(scratch, ['p2p-core', 'sim']).map((line) => line.split(':')[0]))).toEqual(
+  expect(
+    new Set(violations(scratch, ['p2p-core', 'sim', 'experiments']).map((line) => line.split(':')[0])),
+  ).toEqual(
     new Set([
       'layer-p2p-core',
       'import-workspaces-by-name',
       'unresolved',
       'node-modules-only-in-hosts',
       'no-protocols-in-sim',
+      'verdicts-stand-alone',
       'no-cycles-between-folders',
     ]),
   );

@@ -5,11 +5,11 @@
 import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/expectations.ts';
-import { watchesOf } from '../../experiments/src/metric-expectations.ts';
 import { Audit } from '../../experiments/src/observe/audit.ts';
 import { NodeValues } from '../../experiments/src/observe/node-values.ts';
-import type { Sources } from '../../experiments/src/observe/sampled-metrics.ts';
+import { type Sources, sampleOf } from '../../experiments/src/observe/sampled-metrics.ts';
+import { watchesOf } from '../../experiments/src/verdicts/crossings.ts';
+import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/verdicts/expectations.ts';
 import { watchMetrics } from '../../node-agent/src/metric-watch.ts';
 
 const END_MS = 20_000;
@@ -219,7 +219,7 @@ function skep(given: Case) {
     });
     if (atMs % 1_000 === 0) {
       nodeValues.observe(views as unknown as NodeView[], atMs + lagMs);
-      expectation!.sample!(atMs + lagMs, { nodeValues, downloads: [] } as unknown as Sources);
+      expectation!.sample!(sampleOf({ nodeValues, downloads: [] } as unknown as Sources, atMs + lagMs));
     }
     atMs += TICK_MS;
   }

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planStudy } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
+import { failedOutcome } from '../verdicts/reasons.ts';
 import { Hunt, type HuntOptions, type Trial } from './hunt.ts';
 import { scenarioWith } from './scenario-text.ts';
 import { faultsInWords } from './symptoms.ts';
@@ -124,14 +125,17 @@ describe('a hunt', () => {
   const lost: ExpectationOutcome = {
     expectation: 'client.lost',
     outcome: 'failed',
-    detail: '3 on client-1 at 11.0 s, expected client.lost at most 0 at all times',
+    detail: '3 on client-1 at 11 s, expected client.lost at most 0 at all times',
+    reason: { kind: 'wrong-value', value: 3, slot: 'client-1', atMs: 11_000 },
+    expected: 'at most 0 at all times',
   };
-  const crashOf = (slot: string, log = 'panic: index 7 out of range'): ExpectationOutcome => ({
-    expectation: 'programs',
-    outcome: 'failed',
-    detail: `The program of ${slot} ended with exit code 2. Its log ends with:\n${log}`,
-    violation: { atMs: 1e9, slot },
-  });
+  const crashOf = (slot: string, log = 'panic: index 7 out of range') => {
+    const message = `The program of ${slot} ended with exit code 2. Its log ends with:\n${log}`;
+    return failedOutcome(
+      { kind: 'program', message, cause: 'exit', ending: 'exit code 2' },
+      { atMs: 1e9, slot },
+    );
+  };
   const has = ({ faults }: Trial, kind: string, nodes = 1, forMs = 0) =>
     faults.some(
       ({ fault }) => fault.kind === kind && fault.nodes.length >= nodes && lengthOf(fault) >= forMs,
@@ -175,7 +179,7 @@ describe('a hunt', () => {
     expect(words).toEqual([expect.stringMatching(/^store-\d and store-\d were paused at 2 s for 10 s$/)]);
     expect(findings[0]).toMatchObject({
       reruns: { failed: 5, of: 5 },
-      symptom: { text: 'client.lost was 3 on client-1 at 11.0 s, expected at most 0 at all times' },
+      symptom: { text: 'client.lost was 3 on client-1 at 11 s, expected at most 0 at all times' },
     });
   });
 
@@ -211,6 +215,37 @@ describe('a hunt', () => {
       (trial) => has(trial, 'crash') && (has(trial, 'crash', 1, 40_000) ? lost : crashOf('store-1')),
     );
     expect(words).toEqual([expect.stringContaining('for 40 s')]);
+  });
+
+  it('tells a missing value from a broken bound', async () => {
+    const missing: ExpectationOutcome = {
+      ...lost,
+      detail: 'no value on client-1 at 11 s, expected client.lost at most 0 at all times',
+      reason: { kind: 'no-value', slots: ['client-1'], atMs: 11_000 },
+    };
+    const { findings, words } = await hunted(
+      (trial) => has(trial, 'crash') && (has(trial, 'crash', 1, 40_000) ? lost : missing),
+      { keepsGoing: true },
+    );
+    expect(words[0]).toContain('for 40 s');
+    expect(findings.map(({ symptom }) => symptom.text)).toEqual([
+      'client.lost was 3 on client-1 at 11 s, expected at most 0 at all times',
+      'client.lost had no value on client-1 at 11 s, expected at most 0 at all times',
+    ]);
+  });
+
+  it('tells the endings of a program apart, whatever its message says', async () => {
+    const endedWith = (ending: string) =>
+      failedOutcome(
+        { kind: 'program', message: 'Ended.', cause: 'exit', ending },
+        { atMs: 1e9, slot: 'store-1' },
+      );
+    const { findings } = await hunted(
+      (trial) =>
+        has(trial, 'pause') ? endedWith('SIGSEGV') : has(trial, 'degrade') && endedWith('exit code 2'),
+      { keepsGoing: true },
+    );
+    expect(findings).toHaveLength(2);
   });
 
   it('calls the crash of a client a broken test', async () => {

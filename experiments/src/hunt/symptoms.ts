@@ -1,9 +1,10 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
 import { type ExpectationOutcome, memberOf, prefixOf, type RunRecord } from '@skep/contract';
+import { describeFinding, invariantOutcome } from '../verdicts/reasons.ts';
 import type { Targets, TimedFault } from './targets.ts';
 
 export interface Symptom {
-  /** Equal for failures of the same expectation, and for the same crash. */
+  /** Equal if the same expectation fails in the same way, and for the same crash. */
   readonly key: string;
   /** A clause without a full stop. */
   readonly text: string;
@@ -16,44 +17,39 @@ export interface Symptom {
 const crashReason =
   /^(?:\w*(?:Error|Exception)|panic|fatal error|thread .* panicked|.*Assertion .* failed)\b.*/m;
 
-function describe({ expectation, detail, violation }: ExpectationOutcome): [key: string, text: string] {
-  if (expectation === 'programs') {
-    const ending = /^The (.*?)\. It/s.exec(detail)?.[1] ?? detail;
-    const reason = crashReason.exec(detail)?.[0];
-    const text = `the ${ending}${reason ? ` (${reason})` : ''}`;
-    const group = prefixOf(violation?.slot ?? '');
-    return [
-      `${group} ${text.replace(' before it was ready', '').replace(/0x\w+|(?<!code )\b\d+/g, '')}`,
-      text,
-    ];
+function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
+  const { expectation, detail, reason, notes, expected, violation } = outcome;
+  if (reason === undefined)
+    return { key: expectation, text: `${expectation} failed: ${detail.split('\n')[0]}` };
+  if (reason.kind === 'assertion')
+    return { key: `assertion ${reason.message}`, text: `the assertion ${detail}` };
+  if (reason.kind === 'invariant')
+    return { key: `invariant ${reason.invariant}`, text: `an invariant was violated: ${detail}` };
+  if (reason.kind === 'program') {
+    const crash = crashReason.exec(reason.message)?.[0];
+    // The same crash can have other addresses and numbers in each run.
+    const pattern = crash?.replace(/0x\w+|\b\d+/g, '');
+    const key = [prefixOf(violation?.slot ?? ''), reason.cause, reason.ending, pattern].join(' ');
+    // The message goes on with advice and the log, which are too long to show.
+    const [headline] = reason.message.replace('The', 'the').split('. It');
+    return { key, text: crash ? `${headline} (${crash})` : headline! };
   }
-  if (expectation === 'assertions') return [detail.split(' failed on ')[0]!, `the assertion ${detail}`];
-  if (expectation === 'invariants') return [detail.split(':')[0]!, `an invariant was violated: ${detail}`];
-  // The end of the time window differs between runs.
-  const [found, wanted] = detail.replace(/ until [\d.]+[a-z]+$/, '').split(`, expected ${expectation} `);
-  if (wanted === undefined) return [expectation, `${expectation} failed: ${detail.split('\n')[0]}`];
-  const verb = found!.startsWith('no ') ? 'had' : 'was';
-  return [`${expectation} ${wanted}`, `${expectation} ${verb} ${found}, expected ${wanted}`];
+  const verb = reason.kind === 'no-value' ? 'had' : 'was';
+  const text = `${expectation} ${verb} ${describeFinding(expectation, { reason, notes })}, expected ${expected}`;
+  return { key: `${expectation} ${expected} ${reason.kind}`, text };
 }
 
 /** The failures of a run, the earliest first. */
 export function symptomsOf({ verdict, expectations, violations }: RunRecord, targets: Targets): Symptom[] {
-  const broken = violations.map(({ invariant, detail }): ExpectationOutcome => {
-    return { expectation: 'invariants', outcome: 'failed', detail: `${invariant}: ${detail}` };
-  });
+  if (verdict !== 'failed') return [];
   const failed = expectations.filter(
     ({ expectation, outcome }) => outcome === 'failed' && expectation !== 'invariants',
   );
-  return (verdict === 'failed' ? [...broken, ...failed] : [])
+  return [...violations.map(invariantOutcome), ...failed]
     .map((outcome) => {
-      const [key, text] = describe(outcome);
       const { atMs, slot = '' } = outcome.violation ?? {};
-      return {
-        key,
-        text,
-        atMs,
-        isOutside: outcome.expectation === 'programs' && !targets.nodes.includes(slot),
-      };
+      const isOutside = outcome.expectation === 'programs' && !targets.nodes.includes(slot);
+      return { ...describe(outcome), atMs, isOutside };
     })
     .sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
 }
@@ -67,18 +63,17 @@ function nodesInWords(nodes: readonly string[], { plan, nodes: pool }: Targets):
   return listed(nodes.length > 4 ? [...nodes.slice(0, 3), `${nodes.length - 3} more`] : nodes);
 }
 
-function faultInWords({ atMs, fault }: TimedFault, targets: Targets): string {
+function effectInWords(fault: TimedFault['fault'], targets: Targets): string {
   const was = fault.nodes.length > 1 ? 'were' : 'was';
   const cuts = { both: `${was} cut off from`, in: 'could not receive from', out: 'could not send to' };
-  const what =
-    fault.kind === 'partition'
-      ? `${cuts[fault.way]} ${nodesInWords(fault.from!, targets)}`
-      : fault.kind === 'degrade'
-        ? fault.lossRate === 1
-          ? 'were cut off from each other'
-          : `lost ${Math.round(fault.lossRate! * 100)} % of the packets`
-        : ({ crash: 'crashed', stop: 'stopped', restart: 'restarted' }[fault.kind as string] ??
-          `${was} paused`);
+  if (fault.kind === 'partition') return `${cuts[fault.way]} ${nodesInWords(fault.from!, targets)}`;
+  if (fault.kind === 'degrade' && fault.lossRate === 1) return 'were cut off from each other';
+  if (fault.kind === 'degrade') return `lost ${Math.round(fault.lossRate! * 100)} % of the packets`;
+  return { crash: 'crashed', stop: 'stopped', restart: 'restarted' }[fault.kind as string] ?? `${was} paused`;
+}
+
+function faultInWords({ atMs, fault }: TimedFault, targets: Targets): string {
+  const what = effectInWords(fault, targets);
   const disk = 'disk' in fault && fault.disk === 'lose' ? ' with disk loss' : '';
   const duration = 'forMs' in fault ? ` for ${fault.forMs! / 1_000} s` : '';
   return `${nodesInWords(fault.nodes, targets)} ${what}${disk} at ${atMs / 1_000} s${duration}`;

@@ -10,7 +10,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { type DownloadTracker, timeQuantile, withoutUndefined } from '../downloads.ts';
-import { namedMetrics } from '../expectations.ts';
+import { namedMetrics } from '../named-metrics.ts';
 import { mean } from '../statistics/bootstrap.ts';
 import { InconclusiveRun } from '../subject.ts';
 import type { Traffic } from './traffic.ts';

@@ -2,7 +2,7 @@
 
 import { hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
-import { namedMetrics } from '../expectations.ts';
+import { namedMetrics } from '../named-metrics.ts';
 import { mean, quantile } from '../statistics/bootstrap.ts';
 import { isHealingMetric } from '../statistics/values.ts';
 import type { Observer } from './observer.ts';

@@ -1,4 +1,4 @@
-/** Collects what programs and strategies report about themselves, in the form that node-metrics.ts judges. */
+/** Collects what programs and strategies report about themselves, in the form that verdicts take. */
 import {
   type Fault,
   faultDurationMs,
@@ -14,8 +14,8 @@ import {
   type ScenarioPlan,
   strategyLimits,
 } from '@skep/contract';
-import { type Crossing, distributionOf, type Reading, summaryOf } from '../node-metrics.ts';
 import { isRunning } from '../selectors.ts';
+import { type Change, distributionOf, type Reading, summaryOf } from '../verdicts/readings.ts';
 import type { Audit } from './audit.ts';
 
 const programLives = {
@@ -30,12 +30,12 @@ const programLives = {
 
 export class NodeValues {
   /** In the order of their arrival. */
-  readonly crossings: (Crossing & { readonly name: string })[] = [];
+  readonly crossings: (Change & { readonly name: string })[] = [];
   readonly #groups: ScenarioPlan['cluster']['groups'];
   readonly #audit: Audit;
-  /** By slot. A reading outlives its node. */
+  /** By slot. A node that has left keeps its last reading. */
   readonly #readings = new Map<string, Reading & { readonly group: string }>();
-  /** The machines that faults have killed or paused. Unlike the agent of a program, they cannot say so. */
+  /** The machines that faults have killed or paused. Only the agent of a program can report such a fault itself. */
   readonly #outages = new Map<string, { generation: number; untilMs: number }>();
 
   constructor({ cluster }: ScenarioPlan, audit: Audit) {
@@ -44,12 +44,13 @@ export class NodeValues {
   }
 
   trackFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
+    if (!isProcessFault(fault)) return;
     const untilMs = fault.kind === 'pause' ? nowMs + faultDurationMs(fault) : Infinity;
-    for (const { slot, generation } of isProcessFault(fault) ? nodes : [])
+    for (const { slot, generation } of nodes)
       if (fault.nodes.includes(slot)) this.#outages.set(slot, { generation, untilMs });
   }
 
-  /** The delays of two reports can differ. That must not change the order of a node's crossings. */
+  /** Reports have different delays, so a crossing can seem older than the one before it. It then gets that one's time. */
   trackCrossing(crossing: (typeof this.crossings)[number]): void {
     const before = this.crossings.findLast(({ slot }) => slot === crossing.slot);
     this.crossings.push({ ...crossing, atMs: Math.max(crossing.atMs, before?.atMs ?? -Infinity) });
@@ -63,11 +64,8 @@ export class NodeValues {
       const atMs = Math.round(nowMs - (heardAgoMs ?? 0));
       const outage = this.#outages.get(slot);
       const isOut = !isRunning(node) || (outage?.generation === generation && atMs < outage.untilMs);
-      const life = !isProgram(settings)
-        ? isOut
-          ? 'down'
-          : 'running'
-        : programLives[program?.state ?? 'starting'];
+      const machineLife = isOut ? 'down' : 'running';
+      const life = isProgram(settings) ? programLives[program?.state ?? 'starting'] : machineLife;
       const before = this.#readings.get(slot);
       const start = program?.starts ?? generation;
       const hasLeft = before?.life === 'left';
@@ -81,7 +79,7 @@ export class NodeValues {
         ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
       });
     }
-    // A node can begin to leave before a poll has shown it.
+    // A node that was told to leave before its first poll had no reading to mark at that time.
     for (const slot of this.#audit.departed) this.trackDeparture(slot, nowMs);
   }
 
@@ -101,17 +99,17 @@ export class NodeValues {
   figures(wanted: readonly string[]): Pick<RunRecord, 'metrics' | 'coverage' | 'distributions'> {
     const [recorded, observed] = [new Set<OwnMetric>(), new Set<OwnMetric>()];
     for (const [group, readings] of Map.groupBy(this.#readings.values(), (reading) => reading.group)) {
-      const names = (list: string[]) => [...new Set(list)].slice(0, strategyLimits.metrics);
+      const firstNames = (list: string[]) => [...new Set(list)].slice(0, strategyLimits.metrics);
       // The figures of traffic would crowd each summary, so a scenario must name them.
       const values = readings
         .flatMap((reading) => Object.entries(reading.values))
         .filter(([name]) => !isTrafficMetric(name));
-      for (const name of names(
-        values.map(([name, value]) => (typeof value === 'string' ? `${name}.distinct` : name)),
-      ))
-        recorded.add(`${group}.${name}`);
-      for (const name of names(readings.flatMap((reading) => Object.keys(reading.observed ?? {}))))
-        observed.add(`${group}.${name}`);
+      const valueNames = values.map(([name, value]) =>
+        typeof value === 'string' ? `${name}.distinct` : name,
+      );
+      const observedNames = readings.flatMap((reading) => Object.keys(reading.observed ?? {}));
+      for (const name of firstNames(valueNames)) recorded.add(`${group}.${name}`);
+      for (const name of firstNames(observedNames)) observed.add(`${group}.${name}`);
     }
     const percentiles = [...observed].flatMap((name) => [50, 90, 99].map((percent) => `${name}.p${percent}`));
     const summaries = [...new Set([...recorded, ...percentiles, ...wanted])]

@@ -22,20 +22,21 @@ import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
-import { isMet } from '../conditions.ts';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
-import { holdsNow } from '../node-metrics.ts';
 import { samplesOf } from '../samples.ts';
 import { slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
+import { isMet } from '../verdicts/conditions.ts';
+import { holdsNow } from '../verdicts/moment.ts';
+import { failedOutcome } from '../verdicts/reasons.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
 import type { DetailRecorder } from './details.ts';
 import { GroupWatch } from './groups.ts';
 import { InstanceWatch } from './instances.ts';
 import { NodeValues } from './node-values.ts';
-import { measure, type SampledCondition, selectedBy } from './sampled-metrics.ts';
+import { measure, type SampledCondition, sampleOf } from './sampled-metrics.ts';
 import { Traffic } from './traffic.ts';
 
 /** Stores a run's data. The callbacks must return quickly. If one throws, the run is inconclusive. */
@@ -201,16 +202,11 @@ export class Observer {
   }
 
   #takeProgramEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
-    const fail = (expectation: string, detail: string) => {
-      this.failure ??= { expectation, outcome: 'failed', detail, violation: { atMs, slot } };
-    };
     if (kind === 'metric-crossed') this.nodeValues.trackCrossing({ ...data, slot, atMs });
-    if (kind === 'program-failed') fail('programs', data.message);
+    if (kind === 'program-failed')
+      this.failure ??= failedOutcome({ kind: 'program', ...data }, { atMs, slot });
     if (kind === 'assertion-failed')
-      fail(
-        'assertions',
-        `"${data.message}" failed on ${slot} at ${formatMetric(atMs, 'ms')}, in ${data.place}`,
-      );
+      this.failure ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);
   }
@@ -284,13 +280,10 @@ export class Observer {
   }
 
   /** Whether the condition of a timeline entry holds now. */
-  meets({ metric, ...rest }: Condition): boolean {
-    if (!isOwnMetric(metric)) return isMet({ metric, ...rest }, this.measure({ metric, ...rest }));
-    const includes = selectedBy(rest, this);
-    return holdsNow(
-      { metric, ...rest },
-      this.nodeValues.of(metric).filter(({ slot }) => includes(slot)),
-    );
+  meets(condition: Condition): boolean {
+    const { metric } = condition;
+    if (!isOwnMetric(metric)) return isMet(condition, this.measure({ ...condition, metric }));
+    return holdsNow(condition, sampleOf(this, this.now()).readingsOf(condition));
   }
 
   /** True if all nodes that can report have done so since `atMs`. */

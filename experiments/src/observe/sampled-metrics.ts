@@ -3,6 +3,7 @@ import {
   type ClusterView,
   type Condition,
   choicesOf,
+  isOwnMetric,
   isTorrentPeer,
   type NodeView,
   type SampledMetricName,
@@ -10,6 +11,7 @@ import {
 import type { DownloadTracker } from '../downloads.ts';
 import { isNamed, isRunning, type Swarm } from '../selectors.ts';
 import { mean } from '../statistics/bootstrap.ts';
+import type { Reading, Sample } from '../verdicts/readings.ts';
 import type { Audit } from './audit.ts';
 import type { NodeValues } from './node-values.ts';
 import type { Traffic } from './traffic.ts';
@@ -68,7 +70,7 @@ const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> 
   uploaded: ({ traffic, includes }) => traffic.total('uploadedBytes', includes),
 };
 
-/** A condition on one of Skep's own metrics. node-metrics.ts judges those of programs and strategies. */
+/** A condition on one of Skep's own metrics. Programs and strategies report theirs to node-values.ts. */
 export type SampledCondition = Condition & { readonly metric: SampledMetricName };
 
 /** The current value of a metric. Undefined if it has none, such as the progress before a file is added. */
@@ -76,8 +78,26 @@ export function measure(condition: SampledCondition, sources: Sources): number |
   return formulas[condition.metric](scopeOf(condition, sources));
 }
 
+/** The present state of a run, in the form that verdicts take. */
+export function sampleOf(sources: Sources, atMs: number): Sample {
+  const { crossings } = sources.nodeValues;
+  return { atMs, crossings, readingsOf: (plan) => readingsOf(plan as Condition, sources, atMs) };
+}
+
+function readingsOf(condition: Condition, sources: Sources, atMs: number): Reading[] {
+  const { metric } = condition;
+  if (isOwnMetric(metric)) {
+    const includes = selectedBy(condition, sources);
+    return sources.nodeValues.of(metric).filter(({ slot }) => includes(slot));
+  }
+  const isSilent = isStale(condition, sources);
+  const value = isSilent ? undefined : measure({ ...condition, metric }, sources);
+  const values = value === undefined ? {} : { [metric]: value };
+  return [{ slot: 'cluster', life: 'running', start: 1, atMs, isSilent, values }];
+}
+
 /** Returns a test for the nodes that the `of` of a condition selects. */
-export function selectedBy({ of }: Pick<Condition, 'of'>, sources: Pick<Sources, 'view' | 'downloads'>) {
+function selectedBy({ of }: Pick<Condition, 'of'>, sources: Pick<Sources, 'view' | 'downloads'>) {
   const swarm = swarmOf(sources);
   return (slot: string) => !of || choicesOf(of).some((word) => isNamed(word, slot, swarm));
 }
@@ -93,7 +113,7 @@ const ofAllPeers: readonly string[] = [
 ];
 
 /** True if the metric's value may be wrong, because nodes that it needs do not report. */
-export function isStale(condition: Condition, sources: Sources): boolean {
+function isStale(condition: Condition, sources: Sources): boolean {
   const { running } = scopeOf(condition, sources);
   const silent = running.filter((node) => node.state === 'serving' && sources.audit.isSilent(node));
   if (ofAllPeers.includes(condition.metric)) return silent.some(({ slot }) => isTorrentPeer(slot));

@@ -7,7 +7,7 @@ import {
   runMetricNames,
   type Verdict,
 } from '@skep/contract';
-import { namedMetrics } from '../expectations.ts';
+import { namedMetrics } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';

@@ -3,16 +3,15 @@ import {
   type ExpectationOutcome,
   formatMetric,
   isOwnMetric,
-  judgesWholeRun,
   limitSchema,
   metricNamed,
   type RunRecord,
   type ScenarioPlan,
   type VariantExpectation,
 } from '@skep/contract';
-import { describeCondition } from '../conditions.ts';
-import { describeTimes } from '../metric-expectations.ts';
 import type { StudyResults } from '../study/results.ts';
+import { describeEnd, describeExpectation } from '../verdicts/conditions.ts';
+import { invariantOutcome } from '../verdicts/reasons.ts';
 import { MIN_RUNS, ratio } from './bootstrap.ts';
 import { formatEstimate, formatName } from './format.ts';
 import { lackOf, valuesOf } from './values.ts';
@@ -114,10 +113,7 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
 function outcomesOf({ expectations, violations: [first] }: RunRecord): readonly ExpectationOutcome[] {
   if (first === undefined || expectations.some(({ expectation }) => expectation === 'invariants'))
     return expectations;
-  return [
-    ...expectations,
-    { expectation: 'invariants', outcome: 'failed', detail: `${first.invariant}: ${first.detail}` },
-  ];
+  return [...expectations, invariantOutcome(first)];
 }
 
 /** `earlier` counts the expectations with the same name before this one. */
@@ -126,8 +122,7 @@ function titleOf(name: string, earlier: number, { expect }: ScenarioPlan): strin
   const condition = expect.metrics?.filter(({ metric }) => metric === name)[earlier];
   if (condition) {
     const label = isOwnMetric(name) ? name : metricNamed(condition.metric).label;
-    const title = describeCondition(condition, label);
-    return judgesWholeRun(condition) ? title : `${title} ${describeTimes(condition)}`;
+    return describeExpectation(condition, label) + describeEnd(condition);
   }
   if (earlier > 0) return `${name} (${earlier + 1})`;
   if (name === 'downloads' && downloads) {

@@ -9,7 +9,7 @@ import {
 } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
-import { describeCondition } from '../conditions.ts';
+import { describeCondition } from '../verdicts/conditions.ts';
 import { perform, type RunParts } from './actions.ts';
 
 /** One execution of an entry. */

@@ -442,6 +442,44 @@ class ProgramStatus(TypedDict):
     """
 
 
+class ReasonReasonRange(TypedDict):
+    low: float
+    high: float
+    count: int
+
+
+class ReasonReason(TypedDict):
+    kind: Literal['in-bounds']
+    range: ReasonReasonRange
+    reachedAtMs: NotRequired[float]
+    isLost: NotRequired[bool]
+
+
+class ReasonReason1(TypedDict):
+    kind: Literal['held']
+    every: Literal['value', 'sample']
+    count: NotRequired[int]
+
+
+class ReasonReason4Range(TypedDict):
+    low: float
+    high: float
+    count: int
+
+
+class ReasonReason6(TypedDict):
+    kind: Literal['program']
+    message: str
+    cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
+    ending: NotRequired[str]
+
+
+class ReasonReason8(TypedDict):
+    kind: Literal['invariant']
+    invariant: str
+    detail: str
+
+
 class RecordedDetail(TypedDict):
     """
     A node's pieces and upload queue, which hold until its next detail. The peer 3 is peer-3.
@@ -1249,6 +1287,74 @@ class Node(TypedDict):
     torrents: list[TorrentHolding]
 
 
+class ReasonReason2(TypedDict):
+    kind: Literal['wrong-value']
+    value: float | str
+    slot: NotRequired[SlotName]
+    atMs: NotRequired[float]
+
+
+class ReasonReason3(TypedDict):
+    kind: Literal['no-value']
+    slots: NotRequired[list[SlotName]]
+    atMs: NotRequired[float]
+    forMs: NotRequired[float]
+    otherMetrics: NotRequired[list[str]]
+
+
+class ReasonReason4Spike(TypedDict):
+    kind: Literal['wrong-value']
+    value: float | str
+    slot: NotRequired[SlotName]
+    atMs: NotRequired[float]
+
+
+class ReasonReason4(TypedDict):
+    kind: Literal['recovery']
+    tookMs: float
+    spike: NotRequired[ReasonReason4Spike]
+    range: NotRequired[ReasonReason4Range]
+
+
+class ReasonReason5(TypedDict):
+    kind: Literal['unknown']
+    why: Literal[
+        'silent-nodes',
+        'silent-cluster',
+        'hang',
+        'no-sample',
+        'empty-samples',
+        'near-deadline',
+        'too-many-crossings',
+        'window-open',
+        'timeline-open',
+        'recovery-unconfirmed',
+    ]
+    slots: NotRequired[list[SlotName]]
+    atMs: NotRequired[float]
+
+
+class ReasonReason7(TypedDict):
+    kind: Literal['assertion']
+    message: str
+    place: str
+    slot: SlotName
+    atMs: NotRequired[float]
+
+
+Reason: TypeAlias = (
+    ReasonReason
+    | ReasonReason1
+    | ReasonReason2
+    | ReasonReason3
+    | ReasonReason4
+    | ReasonReason5
+    | ReasonReason6
+    | ReasonReason7
+    | ReasonReason8
+)
+
+
 class Redeployment(TypedDict):
     id: str
     slot: SlotName
@@ -1272,6 +1378,12 @@ class RunEvent(TypedDict):
     data: dict[str, str | float | bool]
 
 
+class RunRecordExpectationNotes(TypedDict):
+    skipped: NotRequired[list[SlotName]]
+    ended: NotRequired[list[SlotName]]
+    isSkippedAtTimes: NotRequired[bool]
+
+
 class RunRecordExpectationViolation(TypedDict):
     atMs: float
     slot: NotRequired[SlotName]
@@ -1281,6 +1393,9 @@ class RunRecordExpectation(TypedDict):
     expectation: str
     outcome: Literal['passed', 'failed', 'not-judged']
     detail: str
+    reason: NotRequired[Reason]
+    expected: NotRequired[str]
+    notes: NotRequired[RunRecordExpectationNotes]
     violation: NotRequired[RunRecordExpectationViolation]
     recovery: NotRequired[RunRecordExpectationRecovery]
 

@@ -1,40 +1,54 @@
 /**
- * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation keeps the
- * run going. It stays undecided while its measurement lasts, so one node's false report cannot fail it early.
+ * The entry to the verdicts. A run creates its expectations here, gives them each sample, and asks for their outcomes.
+ * An `undecided` expectation keeps the run going. It stays undecided while its measurement lasts, so one node's false
+ * report cannot fail it early.
+ *
+ * The samples of a metric (readings.ts) go into a history (history.ts). The judge (judge.ts) examines single moments
+ * of it (moment.ts) and the time between samples (crossings.ts). Its reason then becomes a sentence (reasons.ts).
+ * Comments refer to the rules of docs/reference/verdicts.md by their numbers.
  */
 import {
+  type DownloadSummary,
   type ExpectationOutcome,
   type Expectations,
   formatTime,
+  isOwnMetric,
   isRunMetric,
-  judgesWholeRun,
-  type RunMetricName,
+  type MetricExpectation,
   type RunnerName,
   type RunRecord,
-  type ScenarioPlan,
   type Verdict,
 } from '@skep/contract';
-import type { DownloadTracker } from './downloads.ts';
-import type { HealingWatch } from './healing-watch.ts';
-import { metricExpectation } from './metric-expectations.ts';
-import type { Sources } from './observe/sampled-metrics.ts';
+import { describeEnd, describeExpectation, mustAlwaysHold } from './conditions.ts';
+import { History } from './history.ts';
+import { judge, type RunProgress } from './judge.ts';
+import { judgeNumber } from './moment.ts';
+import type { Sample } from './readings.ts';
+import { describeFinding, invariantOutcome, type Judgement, undecided } from './reasons.ts';
 
-export interface Observations {
-  readonly nowMs: number;
-  /** True once the timeline will perform no more actions. */
-  readonly timelineDone: boolean;
-  /** True if the timeline, the downloads and the healing are all over, or the run has reached its limit. */
-  readonly isSettled: boolean;
+/** The downloads of one file. `DownloadTracker` explains the fields. */
+interface Downloads {
+  readonly leeches: readonly {
+    slot: string;
+    sinceMs: number;
+    finished?: { tookMs: number } | undefined;
+    isCorrupt: boolean;
+  }[];
+  readonly isComplete: boolean;
+  summary(): DownloadSummary;
+}
+
+export interface Observations extends RunProgress {
   readonly runMetrics: () => RunRecord['metrics'];
-  readonly downloads: readonly DownloadTracker[];
-  readonly healing: HealingWatch;
+  readonly downloads: readonly Downloads[];
+  readonly healing: RunProgress['healing'] & { healedAfterMs(nowMs: number): number | undefined };
   /** The reason why the cluster is unhealthy, or undefined if it is healthy. */
   readonly unhealthyReason: string | undefined;
   readonly violations: readonly { readonly invariant: string; readonly detail: string }[];
 }
 
-export interface Finding extends Omit<ExpectationOutcome, 'expectation' | 'outcome'> {
-  readonly outcome: ExpectationOutcome['outcome'] | 'undecided';
+interface Finding extends Omit<ExpectationOutcome, 'expectation' | 'outcome'> {
+  readonly outcome: Judgement['outcome'];
 }
 
 export interface Expectation {
@@ -42,7 +56,7 @@ export interface Expectation {
   /** True if it must hold at all times, so that nothing later can undo a violation. */
   readonly isConstant?: boolean;
   /** Called once for each sample. */
-  sample?(atMs: number, sources: Sources): void;
+  sample?(sample: Sample): void;
   evaluate(observations: Observations): Finding;
 }
 
@@ -56,30 +70,10 @@ export function expectationsOf(
   if (expect.downloads !== undefined) list.push(downloadsComplete(expect.downloads));
   if (expect.healed !== undefined) list.push(clusterHealed(expect.healed));
   if (expect.lastFinisher !== undefined) list.push(lastFinisherNearBound(expect.lastFinisher));
-  list.push(
-    ...(expect.metrics ?? []).map((each) => ({
-      ...metricExpectation(each, reportIntervalMs),
-      isConstant: each.holds === 'always' || each.holds === 'never',
-    })),
-  );
+  for (const plan of expect.metrics ?? []) list.push(metricInBounds(plan, reportIntervalMs));
   if (runner === 'sim') list.push(invariantsHold());
   else if (expect.invariants) list.push(notJudged('invariants', 'only the simulator can check invariants'));
   return list;
-}
-
-/** The metrics that a scenario names in `measure` or judges in `expect`, most important first. */
-export function namedMetrics({ measure = [], expect }: ScenarioPlan): RunMetricName[] {
-  const names = [
-    ...measure,
-    ...(expect.variants ?? []).map(({ metric }) => metric),
-    ...(expect.downloads ? ['downloadMedian', 'downloadLast', 'shareComplete'] : []),
-    ...(expect.healed ? ['healingTime'] : []),
-    ...(expect.lastFinisher ? ['lastOverBound'] : []),
-    ...(expect.metrics ?? []).flatMap((each) =>
-      each.fromMs === 'lastFault' ? 'recoveryTime' : judgesWholeRun(each) ? each.metric : [],
-    ),
-  ];
-  return [...new Set(names)].filter(isRunMetric);
 }
 
 /** The final outcome. An expectation that is still undecided at the end of the run fails. */
@@ -109,6 +103,36 @@ export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {
     : 'inconclusive';
 }
 
+/** The run metric `recoveryTime`, unless a metric did not recover. */
+export function recoveryTimeOf(outcomes: readonly ExpectationOutcome[]): Record<string, number> {
+  const recoveryTime = Math.max(
+    ...outcomes.flatMap(({ recovery }) => (recovery ? (recovery.tookMs ?? Infinity) : [])),
+  );
+  return Number.isFinite(recoveryTime) ? { recoveryTime } : {};
+}
+
+function metricInBounds(plan: MetricExpectation, reportIntervalMs: number): Expectation {
+  const name = plan.metric;
+  const expected = describeExpectation(plan, '').trimStart();
+  const inWords = (judgement: Judgement): Finding => {
+    const detail = `${describeFinding(name, judgement)}, expected ${name} ${expected}${describeEnd(plan)}`;
+    return { ...judgement, detail, expected };
+  };
+  // A figure of the whole run, such as `downloadMedian`, has no samples and therefore no history.
+  if (isRunMetric(name) && !isOwnMetric(name)) {
+    const evaluate = ({ isSettled, runMetrics }: Observations) =>
+      inWords(isSettled ? judgeNumber(plan, runMetrics()[name]) : undecided('window-open'));
+    return { name, evaluate };
+  }
+  const history = new History(plan, reportIntervalMs);
+  return {
+    name,
+    isConstant: mustAlwaysHold(plan),
+    sample: (sample) => history.add(sample),
+    evaluate: (observations) => inWords(judge(history, observations)),
+  };
+}
+
 function downloadsComplete({ withinMs, share }: { withinMs: number; share: number }): Expectation {
   return {
     name: 'downloads',
@@ -130,9 +154,9 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
         pending += open;
         leeches += count;
       }
-      const detail = `${inTime} of ${leeches} downloads complete within ${formatTime(withinMs)}${
-        wrong.length > 0 ? `; ${wrong.length} have the wrong SHA-256, such as ${wrong[0]}` : ''
-      }${share < 1 ? `; ${Math.round(share * 100)} % required` : ''}`;
+      let detail = `${inTime} of ${leeches} downloads complete within ${formatTime(withinMs)}`;
+      if (wrong.length > 0) detail += `; ${wrong.length} have the wrong SHA-256, such as ${wrong[0]}`;
+      if (share < 1) detail += `; ${Math.round(share * 100)} % required`;
       // Do not pass before the timeline is done, because it may still add leeches.
       if (!timelineDone || downloads.length === 0 || pending > 0) return { outcome: 'undecided', detail };
       return { outcome: leeches > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', detail };
@@ -196,7 +220,7 @@ function invariantsHold(): Expectation {
     isConstant: true,
     evaluate({ nowMs, timelineDone, healing, violations }) {
       const [first] = violations;
-      if (first !== undefined) return { outcome: 'failed', detail: `${first.invariant}: ${first.detail}` };
+      if (first !== undefined) return invariantOutcome(first);
       // Wait `settleMs` after the last fault, because its effects may appear late.
       const judgedAtMs = healing.lastEndMs === undefined ? 0 : healing.lastEndMs + healing.settleMs;
       return timelineDone && nowMs >= judgedAtMs

@@ -1,0 +1,56 @@
+/** Compares a value with the bounds in a scenario, and puts these bounds and their times into words. */
+import {
+  boundSchemas,
+  choicesOf,
+  formatTime,
+  judgesWholeRun,
+  type MetricExpectation,
+  metricNamed,
+} from '@skep/contract';
+
+/** The bounds in the unit of the metric. */
+export function boundsOf({ metric, atLeast, atMost }: MetricExpectation): {
+  atLeast?: number;
+  atMost?: number;
+} {
+  const bound = boundSchemas[metricNamed(metric).unit].optional();
+  return { atLeast: bound.parse(atLeast), atMost: bound.parse(atMost) };
+}
+
+/** True if `value` is inside the bounds. A missing value never meets a condition. */
+export function isMet(plan: MetricExpectation, value: number | undefined): boolean {
+  const { atLeast = -Infinity, atMost = Infinity } = boundsOf(plan);
+  return value !== undefined && value >= atLeast && value <= atMost;
+}
+
+export const mustAlwaysHold = ({ holds }: MetricExpectation) => holds === 'always' || holds === 'never';
+
+/** For example, `progress of peer-2 at least 50%`. */
+export function describeCondition(
+  { metric, of, atLeast, atMost }: MetricExpectation,
+  name: string = metric,
+): string {
+  const subject = of === undefined ? name : `${name} of ${choicesOf(of).join(', ')}`;
+  if (atLeast === atMost) return `${subject} exactly ${atLeast}`;
+  if (atMost === undefined) return `${subject} at least ${atLeast}`;
+  return atLeast === undefined
+    ? `${subject} at most ${atMost}`
+    : `${subject} between ${atLeast} and ${atMost}`;
+}
+
+const phrases = { always: 'at all times', never: 'at no time', atEnd: 'at the end', onAverage: 'on average' };
+
+/** For example, `leaders at most 1 at all times from 5s`. It leaves out `until`, which `describeEnd` adds. */
+export function describeExpectation(plan: MetricExpectation, name?: string): string {
+  const { withinMs, holds = 'atEnd', fromMs } = plan;
+  const words = [describeCondition(plan, name)];
+  if (!judgesWholeRun(plan))
+    words.push(withinMs === undefined ? phrases[holds] : `within ${formatTime(withinMs)}`);
+  if (fromMs !== undefined)
+    words.push(fromMs === 'lastFault' ? 'of the last fault’s end' : `from ${formatTime(fromMs)}`);
+  return words.join(' ');
+}
+
+export function describeEnd({ untilMs }: MetricExpectation): string {
+  return untilMs === undefined ? '' : ` until ${formatTime(untilMs)}`;
+}

@@ -1,0 +1,46 @@
+/** Single cases of the judge. test/model compares it with a model of the rules, on many histories. */
+import { ExpectationOutcome, type MetricExpectation } from '@skep/contract';
+import { expect, it } from 'vitest';
+import { expectationsOf, type Observations, outcomeOf } from './expectations.ts';
+import { partsOf, type Reading } from './readings.ts';
+
+/** Judges one node that has one of these values each second, from 0 s on. The last fault ends at 1 s. */
+function judged(plan: MetricExpectation, series: readonly (number | undefined)[]) {
+  const [expectation] = expectationsOf({ metrics: [plan] }, 'process', 1_000);
+  for (const [second, value] of series.entries()) {
+    const atMs = second * 1_000;
+    const values = value === undefined ? {} : { [partsOf(plan.metric).name]: value };
+    const reading: Reading = { slot: 'app-1', life: 'running', start: 1, atMs, isSilent: false, values };
+    expectation!.sample!({ atMs, crossings: [], readingsOf: () => [reading] });
+  }
+  const nowMs = (series.length - 1) * 1_000;
+  const run = { nowMs, timelineDone: true, isSettled: true, healing: { lastEndMs: 1_000, settleMs: 1_000 } };
+  return ExpectationOutcome.parse(outcomeOf(expectation!, run as Observations));
+}
+
+const none = undefined;
+const recovery = { fromMs: 'lastFault', withinMs: 2_000 } as const;
+
+it.each([
+  ['app.x', {}, [0, 3], 'failed', 'wrong-value', '3 on app-1 at 1 s'],
+  ['leaders', {}, [0, 3], 'failed', 'wrong-value', '3'],
+  ['app.x', {}, [0, none], 'failed', 'no-value', 'no value on app-1 at 1 s'],
+  ['leaders', {}, [0, none], 'failed', 'no-value', 'no value'],
+  ['leaders', {}, [none, none], 'not-judged', 'unknown', 'no sample had a value'],
+  ['app.x', { holds: 'always' }, [0, 1], 'passed', 'held', 'true for every value'],
+  ['leaders', { holds: 'always' }, [0, none, 1], 'passed', 'held', 'true in 2 samples'],
+  ['leaders', { holds: 'always' }, [0, 3, 1], 'failed', 'wrong-value', '3 at 1 s'],
+  ['leaders', { withinMs: 2_000 }, [3, 1, 3], 'passed', 'in-bounds', '1 at 1 s'],
+  ['app.x', recovery, [1, 3, 1, 1], 'passed', 'recovery', 'recovered after 1 s, with 1'],
+  ['leaders', recovery, [1, 3, 1, 1], 'passed', 'recovery', 'recovered after 1 s, with 1'],
+  ['leaders', recovery, [1, 3, 1, 3, 1, 1], 'failed', 'recovery', 'recovered after 3 s'],
+] as const)('judges %s %j with the values %j as %s', (metric, times, series, outcome, kind, found) => {
+  const result = judged({ metric, atMost: 1, ...times }, series);
+  expect(result).toMatchObject({ outcome, reason: { kind } });
+  expect(result.detail).toBe(`${found}, expected ${metric} ${result.expected}`);
+});
+
+it('does not pass an average if the only values are from before the window', () => {
+  const plan = { metric: 'app.x', atMost: 1, holds: 'onAverage', fromMs: 1_000 } as const;
+  expect(judged(plan, [9, none, none])).toMatchObject({ outcome: 'failed', reason: { kind: 'no-value' } });
+});

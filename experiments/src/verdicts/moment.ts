@@ -1,0 +1,135 @@
+/**
+ * Judges one moment: a set of readings. It passes only if the nodes still report, have values, are inside the bounds
+ * and do not seem to hang. Each `find` function checks one of these, and returns undefined if it sees no problem.
+ */
+import { isOwnMetric, type MetricExpectation, type Reason } from '@skep/contract';
+import { isMet } from './conditions.ts';
+import {
+  combine,
+  countedAtEnd,
+  isPresent,
+  partsOf,
+  type Reading,
+  type Value,
+  valueIn,
+  valuesIn,
+} from './readings.ts';
+import { doubt, type Judgement } from './reasons.ts';
+
+/** How much longer than the others of its group a program may print nothing. */
+const MAX_OVERDUE_MS = 5_000;
+
+const slotsOf = (readings: readonly Reading[]) => readings.map(({ slot }) => slot);
+
+/** Judges by rules 1 to 3. A node that has left counts only at the end, or with its observations. */
+export function judgeMoment(
+  plan: MetricExpectation,
+  readings: readonly Reading[],
+  atMs: number,
+  isEnd = false,
+): Judgement {
+  const { metric } = plan;
+  if (!isOwnMetric(metric)) return judgeNumber(plan, readings[0]!.values[metric] as number | undefined);
+  const counted =
+    isEnd || partsOf(metric).percent ? countedAtEnd(metric, readings) : readings.filter(isPresent);
+  const lacking = counted.filter((each) => valueIn(metric, each) === undefined);
+  const values = combine(metric, valuesIn(metric, counted));
+  const lack = findLack(plan, { counted, lacking, all: readings }, atMs);
+  const problem =
+    findSilence(counted, atMs) ?? lack ?? findBreach(plan, values, atMs) ?? findHang(plan, counted);
+  const ignored = lack === undefined ? lacking : [];
+  const skipped = readings.filter((each) => !counted.includes(each) || ignored.includes(each));
+  return withNotes(problem ?? inBounds(values), slotsOf(skipped), counted);
+}
+
+/** Judges a figure of the whole cluster or the whole run. Its failure names no node and no time. */
+export function judgeNumber(plan: MetricExpectation, value: number | undefined): Judgement {
+  if (value === undefined) return { outcome: 'failed', reason: { kind: 'no-value' } };
+  return findBreach(plan, [{ value }]) ?? inBounds([{ value }]);
+}
+
+/** Whether the condition of `when` holds. A combination takes the values that exist. */
+export function holdsNow(plan: MetricExpectation, readings: readonly Reading[]): boolean {
+  const isCombined = partsOf(plan.metric).combination !== undefined;
+  const present = readings.filter((each) => isPresent(each) && !(isCombined && each.isSilent));
+  const neverHanging = present.map((each) => ({ ...each, overdueMs: undefined }));
+  return (
+    judgeMoment({ ...plan, missing: isCombined ? 'ignore' : undefined }, neverHanging, 0).outcome === 'passed'
+  );
+}
+
+export function findSilence(readings: readonly Reading[], atMs: number): Judgement | undefined {
+  const slots = slotsOf(readings.filter(({ isSilent }) => isSilent));
+  return slots.length === 0 ? undefined : doubt('silent-nodes', { slots, atMs });
+}
+
+/** Rule 2: all counted nodes need a value. With `missing: ignore`, one of them does. */
+export function findLack(
+  plan: MetricExpectation,
+  { counted, lacking, all }: Record<'counted' | 'lacking' | 'all', readonly Reading[]>,
+  atMs: number,
+): Judgement | undefined {
+  const isTolerated = lacking.length === 0 || plan.missing === 'ignore';
+  if (lacking.length < counted.length && isTolerated) return undefined;
+  const { group, name, percent } = partsOf(plan.metric);
+  const names = new Set(
+    all.flatMap(({ values, observed = {} }) => [
+      ...Object.keys(values),
+      ...Object.keys(observed).map((each) => `${each}.p50`),
+    ]),
+  );
+  // If no node has this name, it is probably misspelled. The names that exist then help the user.
+  const isKnown = names.size === 0 || names.has(percent ? `${name}.p50` : name);
+  const otherMetrics = isKnown ? undefined : [...names].map((each) => `${group}.${each}`);
+  return failure({ kind: 'no-value', slots: slotsOf(lacking), atMs, otherMetrics }, lacking[0]?.slot);
+}
+
+/** Rule 1. A text is neither inside nor outside of bounds, so it breaks every expectation. */
+export function findBreach(
+  plan: MetricExpectation,
+  values: readonly Value[],
+  atMs?: number,
+): Judgement | undefined {
+  const mustBeInside = plan.holds !== 'never';
+  const found = values.find(({ value }) => typeof value === 'string' || isMet(plan, value) !== mustBeInside);
+  return found && failure({ kind: 'wrong-value', ...found, atMs }, found.slot);
+}
+
+/** Rule 2: a program that hangs keeps its last values. They are no evidence if it alone has stopped printing. */
+export function findHang(
+  { missing }: MetricExpectation,
+  readings: readonly Reading[],
+): Judgement | undefined {
+  const regular = readings.filter(({ life, overdueMs }) => life === 'running' && overdueMs !== undefined);
+  const leastMs = Math.min(...regular.map(({ overdueMs }) => overdueMs!));
+  const slots = slotsOf(regular.filter(({ overdueMs }) => overdueMs! > leastMs + MAX_OVERDUE_MS));
+  return slots.length === 0 || missing === 'ignore' ? undefined : doubt('hang', { slots });
+}
+
+export function failure(
+  reason: Extract<Reason, { kind: 'wrong-value' | 'no-value' }>,
+  slot?: string,
+): Judgement {
+  const { atMs } = reason;
+  return { outcome: 'failed', reason, violation: atMs === undefined ? undefined : { atMs, slot } };
+}
+
+export function inBounds(values: readonly Value[]): Judgement {
+  const numbers = values.map(({ value }) => Number(value));
+  const range = { low: Math.min(...numbers), high: Math.max(...numbers), count: numbers.length };
+  return { outcome: 'passed', reason: { kind: 'in-bounds', range } };
+}
+
+/** Rule 3: names the nodes that were left out, and those whose values are from a program that has finished or left. */
+export function withNotes(
+  judgement: Judgement,
+  skipped: readonly string[],
+  readings: readonly Reading[],
+): Judgement {
+  const ended = slotsOf(readings.filter(({ life }) => life === 'finished' || life === 'left'));
+  const notes = {
+    skipped: skipped.filter((slot) => slot !== judgement.violation?.slot),
+    ended: ended.filter((slot) => !skipped.includes(slot)),
+  };
+  return { ...judgement, notes };
+}

@@ -1,0 +1,140 @@
+/**
+ * The input of a verdict: what each node has reported, and how the values of several nodes combine. A metric of the
+ * whole cluster, such as `progress`, has the same form. It is the reading of one more node.
+ */
+import {
+  isOwnMetric,
+  type MetricExpectation,
+  type MetricName,
+  OBSERVATION_SCALE,
+  type OwnMetric,
+  type OwnValue,
+  parseOwnMetric,
+} from '@skep/contract';
+import { build, decodeFromCompressedBase64 } from 'hdr-histogram-js';
+
+/** One node at one sample. */
+export interface Reading {
+  readonly slot: string;
+  /** A node is `down` while a fault has crashed, stopped or paused it. */
+  readonly life: 'running' | 'down' | 'finished' | 'left';
+  /** Numbers the starts of its program or its machine. */
+  readonly start: number;
+  /** The time of its latest report, or the time at which it left. */
+  readonly atMs: number;
+  /** True if it runs, but its reports are overdue. */
+  readonly isSilent: boolean;
+  /** The last values of this start. */
+  readonly values: Readonly<Record<string, OwnValue>>;
+  /** See `ProgramStatus.overdueMs`. */
+  readonly overdueMs?: number | undefined;
+  /** See `ProgramStatus.observed`. */
+  readonly observed?: Readonly<Record<string, string>> | undefined;
+}
+
+/** A node's value from this time on. `value` is absent if the node has lost it. See the event `metric-crossed`. */
+export interface Change {
+  readonly slot: string;
+  readonly start: number;
+  readonly atMs: number;
+  readonly value?: OwnValue | undefined;
+  /** The number of crossings before this one that came too fast for the agent to report. */
+  readonly skipped?: number | undefined;
+}
+
+export interface Sample {
+  readonly atMs: number;
+  /** The nodes that an expectation selects. A metric of the whole cluster has exactly one reading. */
+  readingsOf(plan: MetricExpectation): Reading[];
+  /** All changes that the agents have reported since the run began, in the order of their arrival. */
+  readonly crossings: readonly (Change & { readonly name: string })[];
+}
+
+/** The value of one node, or a combination of several. Only `.min` and `.max` keep the name of their node. */
+export interface Value {
+  readonly slot?: string | undefined;
+  readonly value: OwnValue;
+}
+
+/** A metric of the whole cluster already combines its nodes, so it counts as a mean over its single reading. */
+export function partsOf(metric: MetricName) {
+  return parseOwnMetric(isOwnMetric(metric) ? metric : `cluster.${metric}.mean`);
+}
+
+export const isPresent = ({ life }: Reading) => life === 'running' || life === 'finished';
+export const isText = ({ value }: Value) => typeof value === 'string';
+
+/** For a percentile, the value is the node's encoded histogram. */
+export function valueIn(metric: MetricName, { values, observed = {} }: Reading): OwnValue | undefined {
+  const { name, percent } = partsOf(metric);
+  const source = percent ? observed : values;
+  return Object.hasOwn(source, name) ? source[name] : undefined;
+}
+
+/** Leaves out the nodes without a value. */
+export function valuesIn(metric: MetricName, readings: readonly Reading[]): Value[] {
+  return readings.flatMap((reading) => {
+    const value = valueIn(metric, reading);
+    return value === undefined ? [] : { slot: reading.slot, value };
+  });
+}
+
+/** Rule 1: returns the values that the bounds apply to. These are the nodes' own, unless the metric combines them. */
+export function combine(metric: MetricName, nodes: readonly Value[]): readonly Value[] {
+  const { combination, percent } = partsOf(metric);
+  if (combination === undefined || nodes.length === 0) return nodes;
+  if (percent) return [{ value: mergeHistograms(nodes).at(percent) }];
+  const values = nodes.map(({ value }) => value);
+  if (combination === 'distinct') return [{ value: new Set(values).size }];
+  // A text cannot be combined. Returning it makes the expectation fail with the name of its node.
+  if (!values.every((value) => typeof value === 'number')) return nodes.filter(isText);
+  const sum = values.reduce((total, value) => total + value);
+  if (combination === 'sum') return [{ value: sum }];
+  if (combination === 'mean') return [{ value: sum / values.length }];
+  if (combination === 'median') return [{ value: median(values) }];
+  const extreme = combination === 'min' ? Math.min(...values) : Math.max(...values);
+  return [nodes[values.indexOf(extreme)]!];
+}
+
+function median(values: readonly number[]): number {
+  const sorted = values.toSorted((one, other) => one - other);
+  const middle = (sorted.length - 1) / 2;
+  const [low, high] = [sorted[Math.floor(middle)]!, sorted[Math.ceil(middle)]!];
+  return low + (high - low) / 2;
+}
+
+function mergeHistograms(nodes: readonly Value[]) {
+  const all = build({ numberOfSignificantValueDigits: 2 });
+  for (const { value } of nodes) all.add(decodeFromCompressedBase64(String(value)));
+  return {
+    count: all.totalCount,
+    at: (percent: number) => all.getValueAtPercentile(percent) / OBSERVATION_SCALE,
+  };
+}
+
+/** Rule 3: the nodes that count at the end. Observations are past events, so they count even for a node that is down. */
+export function countedAtEnd(metric: MetricName, readings: readonly Reading[]): Reading[] {
+  const { combination, percent } = partsOf(metric);
+  const keepsValue = ({ life }: Reading) => percent || (life === 'left' && combination !== 'distinct');
+  return readings.filter(
+    (each) => isPresent(each) || (keepsValue(each) && valueIn(metric, each) !== undefined),
+  );
+}
+
+/** Rule 5: a metric's value for a whole run, and how many nodes are behind it. Without a combination, the median. */
+export function summaryOf(metric: OwnMetric, readings: readonly Reading[]) {
+  const counted = countedAtEnd(metric, readings);
+  const nodes = valuesIn(metric, counted);
+  const skipped = readings.filter((each) =>
+    valueIn(metric, each) === undefined ? each.life === 'down' : !counted.includes(each),
+  );
+  const [combined] = combine(partsOf(metric).combination ? metric : `${metric}.median`, nodes);
+  const value = typeof combined?.value === 'number' ? combined.value : undefined;
+  return { value, withValue: nodes.length, nodes: readings.length, skipped: skipped.length || undefined };
+}
+
+/** See `RunRecord.distributions`. `metric` is `GROUP.NAME`. */
+export function distributionOf(metric: OwnMetric, readings: readonly Reading[]) {
+  const { count, at } = mergeHistograms(valuesIn(`${metric}.p50`, readings));
+  return { count, percentiles: Array.from({ length: 101 }, (_, percent) => at(percent)) };
+}

@@ -1,0 +1,131 @@
+/** Turns the structured reason of an outcome into English. Other code must read the reason, and never the sentence. */
+import {
+  type ExpectationOutcome,
+  formatMetric,
+  type MetricName,
+  metricNamed,
+  type Reason,
+  type ValueRange,
+} from '@skep/contract';
+
+/** An outcome before it has a name and a sentence. `undecided` keeps the run going. */
+export interface Judgement extends Pick<ExpectationOutcome, 'violation' | 'recovery' | 'notes'> {
+  readonly outcome: ExpectationOutcome['outcome'] | 'undecided';
+  readonly reason: Reason;
+}
+
+type Unknown = Extract<Reason, { kind: 'unknown' }>;
+
+/** The evidence is not enough for a pass or a failure. */
+export function doubt(why: Unknown['why'], where?: Pick<Unknown, 'slots' | 'atMs'>): Judgement {
+  return { outcome: 'not-judged', reason: { kind: 'unknown', why, ...where } };
+}
+
+/** The evidence is still to come. */
+export function undecided(why: Unknown['why']): Judgement {
+  return { ...doubt(why), outcome: 'undecided' };
+}
+
+const MAX_NAMED = 5;
+const time = (ms = 0) => formatMetric(ms, 'ms');
+const at = (atMs: number | undefined) => (atMs === undefined ? '' : ` at ${time(atMs)}`);
+
+function named(slots: readonly string[] = []): string {
+  const more = slots.length > MAX_NAMED ? ` and ${slots.length - MAX_NAMED} more` : '';
+  return slots.slice(0, MAX_NAMED).join(', ') + more;
+}
+
+/** Says what was found, for example `3 on store-1 at 11 s (skipped store-2)`. `name` is that of the expectation. */
+export function describeFinding(
+  name: string,
+  { reason, notes }: Pick<Judgement, 'reason' | 'notes'>,
+): string {
+  const { skipped = [], ended = [], isSkippedAtTimes } = notes ?? {};
+  let text = describeReason(name, reason);
+  if (skipped.length > 0)
+    text += ` (skipped ${named(skipped)}${isSkippedAtTimes ? ' only at times without a value' : ''})`;
+  if (ended.length > 0) text += ` (with the last values of ${named(ended)}, which exited or left)`;
+  if (reason.kind !== 'in-bounds') return text;
+  const warning = reason.isLost ? ', but no longer at the end (`within` needs only one moment)' : '';
+  return text + at(reason.reachedAtMs) + warning;
+}
+
+function describeReason(name: string, reason: Reason): string {
+  const show = (value: number) => formatMetric(value, metricNamed(name as MetricName).unit);
+  const showRange = ({ low, high, count }: ValueRange) => {
+    const range = show(low) === show(high) ? show(low) : `${show(low)} to ${show(high)}`;
+    return count > 1 ? `${range} on ${count} nodes` : range;
+  };
+  switch (reason.kind) {
+    case 'in-bounds':
+      return showRange(reason.range);
+    case 'held':
+      return reason.count === undefined
+        ? `true for every ${reason.every}`
+        : `true in ${reason.count} samples`;
+    case 'wrong-value': {
+      const { value, slot, atMs } = reason;
+      const shown =
+        typeof value === 'number'
+          ? show(value)
+          : `the text ${JSON.stringify(value)} (only .distinct takes texts)`;
+      return `${shown}${slot ? ` on ${slot}` : ''}${at(atMs)}`;
+    }
+    case 'no-value': {
+      const { slots, forMs, otherMetrics, atMs } = reason;
+      if (slots === undefined) return 'no value';
+      const lack = slots.length === 0 ? 'no node left to judge' : `no value on ${named(slots)}`;
+      const duration = forMs === undefined ? '' : ` for over ${time(forMs)}`;
+      const hint = otherMetrics === undefined ? '' : ` (the run has ${otherMetrics.join(', ')})`;
+      return lack + duration + hint + at(atMs);
+    }
+    case 'recovery': {
+      const spike = reason.spike ? `${describeReason(name, reason.spike)}, so it ` : '';
+      const values = reason.range ? `, with ${showRange(reason.range)}` : '';
+      return `${spike}recovered after ${time(reason.tookMs)}${values}`;
+    }
+    case 'unknown':
+      return describeUnknown(reason);
+    case 'program':
+      return reason.message;
+    case 'assertion':
+      return `"${reason.message}" failed on ${reason.slot}${at(reason.atMs)}, in ${reason.place}`;
+    case 'invariant':
+      return `${reason.invariant}: ${reason.detail}`;
+  }
+}
+
+function describeUnknown({ why, slots, atMs }: Unknown): string {
+  return {
+    'silent-nodes': `${named(slots)} did not report${at(atMs)}`,
+    'silent-cluster': `nodes did not report${at(atMs)} (leave them out with of, from or until)`,
+    hang: `${named(slots)} stopped printing values, unlike the others, and may hang (if that is normal, set missing: ignore)`,
+    'no-sample': `no sample after ${time(atMs)} (decrease sampleInterval)`,
+    'empty-samples': 'no sample had a value',
+    'near-deadline':
+      'the value changed too close to the deadline (move the deadline, or lower reportInterval)',
+    'too-many-crossings': 'the value crossed a bound too often to see each time',
+    'window-open': 'the time window is still open',
+    'timeline-open': 'the timeline has not finished',
+    'recovery-unconfirmed': 'the run ended too soon to confirm the recovery (increase limit)',
+  }[why];
+}
+
+/** The failure of a program, an assertion or an invariant. These need no judge, because one event proves them. */
+export function failedOutcome(
+  reason: Extract<Reason, { kind: 'program' | 'assertion' | 'invariant' }>,
+  violation?: ExpectationOutcome['violation'],
+): ExpectationOutcome {
+  const expectation = `${reason.kind}s`;
+  return { expectation, outcome: 'failed', detail: describeReason(expectation, reason), reason, violation };
+}
+
+export function invariantOutcome({
+  invariant,
+  detail,
+}: {
+  invariant: string;
+  detail: string;
+}): ExpectationOutcome {
+  return failedOutcome({ kind: 'invariant', invariant, detail });
+}
