@@ -61,6 +61,7 @@ export * from './scenario/timeline.ts';
 export * from './scenario/vary.ts';
 export * from './study/bundle.ts';
 export * from './study/metrics.ts';
+export type { Reason, ValueRange } from './study/outcome-reason.ts';
 export * from './study/run-state.ts';
 export * from './study/runner-name.ts';
 export * from './study/study.ts';

@@ -15,9 +15,9 @@ import {
   isJournalEvent,
   isRunAction,
   type JournalEvent,
-  programFailure,
   type RunAction,
 } from '../events/events.ts';
+import { reasonFields } from './outcome-reason.ts';
 import { RunnerName } from './runner-name.ts';
 
 export const bundleFiles = {
@@ -171,53 +171,6 @@ const GroupRecord = z.strictObject({
   strategy: z.string().optional(),
 });
 
-/** The lowest and the highest of the values that were judged, and their number. */
-const ValueRange = z.strictObject({ low: z.number(), high: z.number(), count: z.int() });
-export type ValueRange = z.infer<typeof ValueRange>;
-
-function reason<Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, fields: Shape) {
-  return z.strictObject({ kind: z.literal(kind), ...fields });
-}
-const atMs = RunTimeMs.optional();
-const slots = z.array(SlotName).optional();
-const WrongValue = reason('wrong-value', { value: OwnValue, slot: SlotName.optional(), atMs });
-
-/** Why an expectation has its outcome. docs/reference/bundle.md explains each kind. */
-export const Reason = z
-  .discriminatedUnion('kind', [
-    reason('in-bounds', { range: ValueRange, reachedAtMs: atMs, isLost: z.boolean().optional() }),
-    reason('held', { every: z.enum(['value', 'sample']), count: z.int().optional() }),
-    WrongValue,
-    reason('no-value', {
-      slots,
-      atMs,
-      forMs: z.number().optional(),
-      otherMetrics: z.array(z.string()).optional(),
-    }),
-    reason('recovery', { tookMs: z.number(), spike: WrongValue.optional(), range: ValueRange.optional() }),
-    reason('unknown', {
-      why: z.enum([
-        'silent-nodes',
-        'silent-cluster',
-        'hang',
-        'no-sample',
-        'empty-samples',
-        'near-deadline',
-        'too-many-crossings',
-        'window-open',
-        'timeline-open',
-        'recovery-unconfirmed',
-      ]),
-      slots,
-      atMs,
-    }),
-    reason('program', programFailure),
-    reason('assertion', { message: z.string(), place: z.string(), slot: SlotName, atMs }),
-    reason('invariant', { invariant: z.string(), detail: z.string() }),
-  ])
-  .meta({ id: 'Reason' });
-export type Reason = z.infer<typeof Reason>;
-
 export const ExpectationOutcome = z.strictObject({
   /** A key of `expect`, such as `downloads`, or the name of a metric or a timeline entry. */
   expectation: z.string(),
@@ -225,14 +178,7 @@ export const ExpectationOutcome = z.strictObject({
   outcome: z.enum(['passed', 'failed', 'not-judged']),
   /** The measurement, as text for the user. */
   detail: z.string(),
-  /** The source of `detail`. Set for a metric, and for a failed program, assertion or invariant. */
-  reason: Reason.optional(),
-  /** For a metric: its bounds and times, such as `at most 0 at all times`. It leaves out `until`. */
-  expected: z.string().optional(),
-  /** For a group's metric: the nodes that were left out, and those that count with their last values. */
-  notes: z
-    .strictObject({ skipped: slots, ended: slots, isSkippedAtTimes: z.boolean().optional() })
-    .optional(),
+  ...reasonFields,
   /** When the expectation was first broken, and on which node, if that is known. */
   violation: z.strictObject({ atMs: RunTimeMs, slot: SlotName.optional() }).optional(),
   /** Set for an expectation with `from: lastFault`. `tookMs` is absent if the metric did not recover. */

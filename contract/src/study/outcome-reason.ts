@@ -1,0 +1,63 @@
+/** The structured part of an `ExpectationOutcome`. The playground judges nothing, so its build leaves this out. */
+import * as z from 'zod';
+import { SlotName } from '../cluster/identity.ts';
+import { OwnValue } from '../cluster/strategy.ts';
+import { programFailure } from '../events/events.ts';
+
+/** The lowest and the highest of the values that were judged, and their number. */
+const ValueRange = z.strictObject({ low: z.number(), high: z.number(), count: z.int() });
+export type ValueRange = z.infer<typeof ValueRange>;
+
+function reason<Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, fields: Shape) {
+  return z.strictObject({ kind: z.literal(kind), ...fields });
+}
+const atMs = z.number().optional();
+const slots = z.array(SlotName).optional();
+const WrongValue = reason('wrong-value', { value: OwnValue, slot: SlotName.optional(), atMs });
+
+/** Why an expectation has its outcome. docs/reference/bundle.md explains each kind. */
+const Reason = z
+  .discriminatedUnion('kind', [
+    reason('in-bounds', { range: ValueRange, reachedAtMs: atMs, isLost: z.boolean().optional() }),
+    reason('held', { every: z.enum(['value', 'sample']), count: z.int().optional() }),
+    WrongValue,
+    reason('no-value', {
+      slots,
+      atMs,
+      forMs: z.number().optional(),
+      otherMetrics: z.array(z.string()).optional(),
+    }),
+    reason('recovery', { tookMs: z.number(), spike: WrongValue.optional(), range: ValueRange.optional() }),
+    reason('unknown', {
+      why: z.enum([
+        'silent-nodes',
+        'silent-cluster',
+        'hang',
+        'no-sample',
+        'empty-samples',
+        'near-deadline',
+        'too-many-crossings',
+        'window-open',
+        'timeline-open',
+        'recovery-unconfirmed',
+      ]),
+      slots,
+      atMs,
+    }),
+    reason('program', programFailure),
+    reason('assertion', { message: z.string(), place: z.string(), slot: SlotName, atMs }),
+    reason('invariant', { invariant: z.string(), detail: z.string() }),
+  ])
+  .meta({ id: 'Reason' });
+export type Reason = z.infer<typeof Reason>;
+
+export const reasonFields = {
+  /** The source of `detail`. Set for a metric, and for a failed program, assertion or invariant. */
+  reason: Reason.optional(),
+  /** For a metric: its bounds and times, such as `at most 0 at all times`. It leaves out `until`. */
+  expected: z.string().optional(),
+  /** For a group's metric: the nodes that were left out, and those that count with their last values. */
+  notes: z
+    .strictObject({ skipped: slots, ended: slots, isSkippedAtTimes: z.boolean().optional() })
+    .optional(),
+};
