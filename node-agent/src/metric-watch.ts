@@ -19,18 +19,13 @@ export function watchMetrics(
 ): MetricWatch {
   const metrics = [...Map.groupBy(watches, ({ name }) => name)].map(([name, bounds]) => {
     const tokens = new TokenBucket(crossingLimit, clock.now());
-    return { name, bounds, tokens, sides: 'undefined', crossings: 0 };
+    return { name, bounds, tokens, sides: sidesOf(undefined, bounds), crossings: 0 };
   });
   return (values, start) => {
     for (const metric of metrics) {
       const { name, bounds, tokens } = metric;
       const value = Object.hasOwn(values, name) ? values[name] : undefined;
-      const sides =
-        typeof value === 'number'
-          ? bounds
-              .map(({ atLeast = -Infinity, atMost = Infinity }) => [value < atLeast, value > atMost])
-              .join()
-          : typeof value;
+      const sides = sidesOf(value, bounds);
       if (sides !== metric.sides) metric.crossings += 1;
       metric.sides = sides;
       if (metric.crossings === 0 || !tokens.trySpend(1, clock.now())) continue;
@@ -42,4 +37,10 @@ export function watchMetrics(
       });
     }
   };
+}
+
+/** A text that changes whenever the value crosses a bound, appears or disappears. */
+function sidesOf(value: OwnValue | undefined, bounds: Watches): string {
+  if (typeof value !== 'number') return typeof value;
+  return bounds.map(({ atLeast = -Infinity, atMost = Infinity }) => [value < atLeast, value > atMost]).join();
 }

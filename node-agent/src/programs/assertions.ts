@@ -58,9 +58,10 @@ function eventsOf(line: string): NodeEvent[] {
   const short = (text: string) => text.slice(-MAX_TEXT_LENGTH).replace(/\p{C}/gu, ' ');
   const place = short(location ? `${location.file}:${location.begin_line}` : 'an unknown place');
   const data = { message: short(assertion.message), place };
-  if (type === 'always' || !mustHit)
-    return hit && (type !== 'always' || !condition) ? [{ kind: 'assertion-failed', data }] : [];
-  return [
-    { kind: 'assertion-seen', data: { ...data, hasHeld: hit && (condition || type === 'reachability') } },
-  ];
+  const failed: NodeEvent[] = [{ kind: 'assertion-failed', data }];
+  if (type === 'always') return hit && !condition ? failed : [];
+  const isUnreachable = !mustHit;
+  if (isUnreachable) return hit ? failed : [];
+  const hasHeld = hit && (condition || type === 'reachability');
+  return [{ kind: 'assertion-seen', data: { ...data, hasHeld } }];
 }

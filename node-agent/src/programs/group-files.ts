@@ -22,9 +22,11 @@ export function startFolder(context: MachineContext, { packs, directory }: Comma
 export async function fetchFiles(context: MachineContext, { packs }: Command, signal: AbortSignal) {
   if (packs === undefined) return;
   const { host, config, client, unpack, log } = context;
-  // The slot's previous machine may have left a copy. The user of an image can keep the agent from removing it.
+  // The slot's previous machine may have left a copy. Removing it can fail if an image's user owns a file in it.
   await host.files.remove(folderOf(context)).catch(() => undefined);
-  for (let [at, failures] = [0, 0]; at < packs.length; ) {
+  let failures = 0;
+  let at = 0;
+  while (at < packs.length) {
     try {
       const params = { cluster: config.cluster, pack: packs[at]! };
       const { body } = await client().getPack({ params, signal, timeoutMs: DOWNLOAD_MS });
@@ -33,7 +35,8 @@ export async function fetchFiles(context: MachineContext, { packs }: Command, si
     } catch (error) {
       signal.throwIfAborted();
       const problem = `Cannot get the files of the group: ${messageOf(error)}`;
-      if (++failures === MAX_FAILURES) throw new Error(problem);
+      failures += 1;
+      if (failures === MAX_FAILURES) throw new Error(problem);
       log.warn(problem);
       await sleep(host.clock, backoffMs(retry, failures), signal);
     }

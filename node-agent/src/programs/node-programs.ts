@@ -21,8 +21,10 @@ import {
 
 /** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
 const DRAIN_MS = 1_000;
-/** Intervals between the checks of whether a program has processes: while it runs, and while it starts or ends. */
-const [DAEMON_POLL_MS, QUICK_POLL_MS] = [250, 20];
+/** How often to check whether a daemon still has processes. */
+const DAEMON_POLL_MS = 250;
+/** The same, while a program starts or ends. */
+const QUICK_POLL_MS = 20;
 /** Marks are amounts of memory in KiB. They lie far above any real amount, in case a program reads its limit. */
 const LOWEST_MARK = 2 ** 40;
 
@@ -49,7 +51,7 @@ export function guardedPrograms(shell: Shell): Programs {
         child.stdin.end();
         guard.watch(shell.isLocal ? child.pid! : '');
         const program = supervise(child, guard, spec);
-        // In another container, a signal could otherwise arrive before the program.
+        // In another container, the program starts a moment later. Wait for it, or an early signal would miss it.
         while (!shell.isLocal && child.exitCode === null && !(await guard.send('0')))
           await setTimeout(QUICK_POLL_MS);
         return program;
@@ -144,7 +146,7 @@ function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: Pr
       isStopping = true;
       if (graceMs > 0 && (await guard.send('TERM'))) await waitAtMost(graceMs, exited);
       await guard.killAll();
-      // Another process may have killed the guard.
+      // If another process has killed the guard, `killAll` did nothing. Then end at least the first process.
       void waitAtMost(DRAIN_MS, exited).then(() => child.kill('SIGKILL'));
       return exited;
     },

@@ -12,7 +12,7 @@ import { TokenBucket } from '@skep/p2p-core/timing';
 const outputLimit = { perSecond: 100 * 1_024, burst: 8 * 2 ** 20 };
 /** The log adds about this many bytes to each line. */
 const LINE_OVERHEAD = 95;
-/** The burst fits into one report, so the event of a failure never waits behind it. */
+/** One report can carry a whole burst of events. So they never delay the event that reports a failure. */
 const eventLimit = { perSecond: 5, burst: 80 };
 const MAX_LINE_LENGTH = 16_384;
 const MAX_EVENT_LENGTH = 300;
@@ -57,7 +57,9 @@ export class ProgramOutput {
     const stream = this.#streams[name];
     if (this.#hasProblem) return;
     const lines = (stream.rest + stream.decoder.decode(chunk, { stream: true })).split(/\r?\n/);
-    stream.rest = lines.at(-1)!.length > MAX_LINE_LENGTH ? '' : lines.pop()!;
+    // The last line is not complete yet. It waits for its end, unless it is already too long.
+    const mayWait = lines.at(-1)!.length <= MAX_LINE_LENGTH;
+    stream.rest = mayWait ? lines.pop()! : '';
     for (const line of lines) this.#read(line);
   }
 
@@ -79,15 +81,17 @@ export class ProgramOutput {
 
   /** Returns the line's problem, if it has one. */
   #interpret(line: string): string | undefined {
-    // A line that only looks like Skep's, such as a dictionary of Python, must not pass as an ordinary line of the log.
+    // A line can be meant as metrics and still be invalid, such as a printed Python dictionary. If it went to the log,
+    // its values would be lost without a message.
     const isMeant = /^\s*\{\s*["']?((metrics|observe)\b|(metric|observ)\w*["']?\s*:\s*\{)/i.test(line);
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
     const record = line.trimStart().startsWith('{') ? jsonOf(line) : undefined;
     const keys = Object.keys(record ?? {});
-    // Logging libraries have fields of the same names among their own.
+    // A logging library may print a field named `event` or `metrics` beside its own fields. Such a line is a log line.
     if (keys.length === 0 || !keys.every((key) => fields.includes(key))) {
-      if (!isMeant) return void this.#listener.onLine(line);
-      return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
+      if (isMeant) return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
+      this.#listener.onLine(line);
+      return undefined;
     }
     const { metrics = {}, observe = {}, event } = record as Record<string, unknown>;
     if (![metrics, observe].every((each) => each instanceof Object && !Array.isArray(each)))
@@ -118,7 +122,8 @@ export class ProgramOutput {
     if (typeof event !== 'string') return junk('An event must be a text');
     if (!this.#events.trySpend(1, this.#clock.now()))
       return `printed more than ${eventLimit.perSecond} events per second. Count them in a metric instead`;
-    return void this.#listener.onEvent(event.slice(0, MAX_EVENT_LENGTH));
+    this.#listener.onEvent(event.slice(0, MAX_EVENT_LENGTH));
+    return undefined;
   }
 }
 

@@ -1,0 +1,336 @@
+import type { ProgramFault } from '@skep/contract';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { ProgramLife } from './life.ts';
+import type { LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
+
+type Settings = Partial<Omit<LifeCommand, 'faults'>>;
+type NewFault = Pick<ProgramFault, 'kind'> & Partial<ProgramFault>;
+
+/** A program on a virtual clock. It throws as soon as the machine asks for something that is unsafe. */
+class World {
+  readonly life = new ProgramLife({ firstStart: 1, scrapeEveryMs: 500 });
+  /** The tasks, events and failures so far, each with its time. */
+  readonly log: string[] = [];
+  nowMs = 0;
+  faults: ProgramFault[] = [];
+  task: Task | undefined;
+  /** The starts that wait for the answer to a check. */
+  readonly checks: number[] = [];
+  processes: 'none' | 'running' | 'frozen' = 'none';
+  emptiedDisks = 0;
+  isClosed = false;
+  readonly #settings: Settings;
+  #lastStart = 0;
+
+  constructor(settings: Settings = {}) {
+    this.#settings = settings;
+    this.#sendCommand();
+  }
+
+  inject(fault: NewFault): string {
+    const id = String(this.faults.length + 1);
+    this.faults = [...this.faults, { id, losesDisk: false, ...fault }];
+    this.#sendCommand();
+    return id;
+  }
+
+  end(id: string): void {
+    this.faults = this.faults.map((each) =>
+      each.id === id && each.isActive ? { ...each, isActive: false } : each,
+    );
+    this.#sendCommand();
+  }
+
+  tell(news: StartNews, start = this.life.start): void {
+    if (news.kind === 'exited' && start === this.life.start) {
+      // Only a program that has processes can exit.
+      if (this.processes === 'none') return;
+      this.processes = 'none';
+    }
+    this.step({ ...news, start });
+  }
+
+  exit(code: number): void {
+    this.tell({ kind: 'exited', exit: { code, signal: null } });
+  }
+
+  finishTask(): void {
+    const { task } = this;
+    if (task === undefined) return;
+    this.task = undefined;
+    if (task.kind === 'stop') this.processes = 'none';
+    if (task.kind === 'empty-disk') this.emptiedDisks += 1;
+    if (task.kind === 'pause' && this.processes !== 'none') this.processes = 'frozen';
+    if (task.kind === 'resume' && this.processes !== 'none') this.processes = 'running';
+    this.step({ kind: 'task-done' });
+  }
+
+  answerCheck(missing?: string): void {
+    const start = this.checks.shift();
+    if (start !== undefined) this.tell({ kind: 'checked', missing }, start);
+  }
+
+  /** Lets time pass, during which tasks and checks stay open. */
+  wait(ms: number): void {
+    const endMs = this.nowMs + ms;
+    while (this.life.wakeAtMs <= endMs) {
+      this.nowMs = Math.max(this.nowMs, this.life.wakeAtMs);
+      this.step({ kind: 'timer' });
+      expect(this.life.wakeAtMs, 'the next time to wake').toBeGreaterThan(this.nowMs);
+    }
+    this.nowMs = endMs;
+  }
+
+  /** Lets time pass, during which tasks and checks finish at once. Each check finds that `missing` is missing. */
+  run(ms: number, missing?: string): this {
+    const endMs = this.nowMs + ms;
+    for (;;) {
+      while (this.task !== undefined) this.finishTask();
+      while (this.checks.length > 0) this.answerCheck(missing);
+      if (this.task !== undefined) continue;
+      if (this.nowMs >= endMs) return this;
+      this.wait(Math.max(0, Math.min(this.life.wakeAtMs, endMs) - this.nowMs));
+    }
+  }
+
+  /** Returns the log since the last call. */
+  news(): string[] {
+    return this.log.splice(0);
+  }
+
+  step(input: LifeInput): void {
+    for (const output of this.life.step(this.nowMs, input)) this.#perform(output);
+  }
+
+  #sendCommand(): void {
+    const command = { restartsOnFailure: false, ...this.#settings, faults: this.faults };
+    this.step({ kind: 'command', command });
+  }
+
+  #perform(output: LifeOutput): void {
+    expect(this.isClosed, 'an output after closed').toBe(false);
+    const note = (text: string) => this.log.push(`${this.nowMs} ${text}`);
+    if (output.kind === 'task') {
+      this.#begin(output.task);
+      note(output.task.kind === 'stop' ? `stop within ${output.task.graceMs}` : output.task.kind);
+    } else if (output.kind === 'event') note([output.event.kind, ...Object.values(output.event.data)].join(' '));
+    else if (output.kind === 'failed') note(`failed (${output.failure.cause}): ${output.failure.problem}`);
+    else if (output.kind === 'check-ready' || output.kind === 'scrape') {
+      expect(this.checks, 'the open checks').not.toContain(this.life.start);
+      expect(this.life.state).not.toBe('paused');
+      this.checks.push(this.life.start);
+    } else if (output.kind === 'closed') {
+      expect([this.processes, this.task]).toEqual(['none', undefined]);
+      this.isClosed = true;
+    }
+  }
+
+  #begin(task: Task): void {
+    expect(this.task, 'the task that is still running').toBeUndefined();
+    this.task = task;
+    if (task.kind === 'launch' || task.kind === 'empty-disk') expect(this.processes).toBe('none');
+    if (task.kind !== 'launch') return;
+    expect(this.life.start).toBe(this.#lastStart + 1);
+    expect(this.holdingDown(), 'the faults that forbid a launch').toEqual([]);
+    this.#lastStart = this.life.start;
+    this.processes = 'running';
+  }
+
+  /** The crashes and stops that have not ended, and that no later restart has overruled. */
+  holdingDown(): ProgramFault[] {
+    const lastRestart = this.faults.findLastIndex(({ kind }) => kind === 'restart');
+    return this.faults.slice(lastRestart + 1).filter((each) => each.kind !== 'pause' && each.isActive !== false);
+  }
+}
+
+function readyWorld(settings?: Settings): World {
+  const world = new World(settings).run(1_000);
+  world.news();
+  return world;
+}
+
+describe('readiness', () => {
+  it('comes after one second without a sign', () => {
+    expect(new World().run(5_000).news()).toEqual([
+      '0 fetch-files',
+      '0 program-started 1',
+      '0 launch',
+      '1000 program-ready 1',
+    ]);
+  });
+
+  it('fails if its sign is still missing after the limit, and kills the program', () => {
+    const world = new World({ ready: { tcp: 9, withinMs: 1_000 } }).run(5_000, 'nothing listens');
+    expect(world.news().slice(3)).toEqual([
+      '1100 failed (not-ready): was not ready after 1 s: nothing listens',
+      '1100 stop within 0',
+    ]);
+  });
+
+  it('does not count the time of a pause', () => {
+    const world = new World({ ready: { log: 'up', withinMs: 1_000 } }).run(500);
+    const pause = world.inject({ kind: 'pause', isActive: true });
+    world.run(60_000).end(pause);
+    expect(world.run(400).life.state).toBe('starting');
+    expect(world.run(200).news()).toContain('61100 failed (not-ready): was not ready after 1 s: it did not print "up"');
+  });
+
+  it('is reached by a job that prints its text and exits between two checks', () => {
+    const world = new World({ ready: { log: 'done', withinMs: 1_000 } }).run(50);
+    world.tell({ kind: 'printed-ready' });
+    world.exit(0);
+    expect(world.news().slice(3)).toEqual(['50 program-ready 1', '50 program-exited']);
+  });
+
+  it('is not reached by the late answer of an earlier start', () => {
+    const world = new World({ ready: { tcp: 9, withinMs: 1_000 } });
+    world.finishTask();
+    world.finishTask();
+    world.inject({ kind: 'restart' });
+    world.finishTask();
+    world.answerCheck();
+    expect(world.life.status(0)).toMatchObject({ starts: 2, state: 'starting' });
+  });
+});
+
+describe('an exit', () => {
+  it.each([
+    [0, 0, 'failed (exit): ended with exit code 0 before it was ready'],
+    [1_000, 2, 'failed (exit): ended with exit code 2'],
+    [1_000, 0, 'program-exited'],
+  ])('after %i ms with the code %i gives %s, and no new start', (afterMs, code, line) => {
+    const world = new World().run(afterMs);
+    world.exit(code);
+    expect(world.run(600_000).news()).toContain(`${afterMs} ${line}`);
+    expect(world.life.start).toBe(1);
+  });
+
+  it('is followed by starts with growing delays, until a start becomes ready', () => {
+    const world = new World({ restartsOnFailure: true }).run(0);
+    for (const ms of [1_000, 2_000, 5_000, 1_000]) {
+      world.exit(1);
+      world.run(ms);
+    }
+    const launches = world.news().filter((line) => line.endsWith('launch'));
+    expect(launches.map((line) => Number.parseInt(line, 10))).toEqual([0, 1_000, 3_000, 7_000, 9_000]);
+  });
+});
+
+describe('a fault', () => {
+  it('keeps a crashed program down until it ends, and empties the disk before it counts as applied', () => {
+    const world = readyWorld();
+    const crash = world.inject({ kind: 'crash', isActive: true, losesDisk: true });
+    world.finishTask();
+    expect(world.life.status(0)).toMatchObject({ state: 'restarting', appliedFaults: [] });
+    expect(world.run(9_000).life.status(0)).toMatchObject({ state: 'restarting', appliedFaults: [crash] });
+    world.end(crash);
+    expect(world.run(1_000).news()).toEqual([
+      '1000 stop within 0',
+      '1000 program-stopped SIGKILL',
+      '1000 empty-disk',
+      '10000 program-started 2',
+      '10000 launch',
+      '11000 program-ready 2',
+    ]);
+  });
+
+  it.each([
+    [9_999, 'SIGTERM'],
+    [10_000, 'SIGKILL'],
+  ])('that stops a program within %i ms reports %s, and no failure', (tookMs, signal) => {
+    const world = readyWorld();
+    world.inject({ kind: 'stop' });
+    world.wait(tookMs);
+    world.exit(1);
+    expect(world.life.hasValues).toBe(true);
+    expect(world.run(0).news()).toEqual(['1000 stop within 10000', `${1_000 + tookMs} program-stopped ${signal}`]);
+    expect([world.life.state, world.life.hasValues]).toEqual(['stopped', false]);
+  });
+
+  it('that kills a paused program also ends the pause', () => {
+    const world = readyWorld();
+    world.inject({ kind: 'pause', isActive: true });
+    expect([world.run(0).life.state, world.life.hasValues]).toEqual(['paused', false]);
+    world.inject({ kind: 'crash', isActive: false });
+    expect(world.run(1_000).life.status(0)).toMatchObject({ state: 'ready', starts: 2 });
+  });
+
+  it('does not count as applied if the agent closes during its task', () => {
+    const world = readyWorld();
+    world.inject({ kind: 'crash', losesDisk: true });
+    world.finishTask();
+    world.step({ kind: 'close', graceMs: 0 });
+    expect(world.run(0).life.status(0).appliedFaults).toEqual([]);
+  });
+});
+
+it('a program is overdue after three times its longest gap, and a pause does not count', () => {
+  const world = readyWorld();
+  for (let count = 0; count < 5; count++) world.run(100).tell({ kind: 'printed-values' });
+  const pause = world.inject({ kind: 'pause', isActive: true });
+  world.run(5_000).end(pause);
+  expect(world.run(1_000).life.status(world.nowMs).overdueMs).toBe(700);
+});
+
+it('stays safe and then settles, whatever the order of faults, exits and output', () => {
+  const fault = fc.oneof(
+    fc.record({ kind: fc.constant('pause'), isActive: fc.boolean() }),
+    fc.record({ kind: fc.constant('restart'), losesDisk: fc.boolean() }),
+    fc.record({ kind: fc.constantFrom('crash', 'stop'), isActive: fc.boolean(), losesDisk: fc.boolean() }),
+    fc.record({ kind: fc.constantFrom('crash', 'stop') }),
+  ) as fc.Arbitrary<NewFault>;
+  const news = fc.constantFrom<StartNews>(
+    { kind: 'printed-ready' },
+    { kind: 'printed-values' },
+    { kind: 'exited', exit: { code: 0, signal: null } },
+    { kind: 'exited', exit: { code: null, signal: 'SIGSEGV' } },
+    { kind: 'failed', failure: { cause: 'output', problem: 'printed too much' } },
+  );
+  const move = fc.oneof(
+    fc.record({ fault }),
+    fc.record({ end: fc.integer({ min: 1, max: 6 }) }),
+    fc.record({ news, startsAgo: fc.constantFrom(0, 0, 1) }),
+    fc.record({ waitMs: fc.constantFrom(10, 300, 1_000, 11_000) }),
+    fc.record({ missing: fc.constantFrom(undefined, 'nothing listens') }),
+    { weight: 4, arbitrary: fc.constant({ finishesTask: true }) },
+  );
+  const settings = fc.record({
+    ready: fc.constantFrom(undefined, { log: 'up', withinMs: 2_000 }, { tcp: 9, withinMs: 2_000 }),
+    scrape: fc.constantFrom(undefined, ':80/metrics'),
+    restartsOnFailure: fc.boolean(),
+  });
+  const moves = fc.array(move, { maxLength: 60, size: 'max' });
+  const property = fc.property(settings, moves, fc.boolean(), (given, all, closesEarly) => {
+    const world = new World(given);
+    for (const each of all) {
+      if ('fault' in each) world.inject(each.fault);
+      else if ('end' in each) world.end(String(each.end));
+      else if ('news' in each) world.tell(each.news, world.life.start - each.startsAgo);
+      else if ('waitMs' in each) world.wait(each.waitMs);
+      else if ('missing' in each) world.answerCheck(each.missing);
+      else world.finishTask();
+      // The reported state tells the truth about the processes whenever no task is changing them.
+      const expected = { paused: 'frozen', ready: 'running', starting: world.life.start > 0 ? 'running' : 'none' };
+      if (world.task === undefined)
+        expect(world.processes).toBe(expected[world.life.state as keyof typeof expected] ?? 'none');
+    }
+    if (!closesEarly) expectToSettle(world);
+    world.step({ kind: 'close', graceMs: 10_000 });
+    expect(world.run(0).isClosed).toBe(true);
+    // Each start ends exactly once.
+    const count = (pattern: RegExp) => world.log.filter((line) => pattern.test(line)).length;
+    expect(count(/ (program-stopped|program-exited|failed )/)).toBe(count(/ program-started/));
+  });
+  fc.assert(property, { numRuns: 1_000 });
+});
+
+/** Ends all faults. Each must then have been applied once, and only a fault without an end may keep the program down. */
+function expectToSettle(world: World): void {
+  for (const { id } of world.faults) world.end(id);
+  const { state, appliedFaults } = world.run(0).life.status(world.nowMs);
+  expect(appliedFaults).toEqual(world.faults.map(({ id }) => id));
+  expect(world.emptiedDisks).toBe(world.faults.filter(({ losesDisk }) => losesDisk).length);
+  if (world.holdingDown().length > 0) expect(state).toBe('stopped');
+  else expect(['starting', 'ready', 'exited', 'failed']).toContain(state);
+}

@@ -1,0 +1,352 @@
+/**
+ * The life of a user's program as a pure state machine. `step` takes the time and one input, and returns the actions
+ * to perform. It does no I/O, so tests can run it on a virtual clock. services/program.ts performs the actions.
+ *
+ *     new ──▶ down ──launch──▶ running: starting ──▶ ready
+ *              ▲                    │ a fault, an exit or a failure
+ *              └────────────────────┘
+ *
+ * A running program can also be paused. Each launch begins a new *start*, which has its own number.
+ *
+ * Work on processes and files is a *task*. Only one task runs at a time, so that a signal cannot overtake a launch.
+ * Whenever no task runs, `#chooseTask` compares what is with what should be, and begins the next one.
+ *
+ * A fault first waits for its turn. Then its tasks run, and then it counts as applied. A crash, stop or pause also
+ * *holds* the program: it keeps the program down or paused until the command says that the fault has ended.
+ */
+import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
+import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
+import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
+import { type Backoff, backoffMs } from '@skep/p2p-core/timing';
+import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
+import type { ProgramExit } from './programs.ts';
+
+const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
+/** A program without `ready` is ready when it has run for this long. */
+const DEFAULT_READY_MS = 1_000;
+const DEFAULT_WITHIN_MS = 60_000;
+const READY_POLL_MS = 100;
+/** A ready command costs more than the other checks, so it runs less often. */
+const COMMAND_POLL_MS = 250;
+/** A program counts as printing regularly after this many prints. */
+const REGULAR_PRINTS = 5;
+/** Prints that are closer together than this count as one. */
+const BURST_MS = 50;
+
+/** The program has been launched, and nothing has ended it. */
+interface Running {
+  readonly name: 'running';
+  state: 'starting' | 'ready';
+  hasPrintedReady: boolean;
+  /** When the launch finished. Each pause moves this time forward by its length. See `runTimeMs`. */
+  sinceMs: number;
+  pausedAtMs: number | undefined;
+  /** The run time of the next readiness check or scrape. Infinity during a launch or a check, or if none is needed. */
+  nextCheckMs: number;
+  /** When the program printed values, in its run time. */
+  readonly prints: { count: number; lastMs: number; longestGapMs: number };
+}
+
+interface Down {
+  readonly name: 'down';
+  readonly state: Exclude<ProgramState, 'paused'>;
+  /** The program starts at this time, or later if a fault holds it. Infinity means that only a fault starts it. */
+  readonly startAtMs: number;
+  /** True after a failure, until its remaining processes have been killed. */
+  needsStop: boolean;
+}
+
+/** `new` lasts until the files of the program have arrived. */
+type Phase = { readonly name: 'new'; readonly state: 'starting' } | Running | Down;
+
+/** A task that has begun. */
+interface Work {
+  readonly task: Task;
+  /** The fault that the task applies. */
+  readonly fault?: ProgramFault | undefined;
+  /** Set if the task stops a running program. From this time on, Skep has had to use SIGKILL. */
+  readonly killAtMs?: number | undefined;
+}
+
+export interface LifeOptions {
+  /** The number of the first start. */
+  readonly firstStart: number;
+  readonly scrapeEveryMs: number;
+}
+
+export class ProgramLife {
+  readonly #scrapeEveryMs: number;
+  #command: LifeCommand | undefined;
+  #phase: Phase = { name: 'new', state: 'starting' };
+  #work: Work | undefined;
+  readonly #faults = { waiting: [] as ProgramFault[], holding: [] as ProgramFault[], applied: [] as string[] };
+  /** `failures` counts the failed starts since the program was last ready. */
+  readonly #history: { start: number; failures: number; hasBeenReady: boolean };
+  #closing: { readonly graceMs: number; isDone: boolean } | undefined;
+
+  constructor({ firstStart, scrapeEveryMs }: LifeOptions) {
+    this.#scrapeEveryMs = scrapeEveryMs;
+    this.#history = { start: firstStart - 1, failures: 0, hasBeenReady: false };
+  }
+
+  /** Handles one input. Afterwards, the caller must set its timer to `wakeAtMs`. */
+  step(nowMs: number, input: LifeInput): LifeOutput[] {
+    const outputs: LifeOutput[] = [];
+    const before = this.#summary();
+    this.#receive(nowMs, input, outputs);
+    this.#checkIfDue(nowMs, outputs);
+    if (this.#work === undefined) this.#chooseTask(nowMs, outputs);
+    if (this.#closing === undefined && this.#summary() !== before) outputs.push({ kind: 'report' });
+    return outputs;
+  }
+
+  /** When the machine needs the input `timer`. Infinity if it waits only for other inputs. */
+  get wakeAtMs(): number {
+    const phase = this.#phase;
+    if (phase.name === 'running') return this.state === 'paused' ? Infinity : phase.sinceMs + phase.nextCheckMs;
+    const mayStart = this.#work === undefined && this.#faults.holding.length === 0 && !this.#closing;
+    return phase.name === 'down' && mayStart ? phase.startAtMs : Infinity;
+  }
+
+  get state(): ProgramState {
+    const phase = this.#phase;
+    return phase.name === 'running' && phase.pausedAtMs !== undefined ? 'paused' : phase.state;
+  }
+
+  /** The number of the latest start. */
+  get start(): number {
+    return this.#history.start;
+  }
+
+  /** Whether any start has been ready. */
+  get hasBeenReady(): boolean {
+    return this.#history.hasBeenReady;
+  }
+
+  /** Whether the last values of the program still count. They do not while a fault has paused or stopped it. */
+  get hasValues(): boolean {
+    const isStillEnding = this.#work?.killAtMs !== undefined;
+    if (this.#phase.name === 'running') return this.state !== 'paused';
+    return isStillEnding || this.state === 'exited' || this.state === 'failed';
+  }
+
+  status(nowMs: number): Pick<ProgramStatus, 'state' | 'starts' | 'appliedFaults' | 'overdueMs'> {
+    const overdueMs = this.#phase.name === 'running' ? overdueMsOf(this.#phase, nowMs) : undefined;
+    return { state: this.state, starts: this.start, appliedFaults: this.#faults.applied, overdueMs };
+  }
+
+  #summary(): string {
+    return `${this.state} ${this.start} ${this.#faults.applied.at(-1)}`;
+  }
+
+  // ---- Inputs
+
+  #receive(nowMs: number, input: LifeInput, outputs: LifeOutput[]): void {
+    if (input.kind === 'command') {
+      const known = new Set(this.#command?.faults.map(({ id }) => id));
+      this.#faults.waiting.push(...input.command.faults.filter(({ id }) => !known.has(id)));
+      this.#command = input.command;
+    } else if (input.kind === 'task-done') this.#finishTask(nowMs, outputs);
+    else if (input.kind === 'close') this.#closing ??= { graceMs: input.graceMs, isDone: false };
+    else if (input.kind !== 'timer' && input.start === this.start && this.#phase.name === 'running')
+      this.#receiveNews(nowMs, this.#phase, input, outputs);
+  }
+
+  /** Only a running program has news. Once Skep has begun to stop it, its exit is no failure. */
+  #receiveNews(nowMs: number, running: Running, news: StartNews, outputs: LifeOutput[]): void {
+    if (news.kind === 'printed-ready') running.hasPrintedReady = true;
+    else if (news.kind === 'printed-values') notePrint(running, nowMs);
+    else if (news.kind === 'checked') this.#finishCheck(nowMs, running, news.missing, outputs);
+    else if (news.kind === 'exited') this.#exit(nowMs, running, news.exit, outputs);
+    else this.#fail(nowMs, news.failure, outputs);
+  }
+
+  #exit(nowMs: number, running: Running, { code, signal }: ProgramExit, outputs: LifeOutput[]): void {
+    // A short job can print its ready text and end before the next check.
+    if (code === 0 && running.hasPrintedReady) this.#becomeReady(running, outputs);
+    if (code === 0 && running.state === 'ready') {
+      this.#phase = { name: 'down', state: 'exited', startAtMs: Infinity, needsStop: false };
+      outputs.push({ kind: 'event', event: { kind: 'program-exited', data: {} } });
+      return;
+    }
+    const ending = signal ?? `exit code ${code}`;
+    const when = running.state === 'ready' ? '' : ' before it was ready';
+    this.#fail(nowMs, { cause: 'exit', problem: `ended with ${ending}${when}`, ending }, outputs);
+  }
+
+  #fail(nowMs: number, failure: Failure, outputs: LifeOutput[]): void {
+    const delayMs = backoffMs(restartAfterFailure, this.#history.failures);
+    const startAtMs = this.#command!.restartsOnFailure ? nowMs + delayMs : Infinity;
+    this.#history.failures += 1;
+    this.#phase = { name: 'down', state: 'failed', startAtMs, needsStop: true };
+    outputs.push({ kind: 'failed', failure });
+  }
+
+  // ---- Readiness and scraping
+
+  #checkIfDue(nowMs: number, outputs: LifeOutput[]): void {
+    const running = this.#phase;
+    if (running.name !== 'running' || nowMs < this.wakeAtMs) return;
+    running.nextCheckMs = Infinity;
+    const readyText = this.#command!.ready?.log;
+    if (running.state === 'ready') outputs.push({ kind: 'scrape' });
+    else if (readyText === undefined || running.hasPrintedReady) outputs.push({ kind: 'check-ready' });
+    else this.#finishCheck(nowMs, running, `it did not print "${readyText}"`, outputs);
+  }
+
+  #finishCheck(nowMs: number, running: Running, missing: string | undefined, outputs: LifeOutput[]): void {
+    const { ready, scrape } = this.#command!;
+    const withinMs = ready?.withinMs ?? DEFAULT_WITHIN_MS;
+    const ranMs = runTimeMs(running, nowMs);
+    if (missing === undefined) {
+      this.#becomeReady(running, outputs);
+      running.nextCheckMs = scrape === undefined ? Infinity : ranMs + this.#scrapeEveryMs;
+    } else if (ranMs > withinMs) {
+      const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
+      this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
+    } else running.nextCheckMs = ranMs + (ready?.command ? COMMAND_POLL_MS : READY_POLL_MS);
+  }
+
+  #becomeReady(running: Running, outputs: LifeOutput[]): void {
+    if (running.state === 'ready') return;
+    running.state = 'ready';
+    this.#history.hasBeenReady = true;
+    this.#history.failures = 0;
+    outputs.push({ kind: 'event', event: { kind: 'program-ready', data: { start: this.start } } });
+  }
+
+  // ---- Tasks
+
+  /** Begins the most urgent task, if there is one. The order of the cases is their priority. */
+  #chooseTask(nowMs: number, outputs: LifeOutput[]): void {
+    const phase = this.#phase;
+    if (phase.name === 'down' && phase.needsStop) {
+      phase.needsStop = false;
+      this.#begin({ task: { kind: 'stop', graceMs: 0 } }, outputs);
+    } else if (this.#closing !== undefined) this.#close(nowMs, this.#closing, outputs);
+    else if (this.#command === undefined) return;
+    else if (phase.name === 'new') this.#begin({ task: { kind: 'fetch-files' } }, outputs);
+    else if (this.#faults.waiting.length > 0) this.#applyFault(nowMs, this.#faults.waiting.shift()!, outputs);
+    else this.#recover(nowMs, phase, outputs);
+  }
+
+  #close(nowMs: number, closing: { readonly graceMs: number; isDone: boolean }, outputs: LifeOutput[]): void {
+    const phase = this.#phase;
+    if (phase.name === 'running') {
+      this.#stop(nowMs, { state: phase.state, graceMs: closing.graceMs }, outputs);
+    } else if (!closing.isDone) {
+      closing.isDone = true;
+      outputs.push({ kind: 'closed' });
+    }
+  }
+
+  #applyFault(nowMs: number, fault: ProgramFault, outputs: LifeOutput[]): void {
+    const faults = this.#faults;
+    if (fault.kind === 'pause') {
+      // A pause of a program that is down has no effect, and must not delay its next start.
+      if (this.#phase.name === 'running') faults.holding.push(fault);
+      this.#begin({ task: { kind: 'pause' }, fault }, outputs);
+      return;
+    }
+    // A pause ends with the processes that it froze. A restart also brings back a program that other faults hold.
+    const stillHolding = faults.holding.filter(({ kind }) => kind !== 'pause');
+    faults.holding = fault.kind === 'restart' ? [] : [...stillHolding, fault];
+    const state = faults.holding.some(isPermanent) ? 'stopped' : 'restarting';
+    this.#stop(nowMs, { state, graceMs: fault.kind === 'stop' ? PROGRAM_STOP_MS : 0, fault }, outputs);
+  }
+
+  #stop(
+    nowMs: number,
+    { state, graceMs, fault }: { state: Down['state']; graceMs: number; fault?: ProgramFault },
+    outputs: LifeOutput[],
+  ): void {
+    const killAtMs = this.#phase.name === 'running' ? nowMs + graceMs : undefined;
+    this.#phase = { name: 'down', state, startAtMs: nowMs, needsStop: false };
+    this.#begin({ task: { kind: 'stop', graceMs }, fault, killAtMs }, outputs);
+  }
+
+  /** Resumes or starts the program, unless a fault still holds it. */
+  #recover(nowMs: number, phase: Running | Down, outputs: LifeOutput[]): void {
+    const active = new Set(this.#command!.faults.filter(({ isActive }) => isActive).map(({ id }) => id));
+    this.#faults.holding = this.#faults.holding.filter((fault) => isPermanent(fault) || active.has(fault.id));
+    if (this.#faults.holding.length > 0) return;
+    if (this.state === 'paused') this.#begin({ task: { kind: 'resume' } }, outputs);
+    if (phase.name === 'down' && nowMs >= phase.startAtMs) this.#launch(nowMs, outputs);
+  }
+
+  #launch(nowMs: number, outputs: LifeOutput[]): void {
+    this.#history.start += 1;
+    this.#phase = {
+      name: 'running',
+      state: 'starting',
+      hasPrintedReady: false,
+      sinceMs: nowMs,
+      pausedAtMs: undefined,
+      nextCheckMs: Infinity,
+      prints: { count: 0, lastMs: 0, longestGapMs: 0 },
+    };
+    outputs.push({ kind: 'event', event: { kind: 'program-started', data: { start: this.start } } });
+    this.#begin({ task: { kind: 'launch' } }, outputs);
+  }
+
+  #begin(work: Work, outputs: LifeOutput[]): void {
+    this.#work = work;
+    outputs.push({ kind: 'task', task: work.task });
+  }
+
+  #finishTask(nowMs: number, outputs: LifeOutput[]): void {
+    const { task, fault, killAtMs } = this.#work!;
+    this.#work = undefined;
+    if (task.kind === 'fetch-files')
+      this.#phase = { name: 'down', state: 'starting', startAtMs: nowMs, needsStop: false };
+    // The program may have ended by itself during the task.
+    if (this.#phase.name === 'running') this.#updateRunning(nowMs, this.#phase, task);
+    if (task.kind === 'stop' && fault !== undefined) outputs.push({ kind: 'drop-values', start: this.start });
+    if (killAtMs !== undefined) {
+      const signal = nowMs < killAtMs ? 'SIGTERM' : 'SIGKILL';
+      outputs.push({ kind: 'event', event: { kind: 'program-stopped', data: { signal } } });
+    }
+    // A task that went wrong makes the agent close, and its fault must not count as applied.
+    if (fault === undefined || this.#closing !== undefined) return;
+    if (task.kind === 'stop' && fault.losesDisk) this.#begin({ task: { kind: 'empty-disk' }, fault }, outputs);
+    else this.#faults.applied = [...this.#faults.applied, fault.id].slice(-MAX_FAULTS);
+  }
+
+  #updateRunning(nowMs: number, running: Running, finished: Task): void {
+    if (finished.kind === 'launch') {
+      running.sinceMs = nowMs;
+      running.nextCheckMs = this.#command!.ready === undefined ? DEFAULT_READY_MS : 0;
+    } else if (finished.kind === 'pause') running.pausedAtMs ??= nowMs;
+    else if (finished.kind === 'resume') {
+      running.sinceMs += nowMs - running.pausedAtMs!;
+      running.pausedAtMs = undefined;
+    }
+  }
+}
+
+/** A fault without a duration never ends. Only a restart brings the program back. */
+const isPermanent = ({ isActive }: ProgramFault) => isActive === undefined;
+
+/** How long the program has run. Pauses do not count, so they cannot make it late. */
+function runTimeMs({ sinceMs, pausedAtMs }: Running, nowMs: number): number {
+  return (pausedAtMs ?? nowMs) - sinceMs;
+}
+
+function notePrint(running: Running, nowMs: number): void {
+  const { prints } = running;
+  const atMs = runTimeMs(running, nowMs);
+  if (prints.count > 0) {
+    const gapMs = atMs - prints.lastMs;
+    if (gapMs < BURST_MS) return;
+    prints.longestGapMs = Math.max(prints.longestGapMs, gapMs);
+  }
+  prints.count += 1;
+  prints.lastMs = atMs;
+}
+
+/** See `ProgramStatus.overdueMs`. */
+function overdueMsOf(running: Running, nowMs: number): number | undefined {
+  const { count, lastMs, longestGapMs } = running.prints;
+  if (count < REGULAR_PRINTS) return undefined;
+  return Math.max(0, Math.round(runTimeMs(running, nowMs) - lastMs - 3 * longestGapMs));
+}

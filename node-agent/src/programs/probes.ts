@@ -1,0 +1,86 @@
+/** Asks a running program whether it is ready, and reads its Prometheus endpoint. */
+import type { RunProgram } from '@skep/contract';
+import { readAtMost } from '@skep/p2p-core/bytes';
+import type { MachineContext } from '../services/service.ts';
+import { tryWithin } from '../services/trial.ts';
+import { sumOfSeries } from './output.ts';
+import type { ProgramSpec } from './programs.ts';
+
+const HTTP_TIMEOUT_MS = 2_000;
+const COMMAND_TIMEOUT_MS = 10_000;
+const MAX_SCRAPE_BYTES = 8 * 2 ** 20;
+
+export interface ProbeTarget {
+  readonly context: MachineContext;
+  readonly command: RunProgram;
+  /** Aborts when the start of the program ends. */
+  readonly signal: AbortSignal;
+  /** Returns a command with the variables and the folders of the program. */
+  specOf(command: RunProgram['command']): ProgramSpec;
+  /** Receives all scraped values. They replace the earlier ones. */
+  onScraped(values: Record<string, number>): void;
+}
+
+/** Says why the program is not ready, or returns undefined if it is. life.ts checks `ready.log` itself. */
+export async function missingSign(target: ProbeTarget): Promise<string | undefined> {
+  const { host } = target.context.config.listen;
+  const { tcp, http, command } = target.command.ready ?? {};
+  const endpoint = target.command.scrape;
+  if (tcp !== undefined && !(await accepts(target, tcp)))
+    return `nothing listens at ${host}:${tcp}. Make it listen at $SKEP_ADDRESS`;
+  if (http !== undefined && (await get(target, http)) === undefined)
+    return `${host}${http} did not answer with 2xx`;
+  if (endpoint !== undefined && !(await scrape(target))) return `${host}${endpoint} served no metrics`;
+  return command && problemOf(target, command);
+}
+
+/** Returns false if the endpoint did not answer. Its metrics then have no value, because an old one would mislead. */
+export async function scrape(target: ProbeTarget): Promise<boolean> {
+  const text = await get(target, target.command.scrape!);
+  const values: Record<string, number> = {};
+  for (const [name, series] of Object.entries(target.command.metrics ?? {})) {
+    const value = text === undefined ? undefined : sumOfSeries(text, series);
+    if (value !== undefined) values[name] = value;
+  }
+  target.onScraped(values);
+  return text !== undefined;
+}
+
+async function problemOf(target: ProbeTarget, command: RunProgram['command']): Promise<string | undefined> {
+  const { host, groupPrograms } = target.context;
+  const probe = await groupPrograms!.start(target.specOf(command));
+  // After a timeout, `stop` kills the command, which then has no exit code.
+  await tryWithin(host.clock, COMMAND_TIMEOUT_MS, target.signal, () => probe.exited).catch(() => undefined);
+  const { code } = await probe.stop();
+  if (code === 0) return undefined;
+  const ending = code === null ? 'did not end in time' : `ended with exit code ${code}`;
+  return `its ready command ${ending}. ${probe.output().slice(-200)}`.trim();
+}
+
+function accepts({ context: { host, config } }: ProbeTarget, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const connection = host.net.connectTcp(
+      { host: config.listen.host, port },
+      {
+        onOpen: () => {
+          resolve(true);
+          connection.destroy();
+        },
+        onBytes: (view) => view.length,
+        onClose: () => resolve(false),
+      },
+    );
+  });
+}
+
+/** Returns the body at a port and path of this machine, or undefined after any error. */
+async function get({ context, signal }: ProbeTarget, portAndPath: string): Promise<string | undefined> {
+  try {
+    const url = `http://${context.config.listen.host}${portAndPath}`;
+    const response = await context.host.http.fetch(url, { signal, timeoutMs: HTTP_TIMEOUT_MS });
+    const body = await readAtMost(response.body, MAX_SCRAPE_BYTES);
+    return response.ok ? body && new TextDecoder().decode(body) : undefined;
+  } catch {
+    return undefined;
+  }
+}
