@@ -47,7 +47,9 @@ export default defineConfig({
       })),
     ],
     exclude: notSources,
-    tags: [{ name: 'soak', description: 'A full `.ci/run` skips these tests. `npm run soak -- tests` runs them.' }],
+    tags: [
+      { name: 'soak', description: 'A full `.ci/run` skips these tests. `npm run soak -- tests` runs them.' },
+    ],
     sequence: { sequencer: SlowFilesFirst },
     // Build once, before parallel tests start `skep`.
     globalSetup: ['test/setup/build.ts', 'test/setup/cdk-output.ts'],

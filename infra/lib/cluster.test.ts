@@ -218,7 +218,7 @@ describe('the cluster resource', () => {
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });
     expect(running.Properties.ExpiresAt).toMatch(/^20\d\d-/);
     const own = Object.values(resources).filter(({ Type }) => /^Custom::Skep/.test(Type));
-    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(['960', '960', '960', '960']);
+    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(Array(5).fill('960'));
   });
 
   it('depends on all other resources', () => {

@@ -113,16 +113,19 @@ it.each([
   ['FREE', 5, /missing +a plan that allows.*\n.*does not allow m7g.large or c7g.large. Use t3.micro/],
   ['ResourceNotFoundException', 2, /ok +a plan that allows/],
   ['AccessDeniedException', 2, /unknown +a plan that allows.*\n +AWS denied/],
-] as const)('if the plan is %s, a deployment with large types exits with %i', async (answer, exitCode, text) => {
-  quotas = {};
-  plan = answer;
-  const spec = join(state, 'large.yaml');
-  writeFileSync(spec, '{ name: lab, placement: { instanceTypes: [t4g.small, c7g.large] } }');
-  const { code, stderr } = await skep('aws', 'deploy', spec, '--control-instance-type', 'm7g.large');
-  expect(stderr).toMatch(text);
-  // With 2, the command has passed its checks and asks for --yes.
-  expect(code).toBe(exitCode);
-});
+] as const)(
+  'if the plan is %s, a deployment with large types exits with %i',
+  async (answer, exitCode, text) => {
+    quotas = {};
+    plan = answer;
+    const spec = join(state, 'large.yaml');
+    writeFileSync(spec, '{ name: lab, placement: { instanceTypes: [t4g.small, c7g.large] } }');
+    const { code, stderr } = await skep('aws', 'deploy', spec, '--control-instance-type', 'm7g.large');
+    expect(stderr).toMatch(text);
+    // With 2, the command has passed its checks and asks for --yes.
+    expect(code).toBe(exitCode);
+  },
+);
 
 it('a zone that lacks an instance type fails before the confirmation', async () => {
   quotas = {};

@@ -107,11 +107,7 @@ async function linkedServices(account: Account): Promise<string[]> {
 }
 
 /** Replaces the CodeBuild build: pushes a prebuilt image with the requested tag. */
-async function pushImage(
-  image: string,
-  environment: BuildEnvironment,
-  registry: string,
-): Promise<void> {
+async function pushImage(image: string, environment: BuildEnvironment, registry: string): Promise<void> {
   const { SKEP_REPOSITORY = '', SKEP_IMAGE_TAG } = environment;
   const pushed = `${registry}/${SKEP_REPOSITORY.split('/').slice(1).join('/')}:${SKEP_IMAGE_TAG}`;
   await execute('docker', ['tag', image, pushed]);

@@ -196,176 +196,178 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
       await cluster.until('the instances to end', async () => user.machines().length === 0);
     }, STEP_MS);
 
-  it(
-    'has all nodes serving in two zones when the function returns',
-    async () => {
-      const nodes = await cluster.nodes();
-      expect(nodes.map(({ slot, state, generation }) => [slot, state, generation])).toHaveLength(NODE_COUNT);
-      expect(nodes.filter(({ state }) => state !== 'serving')).toEqual([]);
-      const zones = new Set(nodes.map((node) => cluster.instanceOf(node)?.subnet.zone));
-      expect(zones.size).toBe(2);
-      for (const node of nodes) expect(cluster.instanceOf(node)?.address).toBe(node.address!.host);
-    },
-    STEP_MS,
-  );
-
-  it('requires a token except for /healthz', async () => {
-    const status = async (path: string) => (await fetch(`${user.controlUrl}${path}`)).status;
-    expect(await status('/v1/clusters')).toBe(401);
-    expect(await status('/healthz')).toBe(200);
-  });
-
-  it(
-    'spreads a file that was uploaded as in the dashboard',
-    async () => {
-      const { api, params } = cluster;
-      const [bytes, upload] = [randomBytes(100_000), '0123456789abcdef'];
-      const body = { name: 'upload.bin', offset: 0, data: bytes.toString('base64') };
-      await api.uploadPart({ params: { upload }, body });
-      const imported = await api.importTorrent({ params, body: { kind: 'upload', upload } });
-      const found = await cluster.until(
-        'the seed to have the upload',
-        async () => (await cluster.node('peer-1'))?.torrents[0]?.sha256,
-      );
-      expect(found).toBe(createHash('sha256').update(bytes).digest('hex'));
-      infoHash = imported.infoHash;
-    },
-    STEP_MS,
-  );
-
-  it.each([
-    ['slot.sh', 'echo $SKEP_SLOT'],
-    ['slot.py', 'import os; print(os.environ["SKEP_SLOT"])'],
-    ['slot.ts', 'console.log(process.env.SKEP_SLOT as string)'],
-  ])(
-    'runs the script %s on every node through the run-tests function',
-    async (file, source) => {
-      const request = { cluster: cluster.name, script: { file, source } };
-      const answer = await cluster.invoke(cluster.outputs.RunTestsFunction!, request, RunTestsAnswer);
-      expect(answer).toMatchObject({ ok: true });
-      for (const { slot, checks } of answer.results) expect(checks[0]?.output).toBe(`${slot}\n`);
-    },
-    STEP_MS,
-  );
-
-  it('denies the call of a function that has lost one permission', async () => {
-    const name = cluster.outputs.RunTestsFunction!;
-    const runTests = () => cluster.invoke(name, { cluster: cluster.name }, RunTestsAnswer);
-    await expect(cluster.withoutPermission(name, 'dynamodb:PutItem', runTests)).rejects.toThrow();
-    const denials = user.account.front.permissions.denials.splice(0);
-    expect(denials[0]).toMatch(/RunTestsRole.* may not dynamodb:PutItem on .*"order\/"/);
-  });
-
-  it(
-    'replaces a killed bootstrap node in the same zone and at the same address',
-    async () => {
-      const leader = await cluster.until('a leader', () => cluster.leader());
-      const follower = (await cluster.nodes()).find(
-        ({ role, slot }) => role === 'bootstrap' && slot !== leader.slot,
-      )!;
-      await replaceAndLookUp(follower);
-    },
-    STEP_MS,
-  );
-
-  it(
-    'terminates and replaces the instance of a peer whose agent crashed',
-    async () => {
-      const peer = (await cluster.node('peer-2'))!;
-      const instance = cluster.instanceOf(peer)!;
-      await cluster.crashAgent(instance);
-      await cluster.replacement(peer);
-      expect(user.account.front.instances.get(instance.instanceId)).toMatchObject({
-        state: 'terminated',
-        reason: { code: 'Client.InstanceInitiatedShutdown' },
-      });
-    },
-    STEP_MS,
-  );
-
-  it(
-    'keeps its nodes, and run collects a study, after both the command and the control API’s instance have died',
-    async () => {
-      const ofCluster = user.machines();
-      const { child } = await startRun(SCENARIO, '--repeats', '2');
-      const first = user.machines();
-      child.kill('SIGKILL');
-      await expect
-        .poll(() => user.machines().some((id) => !first.includes(id)), { timeout: STEP_MS })
-        .toBe(true);
-      const control = user.controlInstance()!;
-      await cluster.cutPower(control);
-      await cluster.until('the instance to end', async () => user.controlInstance() !== control);
-
-      const folder = join(user.state, 'runs/small-study-aws');
-      const { code, stdout, stderr } = await skep('run', folder, '--stack', STACK);
-      expect(code, stdout + stderr).toBe(0);
-      expect(stderr.match(/run \d began again/g)).toEqual(['run 2 began again']);
-      const read = (file: string) => readFileSync(join(folder, file), 'utf8');
-      expect(read('runs.csv').match(/,aws,passed,/g)).toHaveLength(2);
-      expect(read('runs/0001-small-seed-1/samples.ndjson')).toContain('"haveBytes":2097152');
-      await cluster.until('the new control API to see all nodes serving', async () => {
+    it(
+      'has all nodes serving in two zones when the function returns',
+      async () => {
         const nodes = await cluster.nodes();
-        return nodes.length === NODE_COUNT && nodes.every(({ state }) => state === 'serving');
-      });
-      expect(user.machines()).toEqual(ofCluster);
-    },
-    STEP_MS,
-  );
+        expect(nodes.map(({ slot, state, generation }) => [slot, state, generation])).toHaveLength(
+          NODE_COUNT,
+        );
+        expect(nodes.filter(({ state }) => state !== 'serving')).toEqual([]);
+        const zones = new Set(nodes.map((node) => cluster.instanceOf(node)?.subnet.zone));
+        expect(zones.size).toBe(2);
+        for (const node of nodes) expect(cluster.instanceOf(node)?.address).toBe(node.address!.host);
+      },
+      STEP_MS,
+    );
 
-  it(
-    'crashes a program in a cluster without a ring, and starts it again on its instance with its data',
-    async () => {
-      const { api } = cluster;
-      const params = { cluster: 'programs' };
-      const command = `getent hosts app-1 && echo >>"$SKEP_DATA/starts" &&
-        echo '{"metrics": {"starts":' $(wc -l <"$SKEP_DATA/starts") '}}' && sleep 600`;
-      const groups = { app: { command, ready: { log: 'metrics' } } };
-      await api.createCluster({ body: { name: params.cluster, bootstrap: 0, peers: 1, groups } });
-      const started = (times: number) =>
-        cluster.until(`start ${times} of the program`, async () => {
-          const [node] = await api.listNodes({ params });
-          return node?.program?.metrics.starts === times && node;
+    it('requires a token except for /healthz', async () => {
+      const status = async (path: string) => (await fetch(`${user.controlUrl}${path}`)).status;
+      expect(await status('/v1/clusters')).toBe(401);
+      expect(await status('/healthz')).toBe(200);
+    });
+
+    it(
+      'spreads a file that was uploaded as in the dashboard',
+      async () => {
+        const { api, params } = cluster;
+        const [bytes, upload] = [randomBytes(100_000), '0123456789abcdef'];
+        const body = { name: 'upload.bin', offset: 0, data: bytes.toString('base64') };
+        await api.uploadPart({ params: { upload }, body });
+        const imported = await api.importTorrent({ params, body: { kind: 'upload', upload } });
+        const found = await cluster.until(
+          'the seed to have the upload',
+          async () => (await cluster.node('peer-1'))?.torrents[0]?.sha256,
+        );
+        expect(found).toBe(createHash('sha256').update(bytes).digest('hex'));
+        infoHash = imported.infoHash;
+      },
+      STEP_MS,
+    );
+
+    it.each([
+      ['slot.sh', 'echo $SKEP_SLOT'],
+      ['slot.py', 'import os; print(os.environ["SKEP_SLOT"])'],
+      ['slot.ts', 'console.log(process.env.SKEP_SLOT as string)'],
+    ])(
+      'runs the script %s on every node through the run-tests function',
+      async (file, source) => {
+        const request = { cluster: cluster.name, script: { file, source } };
+        const answer = await cluster.invoke(cluster.outputs.RunTestsFunction!, request, RunTestsAnswer);
+        expect(answer).toMatchObject({ ok: true });
+        for (const { slot, checks } of answer.results) expect(checks[0]?.output).toBe(`${slot}\n`);
+      },
+      STEP_MS,
+    );
+
+    it('denies the call of a function that has lost one permission', async () => {
+      const name = cluster.outputs.RunTestsFunction!;
+      const runTests = () => cluster.invoke(name, { cluster: cluster.name }, RunTestsAnswer);
+      await expect(cluster.withoutPermission(name, 'dynamodb:PutItem', runTests)).rejects.toThrow();
+      const denials = user.account.front.permissions.denials.splice(0);
+      expect(denials[0]).toMatch(/RunTestsRole.* may not dynamodb:PutItem on .*"order\/"/);
+    });
+
+    it(
+      'replaces a killed bootstrap node in the same zone and at the same address',
+      async () => {
+        const leader = await cluster.until('a leader', () => cluster.leader());
+        const follower = (await cluster.nodes()).find(
+          ({ role, slot }) => role === 'bootstrap' && slot !== leader.slot,
+        )!;
+        await replaceAndLookUp(follower);
+      },
+      STEP_MS,
+    );
+
+    it(
+      'terminates and replaces the instance of a peer whose agent crashed',
+      async () => {
+        const peer = (await cluster.node('peer-2'))!;
+        const instance = cluster.instanceOf(peer)!;
+        await cluster.crashAgent(instance);
+        await cluster.replacement(peer);
+        expect(user.account.front.instances.get(instance.instanceId)).toMatchObject({
+          state: 'terminated',
+          reason: { code: 'Client.InstanceInitiatedShutdown' },
         });
-      const { address } = await started(1);
-      await api.injectFault({ params, body: { kind: 'crash', nodes: ['app-1'], forMs: 1_000 } });
-      expect(await started(2)).toMatchObject({ slot: 'app-1', generation: 1, address });
-    },
-    STEP_MS,
-  );
+      },
+      STEP_MS,
+    );
 
-  /** Kills a node, waits for its replacement and bootstraps a DHT lookup from only that replacement. */
-  async function replaceAndLookUp(node: NodeView): Promise<void> {
-    const instance = cluster.instanceOf(node)!;
-    await cluster.cutPower(instance);
-    const replaced = await cluster.replacement(node);
-    expect(replaced.generation).toBe(node.generation + 1);
-    expect(replaced.address).toEqual(node.address);
-    const next = cluster.instanceOf(replaced)!;
-    expect(next.instanceId).not.toBe(instance.instanceId);
-    expect([next.subnet.zone, next.address]).toEqual([instance.subnet.zone, instance.address]);
-    await lookUpThrough(replaced);
-  }
+    it(
+      'keeps its nodes, and run collects a study, after both the command and the control API’s instance have died',
+      async () => {
+        const ofCluster = user.machines();
+        const { child } = await startRun(SCENARIO, '--repeats', '2');
+        const first = user.machines();
+        child.kill('SIGKILL');
+        await expect
+          .poll(() => user.machines().some((id) => !first.includes(id)), { timeout: STEP_MS })
+          .toBe(true);
+        const control = user.controlInstance()!;
+        await cluster.cutPower(control);
+        await cluster.until('the instance to end', async () => user.controlInstance() !== control);
 
-  async function lookUpThrough({ address }: NodeView): Promise<void> {
-    const peers = (await cluster.nodes()).filter(({ role }) => role === 'peer');
-    const expected = new Set(peers.map((peer) => peer.address!.host));
-    const local = { host: user.account.gateway, port: 0 };
-    const dht = await createDht({ host }, { local, bootstrap: [address!], readOnly: true });
-    try {
-      const found = new Promise<void>((resolve) => {
-        const again = { wantedPeers: 1, firstDelayMs: 50, maxDelayMs: 500 };
-        const onPeers = (some: readonly { host: string }[]) => {
-          if (some.some((peer) => expected.has(peer.host))) resolve();
-        };
-        dht.findPeers(fromHex(infoHash)!, onPeers, undefined, again);
-      });
-      await found;
-    } finally {
-      dht.close();
+        const folder = join(user.state, 'runs/small-study-aws');
+        const { code, stdout, stderr } = await skep('run', folder, '--stack', STACK);
+        expect(code, stdout + stderr).toBe(0);
+        expect(stderr.match(/run \d began again/g)).toEqual(['run 2 began again']);
+        const read = (file: string) => readFileSync(join(folder, file), 'utf8');
+        expect(read('runs.csv').match(/,aws,passed,/g)).toHaveLength(2);
+        expect(read('runs/0001-small-seed-1/samples.ndjson')).toContain('"haveBytes":2097152');
+        await cluster.until('the new control API to see all nodes serving', async () => {
+          const nodes = await cluster.nodes();
+          return nodes.length === NODE_COUNT && nodes.every(({ state }) => state === 'serving');
+        });
+        expect(user.machines()).toEqual(ofCluster);
+      },
+      STEP_MS,
+    );
+
+    it(
+      'crashes a program in a cluster without a ring, and starts it again on its instance with its data',
+      async () => {
+        const { api } = cluster;
+        const params = { cluster: 'programs' };
+        const command = `getent hosts app-1 && echo >>"$SKEP_DATA/starts" &&
+        echo '{"metrics": {"starts":' $(wc -l <"$SKEP_DATA/starts") '}}' && sleep 600`;
+        const groups = { app: { command, ready: { log: 'metrics' } } };
+        await api.createCluster({ body: { name: params.cluster, bootstrap: 0, peers: 1, groups } });
+        const started = (times: number) =>
+          cluster.until(`start ${times} of the program`, async () => {
+            const [node] = await api.listNodes({ params });
+            return node?.program?.metrics.starts === times && node;
+          });
+        const { address } = await started(1);
+        await api.injectFault({ params, body: { kind: 'crash', nodes: ['app-1'], forMs: 1_000 } });
+        expect(await started(2)).toMatchObject({ slot: 'app-1', generation: 1, address });
+      },
+      STEP_MS,
+    );
+
+    /** Kills a node, waits for its replacement and bootstraps a DHT lookup from only that replacement. */
+    async function replaceAndLookUp(node: NodeView): Promise<void> {
+      const instance = cluster.instanceOf(node)!;
+      await cluster.cutPower(instance);
+      const replaced = await cluster.replacement(node);
+      expect(replaced.generation).toBe(node.generation + 1);
+      expect(replaced.address).toEqual(node.address);
+      const next = cluster.instanceOf(replaced)!;
+      expect(next.instanceId).not.toBe(instance.instanceId);
+      expect([next.subnet.zone, next.address]).toEqual([instance.subnet.zone, instance.address]);
+      await lookUpThrough(replaced);
     }
-  }
-});
+
+    async function lookUpThrough({ address }: NodeView): Promise<void> {
+      const peers = (await cluster.nodes()).filter(({ role }) => role === 'peer');
+      const expected = new Set(peers.map((peer) => peer.address!.host));
+      const local = { host: user.account.gateway, port: 0 };
+      const dht = await createDht({ host }, { local, bootstrap: [address!], readOnly: true });
+      try {
+        const found = new Promise<void>((resolve) => {
+          const again = { wantedPeers: 1, firstDelayMs: 50, maxDelayMs: 500 };
+          const onPeers = (some: readonly { host: string }[]) => {
+            if (some.some((peer) => expected.has(peer.host))) resolve();
+          };
+          dht.findPeers(fromHex(infoHash)!, onPeers, undefined, again);
+        });
+        await found;
+      } finally {
+        dht.close();
+      }
+    }
+  });
 
   it(
     'run sends the files of the Python example to its instances',

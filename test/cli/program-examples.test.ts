@@ -40,7 +40,10 @@ it('cuts off the leader of etcd, which interrupts the writes', async () => {
   expect(metrics['client.outageMs']).toBeGreaterThan(800);
 }, 120_000);
 
-it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', { tags: ['soak'], timeout: 240_000 }, async () => {
+it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', {
+  tags: ['soak'],
+  timeout: 240_000,
+}, async () => {
   const { scenario, runWith } = await copyExample('redis-sentinel');
   const lostWith = async (MIN_REPLICAS: number) => {
     scenario.cluster.groups.redis.env = { MIN_REPLICAS };
@@ -74,7 +77,10 @@ it.each(['sim', 'process'])(
   120_000,
 );
 
-it('lets WebTorrent finish its download after a partition', { tags: ['soak'], timeout: 300_000 }, async () => {
+it('lets WebTorrent finish its download after a partition', {
+  tags: ['soak'],
+  timeout: 300_000,
+}, async () => {
   const { scenario, runWith } = await copyExample('webtorrent');
   scenario.cluster.peers = 3;
   scenario.cluster.groups.skep.count = 2;

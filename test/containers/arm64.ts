@@ -46,7 +46,11 @@ const options = { cwd: join(import.meta.dirname, '../..'), env, encoding: 'utf8'
 const compose = (...args: string[]) => execFileSync('docker-compose', [...project, ...args], options);
 /** Returns the output of a command in the leech's container, also if the command fails. */
 const inLeech = (command: string) =>
-  spawnSync('docker-compose', [...project, 'exec', '-T', 'leech', 'sh', '-c', command], options).stdout.trim();
+  spawnSync(
+    'docker-compose',
+    [...project, 'exec', '-T', 'leech', 'sh', '-c', command],
+    options,
+  ).stdout.trim();
 
 const interrupt = new AbortController();
 process.once('SIGINT', () => interrupt.abort());
@@ -59,8 +63,14 @@ try {
     interrupt.signal.throwIfAborted();
     return inLeech('find /data -name file.bin -exec sha256sum {} +').includes(hash('sha256', bytes));
   };
-  await until('the download', hasCopy, { timeoutMs: DOWNLOAD_MS, everyMs: 2_000, state: () => compose('logs') });
-  console.log(`Passed: an arm64 container of ${image} downloaded ${bytes.length} bytes with the right SHA-256.`);
+  await until('the download', hasCopy, {
+    timeoutMs: DOWNLOAD_MS,
+    everyMs: 2_000,
+    state: () => compose('logs'),
+  });
+  console.log(
+    `Passed: an arm64 container of ${image} downloaded ${bytes.length} bytes with the right SHA-256.`,
+  );
 } finally {
   compose('down', '--volumes', '--timeout', '0');
   rmSync(content, { recursive: true });

@@ -177,7 +177,13 @@ function buildBase(name: string, isArm: boolean): void {
   const at = (path: string) => join(directory, path);
   try {
     const packages = `--include=${debianPackages.join(',')}`;
-    run('debootstrap', ['--variant=minbase', ...(isArm ? ['--arch=arm64'] : []), packages, 'bookworm', directory]);
+    run('debootstrap', [
+      '--variant=minbase',
+      ...(isArm ? ['--arch=arm64'] : []),
+      packages,
+      'bookworm',
+      directory,
+    ]);
     for (const path of unneededPaths) rmSync(at(path), { recursive: true, force: true });
     mkdirSync(at('var/cache/apt/archives/partial'), { recursive: true });
     mkdirSync(at('var/lib/apt/lists/partial'), { recursive: true });

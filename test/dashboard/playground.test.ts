@@ -97,7 +97,9 @@ it('heals a killed leader, reruns a change in the past, and gives the same trace
   ]);
 });
 
-it('shows fake identities, and why a peer serves some and makes others wait', { tags: ['soak'] }, async () => {
+it('shows fake identities, and why a peer serves some and makes others wait', {
+  tags: ['soak'],
+}, async () => {
   tab = await Tab.open(browser, `${url}#scenario=sybils&picture=swarm&t=15`);
   await tab.sees('h1', /^40 fake identities took \d\d % of all upload/);
   await tab.click('peer-1');

@@ -183,7 +183,11 @@ describe('the installed packages', { timeout: 180_000 }, () => {
   });
 
   it.concurrent('run the demo with the command alone', async () => {
-    const output = await run('npx', ['--no', '--', 'skep', 'demo', '--peers', '2', '--exit', '--json'], commandOnly);
+    const output = await run(
+      'npx',
+      ['--no', '--', 'skep', 'demo', '--peers', '2', '--exit', '--json'],
+      commandOnly,
+    );
     expect(JSON.parse(output)).toMatchObject({ ok: true });
   });
 

@@ -8,7 +8,8 @@ import { describe, expect, it } from 'vitest';
 import { allPlanted, type Planted } from './planted.ts';
 import { runSafety, type SafetyResult } from './search.ts';
 
-const seedsFrom = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
+const seedsFrom = (first: number, last: number) =>
+  Array.from({ length: last - first + 1 }, (_, at) => first + at);
 /** Seeds that exposed bugs in longer searches (`npm run soak -- sim`). */
 const found = JSON.parse(readFileSync(join(import.meta.dirname, 'found-seeds.json'), 'utf8')) as number[];
 

@@ -97,7 +97,9 @@ test('without the seed, the downloads stop at less than half', async () => {
   expect(shares[0]).toBeLessThan(0.5);
 });
 
-test('ten free riders upload nothing, and have a third when the others have two thirds', { tags: ['soak'] }, async () => {
+test('ten free riders upload nothing, and have a third when the others have two thirds', {
+  tags: ['soak'],
+}, async () => {
   const run = await open('choking');
   expect(await run.opening()).toEqual({ seeds: 3, downloading: 32 });
   const uploads = await run.uploadsAt(120);
@@ -155,7 +157,9 @@ test('the ring notices a crash in less than a second', async () => {
   expect(await run.kindsUntil(7)).toContain('member-dead');
 });
 
-test('with reputation, the honest peers finish in less than a minute, about twice as fast', { tags: ['soak'] }, async () => {
+test('with reputation, the honest peers finish in less than a minute, about twice as fast', {
+  tags: ['soak'],
+}, async () => {
   const run = await open('sybils');
   expect(await run.opening()).toEqual({ seeds: 3, downloading: 13 });
   const defended = await (await open('sybils', scenarios.sybils!.comparison!.setup)).doneAt();

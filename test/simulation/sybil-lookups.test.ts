@@ -18,7 +18,9 @@ it('lookups succeed although 32 nodes with valid ids surround the key', async ()
   expect(results.filter(({ found }) => found < 0.9)).toEqual([]);
 });
 
-it('lookups succeed although hostile nodes vary the accomplices that they list', { tags: ['soak'] }, async () => {
+it('lookups succeed although hostile nodes vary the accomplices that they list', {
+  tags: ['soak'],
+}, async () => {
   const attack = { nodes: 1_200, lookups: 150, sybilShare: 0, keys: 3, variesLists: true };
   const results = await runSybilAttack({ ...small, ...attack, bep42: false });
   expect(results.filter(({ found }) => found < 0.9)).toEqual([]);

@@ -74,7 +74,8 @@ const searches: Readonly<Record<string, Search>> = {
     run: soakProperties,
   },
   tests: {
-    description: 'run the tests that a full .ci/run skips: those of our emulators, and long forms of other tests',
+    description:
+      'run the tests that a full .ci/run skips: those of our emulators, and long forms of other tests',
     options: '[PATH]...',
     run: soakTests,
   },

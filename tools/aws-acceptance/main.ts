@@ -110,7 +110,9 @@ async function defaultInstanceType(): Promise<string> {
   const architecture = flags.context.includes('architecture=x86_64') ? 'x86_64' : 'arm64';
   const asked = new AwsAccount({ region, profile, signal: AbortSignal.timeout(PLAN_MS) });
   const isFree = await isOnFreePlan(asked).catch((error) => {
-    console.log(`Warning: the account's plan is unknown, so this script assumes a paid plan. ${messageOf(error)}`);
+    console.log(
+      `Warning: the account's plan is unknown, so this script assumes a paid plan. ${messageOf(error)}`,
+    );
     return false;
   });
   if (isFree) return deploymentDefaults.instanceTypes[architecture];

@@ -193,7 +193,10 @@ async function checkPlan(account: AwsAccount, needs: AccountNeeds): Promise<Find
   if (!(await isOnFreePlan(account))) return { state: 'ok' };
   const refused = typesOf(needs).types.filter((type) => !freePlanTypes.includes(type));
   if (refused.length === 0)
-    return { state: 'ok', note: 'The account is on the Free plan, which may lack a service that Skep needs.' };
+    return {
+      state: 'ok',
+      note: 'The account is on the Free plan, which may lack a service that Skep needs.',
+    };
   const either = new Intl.ListFormat('en', { type: 'disjunction' });
   const problem = `The account is on the Free plan, which does not allow ${either.format(refused)}.`;
   return { state: 'missing', note: `${problem} Use ${either.format(freePlanTypes)}, or upgrade the plan.` };

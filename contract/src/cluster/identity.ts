@@ -33,10 +33,14 @@ export type SlotName = z.infer<typeof SlotName>;
 /** A list of 1 to `max` names. As in a scenario, a request may give one name without a list. */
 export function nameList<Name extends z.ZodType<string, string>>(name: Name, max: number) {
   const list = z.array(name).min(1).max(max);
-  return z.codec(z.union([name, list], { error: 'use a node name such as peer-1, or a list of names' }), list, {
-    decode: (given) => (typeof given === 'string' ? [given] : given) as z.input<typeof list>,
-    encode: (names) => names as z.output<typeof list>,
-  });
+  return z.codec(
+    z.union([name, list], { error: 'use a node name such as peer-1, or a list of names' }),
+    list,
+    {
+      decode: (given) => (typeof given === 'string' ? [given] : given) as z.input<typeof list>,
+      encode: (names) => names as z.output<typeof list>,
+    },
+  );
 }
 
 /** How many machines the slot has had; starts at 1. */

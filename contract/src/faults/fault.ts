@@ -20,7 +20,9 @@ export const FaultNode = z.union([SlotName, z.literal(CONTROL_API_NODE)]).meta({
 });
 export type FaultNode = z.infer<typeof FaultNode>;
 
-const Slots = nameList(SlotName, MAX_REMOTES).describe('The affected nodes. This fault does not support the control API.');
+const Slots = nameList(SlotName, MAX_REMOTES).describe(
+  'The affected nodes. This fault does not support the control API.',
+);
 const Nodes = nameList(FaultNode, MAX_REMOTES).describe('The affected nodes.');
 /** One day. Permanent conditions belong in the cluster's network spec. */
 const MAX_DURATION_MS = 86_400_000;

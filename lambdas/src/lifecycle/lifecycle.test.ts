@@ -296,7 +296,13 @@ describe('the parts that CloudFormation cannot manage alone', () => {
         return answer;
       },
     };
-    const clients = { autoScaling: client, balancing: client, cloudFormation: client, iam: client, logs: client };
+    const clients = {
+      autoScaling: client,
+      balancing: client,
+      cloudFormation: client,
+      iam: client,
+      logs: client,
+    };
     const parts = stackParts(clients as unknown as StackClients);
     const { answer } = await serve(event, () => serving, { parts });
     expect(answer.Status).toBe('SUCCESS');

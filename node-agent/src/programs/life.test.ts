@@ -114,7 +114,8 @@ class World {
     if (output.kind === 'task') {
       this.#begin(output.task);
       note(output.task.kind === 'stop' ? `stop within ${output.task.graceMs}` : output.task.kind);
-    } else if (output.kind === 'event') note([output.event.kind, ...Object.values(output.event.data)].join(' '));
+    } else if (output.kind === 'event')
+      note([output.event.kind, ...Object.values(output.event.data)].join(' '));
     else if (output.kind === 'failed') note(`failed (${output.failure.cause}): ${output.failure.problem}`);
     else if (output.kind === 'check-ready' || output.kind === 'scrape') {
       expect(this.checks, 'the open checks').not.toContain(this.life.start);
@@ -140,7 +141,9 @@ class World {
   /** The crashes and stops that have not ended, and that no later restart has overruled. */
   holdingDown(): ProgramFault[] {
     const lastRestart = this.faults.findLastIndex(({ kind }) => kind === 'restart');
-    return this.faults.slice(lastRestart + 1).filter((each) => each.kind !== 'pause' && each.isActive !== false);
+    return this.faults
+      .slice(lastRestart + 1)
+      .filter((each) => each.kind !== 'pause' && each.isActive !== false);
   }
 }
 
@@ -173,7 +176,9 @@ describe('readiness', () => {
     const pause = world.inject({ kind: 'pause', isActive: true });
     world.run(60_000).end(pause);
     expect(world.run(400).life.state).toBe('starting');
-    expect(world.run(200).news()).toContain('61100 failed (not-ready): was not ready after 1 s: it did not print "up"');
+    expect(world.run(200).news()).toContain(
+      '61100 failed (not-ready): was not ready after 1 s: it did not print "up"',
+    );
   });
 
   it('is reached by a job that prints its text and exits between two checks', () => {
@@ -244,7 +249,10 @@ describe('a fault', () => {
     world.wait(tookMs);
     world.exit(1);
     expect(world.life.hasValues).toBe(true);
-    expect(world.run(0).news()).toEqual(['1000 stop within 10000', `${1_000 + tookMs} program-stopped ${signal}`]);
+    expect(world.run(0).news()).toEqual([
+      '1000 stop within 10000',
+      `${1_000 + tookMs} program-stopped ${signal}`,
+    ]);
     expect([world.life.state, world.life.hasValues]).toEqual(['stopped', false]);
   });
 
@@ -311,7 +319,11 @@ it('stays safe and then settles, whatever the order of faults, exits and output'
       else if ('missing' in each) world.answerCheck(each.missing);
       else world.finishTask();
       // The reported state tells the truth about the processes whenever no task is changing them.
-      const expected = { paused: 'frozen', ready: 'running', starting: world.life.start > 0 ? 'running' : 'none' };
+      const expected = {
+        paused: 'frozen',
+        ready: 'running',
+        starting: world.life.start > 0 ? 'running' : 'none',
+      };
       if (world.task === undefined)
         expect(world.processes).toBe(expected[world.life.state as keyof typeof expected] ?? 'none');
     }

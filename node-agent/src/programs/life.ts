@@ -79,7 +79,11 @@ export class ProgramLife {
   #command: LifeCommand | undefined;
   #phase: Phase = { name: 'new', state: 'starting' };
   #work: Work | undefined;
-  readonly #faults = { waiting: [] as ProgramFault[], holding: [] as ProgramFault[], applied: [] as string[] };
+  readonly #faults = {
+    waiting: [] as ProgramFault[],
+    holding: [] as ProgramFault[],
+    applied: [] as string[],
+  };
   /** `failures` counts the failed starts since the program was last ready. */
   readonly #history: { start: number; failures: number; hasBeenReady: boolean };
   #closing: { readonly graceMs: number; isDone: boolean } | undefined;
@@ -103,7 +107,8 @@ export class ProgramLife {
   /** When the machine needs the input `timer`. Infinity if it waits only for other inputs. */
   get wakeAtMs(): number {
     const phase = this.#phase;
-    if (phase.name === 'running') return this.state === 'paused' ? Infinity : phase.sinceMs + phase.nextCheckMs;
+    if (phase.name === 'running')
+      return this.state === 'paused' ? Infinity : phase.sinceMs + phase.nextCheckMs;
     const mayStart = this.#work === undefined && this.#faults.holding.length === 0 && !this.#closing;
     return phase.name === 'down' && mayStart ? phase.startAtMs : Infinity;
   }
@@ -308,7 +313,8 @@ export class ProgramLife {
     }
     // A task that went wrong makes the agent close, and its fault must not count as applied.
     if (fault === undefined || this.#closing !== undefined) return;
-    if (task.kind === 'stop' && fault.losesDisk) this.#begin({ task: { kind: 'empty-disk' }, fault }, outputs);
+    if (task.kind === 'stop' && fault.losesDisk)
+      this.#begin({ task: { kind: 'empty-disk' }, fault }, outputs);
     else this.#faults.applied = [...this.#faults.applied, fault.id].slice(-MAX_FAULTS);
   }
 

@@ -89,7 +89,8 @@ export class ProgramOutput {
     const keys = Object.keys(record ?? {});
     // A logging library may print a field named `event` or `metrics` beside its own fields. Such a line is a log line.
     if (keys.length === 0 || !keys.every((key) => fields.includes(key))) {
-      if (isMeant) return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
+      if (isMeant)
+        return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
       this.#listener.onLine(line);
       return undefined;
     }

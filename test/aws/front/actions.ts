@@ -103,7 +103,8 @@ export class Actions {
       resource: this.arn('dynamodb', `table/${table}`),
       context: keys.length === 0 ? {} : { 'dynamodb:LeadingKeys': keys.map(({ S }) => S) },
     });
-    const keysOf = (part: Json) => (part.Item ?? part.Key)?.pk ?? part.ExpressionAttributeValues?.[':pk'] ?? [];
+    const keysOf = (part: Json) =>
+      (part.Item ?? part.Key)?.pk ?? part.ExpressionAttributeValues?.[':pk'] ?? [];
     const partsOf = (list: Json[]) => list.flatMap((each) => Object.entries<Json>(each));
     if (operation === 'TransactWriteItems') {
       return partsOf(input.TransactItems).map(([kind, part]) =>
@@ -132,7 +133,8 @@ export class Actions {
     const [, zone] = /\/(hostedzone\/\w+)\/rrset\/?$/.exec(path) ?? [];
     if (service === 'route53' && zone !== undefined) return recordsRequest(method, zone, body);
     const [, bucket, key] = /^\/([^/]+)\/?(.*)$/.exec(path) ?? [];
-    if (service === 's3' && key) return { action: `s3:${s3Actions[method]}`, resource: `arn:aws:s3:::${bucket}/${key}` };
+    if (service === 's3' && key)
+      return { action: `s3:${s3Actions[method]}`, resource: `arn:aws:s3:::${bucket}/${key}` };
     if (service === 's3' && url.searchParams.has('list-type')) {
       const context = { 's3:prefix': url.searchParams.get('prefix') ?? '' };
       return { action: 's3:ListBucket', resource: `arn:aws:s3:::${bucket}`, context };

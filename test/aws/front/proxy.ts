@@ -24,7 +24,10 @@ export class MiniStackProxy {
   readonly #upstream: URL;
   readonly #servers: Server[] = [];
 
-  constructor(components: { ec2: Ec2; builds: Builds; groups: ScalingGroups; permissions: Permissions }, { upstream }: ProxyOptions) {
+  constructor(
+    components: { ec2: Ec2; builds: Builds; groups: ScalingGroups; permissions: Permissions },
+    { upstream }: ProxyOptions,
+  ) {
     this.#ec2 = components.ec2;
     this.#builds = components.builds;
     this.#groups = components.groups;
@@ -74,7 +77,9 @@ export class MiniStackProxy {
     const answer = await this.#sendUpstream(incoming, bytes);
     const original = await text(answer);
     const { 'content-length': _, ...headers } = answer.headers;
-    outgoing.writeHead(answer.statusCode!, headers).end(answer.statusCode === 200 ? correct(original) : original);
+    outgoing
+      .writeHead(answer.statusCode!, headers)
+      .end(answer.statusCode === 200 ? correct(original) : original);
   }
 
   /** Returns the function that patches MiniStack's response to a call, if the response needs one. */
