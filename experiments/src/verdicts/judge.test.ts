@@ -2,16 +2,21 @@
 import { ExpectationOutcome, type MetricExpectation } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { expectationsOf, type Observations, outcomeOf } from './expectations.ts';
-import { partsOf, type Reading } from './readings.ts';
+import { partsOf, type Reading, type Sample } from './readings.ts';
 
 /** Judges one node that has one of these values each second, from 0 s on. The last fault ends at 1 s. */
-function judged(plan: MetricExpectation, series: readonly (number | undefined)[]) {
+function judged(
+  plan: MetricExpectation,
+  series: readonly (number | undefined)[],
+  all: Sample['crossings'] = [],
+) {
   const [expectation] = expectationsOf({ metrics: [plan] }, 'process', 1_000);
   for (const [second, value] of series.entries()) {
     const atMs = second * 1_000;
     const values = value === undefined ? {} : { [partsOf(plan.metric).name]: value };
     const reading: Reading = { slot: 'app-1', life: 'running', start: 1, atMs, isSilent: false, values };
-    expectation!.sample!({ atMs, crossings: [], readingsOf: () => [reading] });
+    const crossings = all.filter((each) => each.atMs <= atMs);
+    expectation!.sample!({ atMs, crossings, readingsOf: () => [reading] });
   }
   const nowMs = (series.length - 1) * 1_000;
   const run = { nowMs, timelineDone: true, isSettled: true, healing: { lastEndMs: 1_000, settleMs: 1_000 } };
@@ -43,4 +48,14 @@ it.each([
 it('does not pass an average if the only values are from before the window', () => {
   const plan = { metric: 'app.x', atMost: 1, holds: 'onAverage', fromMs: 1_000 } as const;
   expect(judged(plan, [9, none, none])).toMatchObject({ outcome: 'failed', reason: { kind: 'no-value' } });
+});
+
+it('dates the recovery of a maximum by the end of a spike between two samples', () => {
+  const plan = { metric: 'app.x.max', atMost: 1, fromMs: 'lastFault', withinMs: 2_500 } as const;
+  const crossing = (atMs: number, value: number) => ({ slot: 'app-1', start: 1, name: 'x', atMs, value });
+  const crossings = [crossing(3_400, 3), crossing(3_700, 1)];
+  expect(judged(plan, [1, 1, 1, 1, 1, 1], crossings)).toMatchObject({
+    outcome: 'failed',
+    recovery: { tookMs: 2_700 },
+  });
 });

@@ -168,11 +168,12 @@ function judgeRecovery(
     if (reportedUntilMs <= dueMs) return { ...now, outcome: 'undecided', violation: undefined, recovery: {} };
     return { ...now, violation: { ...now.violation, atMs: dueMs }, recovery: {} };
   }
-  // The value may have left its bounds between two samples that passed. The recovery then counts from that spike.
+  // The value may have left its bounds between two samples that passed. The recovery then counts from the end of that spike.
   const window = { fromMs: Math.max(passingSinceMs, lastEndMs), untilMs: Infinity, reportedUntilMs };
   const breach = [...replayBreaches(plan, changes, window)].at(-1)?.reason;
   const spike = breach?.kind === 'wrong-value' ? breach : undefined;
-  const recoveredAtMs = Math.max(lastEndMs, lastEntryMs(plan, changes) ?? passingSinceMs, spike?.atMs ?? 0);
+  const spikeEndMs = spike && (changes.find(({ atMs }) => atMs > spike.atMs!) ?? spike).atMs;
+  const recoveredAtMs = Math.max(lastEndMs, lastEntryMs(plan, changes) ?? passingSinceMs, spikeEndMs ?? 0);
   const recovery = { tookMs: Math.round(recoveredAtMs - lastEndMs) };
   const reason = { kind: 'recovery', ...recovery, spike } as const;
   if (recoveredAtMs > dueMs) return { outcome: 'failed', reason, violation: { atMs: dueMs }, recovery };

@@ -16,12 +16,12 @@ export interface Judgement extends Pick<ExpectationOutcome, 'violation' | 'recov
 
 type Unknown = Extract<Reason, { kind: 'unknown' }>;
 
-/** The evidence is not enough for a pass or a failure. */
+/** The evidence is not enough for a pass or a failure, and no more will come. The run is then inconclusive. */
 export function doubt(why: Unknown['why'], where?: Pick<Unknown, 'slots' | 'atMs'>): Judgement {
   return { outcome: 'not-judged', reason: { kind: 'unknown', why, ...where } };
 }
 
-/** The evidence is still to come. */
+/** The evidence is still to come. If the run reaches its limit first, the expectation fails. */
 export function undecided(why: Unknown['why']): Judgement {
   return { ...doubt(why), outcome: 'undecided' };
 }

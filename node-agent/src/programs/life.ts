@@ -203,7 +203,8 @@ export class ProgramLife {
     const { ready, scrape } = this.#command!;
     const withinMs = ready?.withinMs ?? DEFAULT_WITHIN_MS;
     const ranMs = runTimeMs(running, nowMs);
-    if (missing === undefined) {
+    // A ready program stays ready, whatever a scrape finds.
+    if (missing === undefined || running.state === 'ready') {
       this.#becomeReady(running, outputs);
       running.nextCheckMs = scrape === undefined ? Infinity : ranMs + this.#scrapeEveryMs;
     } else if (ranMs > withinMs) {
@@ -330,7 +331,7 @@ export class ProgramLife {
   }
 }
 
-/** A fault without a duration never ends. Only a restart brings the program back. */
+/** A fault without a duration has no `isActive`, because it never ends. Only a restart brings the program back. */
 const isPermanent = ({ isActive }: ProgramFault) => isActive === undefined;
 
 /** How long the program has run. Pauses do not count, so they cannot make it late. */
