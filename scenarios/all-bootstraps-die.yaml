@@ -20,7 +20,7 @@ content:
 
 timeline:
   - { at: 3s, fault: { kind: crash, nodes: bootstrap } }
-  - { at: 5s, addPeers: 2 }
+  - { at: 5s, join: { count: 2 } }
 
 expect:
   downloads: { within: 2m }

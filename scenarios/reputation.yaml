@@ -22,7 +22,7 @@ vary:
   - name: late
     set: &late
       cluster.peers: 31
-      timeline: [{ at: 60s, addPeers: 12 }]
+      timeline: [{ at: 60s, join: { count: 12 } }]
       # A late leech's time is only as exact as the samples.
       sampleInterval: 2s
       measure: [lateDownload]

@@ -24,7 +24,7 @@ content:
   - { name: film.bin, bytes: 2 MiB, pieceSize: 64 KiB }
 
 timeline:
-  - { at: 15s, addPeers: 3 }
+  - { at: 15s, join: { count: 3 } }
 
 expect:
   metrics: [{ metric: honestBanned, atMost: 0 }]

@@ -22,6 +22,7 @@ export * from './cluster/groups.ts';
 export * from './cluster/identity.ts';
 export * from './cluster/index-nodes.ts';
 export * from './cluster/instance.ts';
+export * from './cluster/kinds.ts';
 export * from './cluster/node-figures.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/programs.ts';

@@ -2,9 +2,9 @@
 
 import {
   type ClusterView,
-  CONTROL_API_NODE,
   choiceRefusal,
   choicesOf,
+  clusterKindOf,
   countOfShare,
   Fault,
   type FaultPlan,
@@ -14,10 +14,10 @@ import {
   type NodeChoice,
   type NodeSelector,
   type NodeView,
+  nodesHitIn,
   ownMetricsOf,
   parseMachineId,
   roleOf,
-  runsProgram,
   scenarioIssues,
   wordOf,
 } from '@skep/contract';
@@ -56,7 +56,7 @@ export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | unde
 
 /** True if the cluster has a ring, and that ring has no leader. */
 export function lacksLeader(view: Pick<ClusterView, 'lease' | 'spec'>): boolean {
-  return view.spec.bootstrap > 0 && leaderSlot(view) === undefined;
+  return clusterKindOf(view.spec).electsLeader && leaderSlot(view) === undefined;
 }
 
 /** True if the node's program has yet to start, to become ready or to resume. */
@@ -176,5 +176,5 @@ function isSelectorField(key: string): boolean {
 /** The slots whose machines the fault kills. */
 export function slotsKilled(fault: Fault): string[] {
   if (fault.kind !== 'crash' && fault.kind !== 'restart') return [];
-  return fault.nodes.filter((node) => node !== CONTROL_API_NODE && !runsProgram(node));
+  return nodesHitIn('machine', fault.nodes);
 }

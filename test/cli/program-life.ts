@@ -73,9 +73,9 @@ function scenarioOf(image: string | undefined, isRestricted = false) {
       fault({ kind: 'stop', nodes: 'app-3', for: '2s' }),
       fault({ kind: 'crash', nodes: 'app-4', for: '2s', disk: 'lose' }),
       fault({ kind: 'crash', nodes: 'app-5' }),
-      { at: '1s', addPeers: 1 },
       { at: '1s', upgrade: { nodes: ['app-6'], env: { VERSION: 'new' } } },
       { at: '1s', script: { nodes: 'app-6', command: `node -e "${fetchWeb}"` } },
+      { at: '1s', join: { group: 'app' } },
       ...(isRestricted ? [] : [{ ...whenBack, fault: { kind: 'partition', nodes: 'app-5', for: '3s' } }]),
       { ...whenBack, after: '1s', script: { nodes: 'app', command: listBeats } },
     ],
@@ -145,6 +145,10 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
 
     it('upgrades a program', () => {
       expect(saidBy('app-6')).toEqual([first('app-6'), 'saved', 'start 2 of app-6: starts 2, saved 1, new']);
+    });
+
+    it('starts the new version on a node that joins an upgraded group', () => {
+      expect(saidBy('app-7')).toEqual(['start 1 of app-7: starts 1, saved 0, new']);
     });
 
     it('starts a group after another, with its addresses, and resolves its name', () => {

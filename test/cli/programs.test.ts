@@ -47,7 +47,7 @@ it('gives each node its identity, and selects, restarts and judges nodes by thei
         when: { metric: 'app.rank.max', atLeast: 1 },
         fault: { kind: 'crash', nodes: { highest: 'app.rank' }, for: '100ms' },
       },
-      { when: { metric: 'app.generation', of: 'app-2', atLeast: 2 }, addPeers: 1 },
+      { when: { metric: 'app.generation', of: 'app-2', atLeast: 2 }, join: { group: 'app' } },
     ],
     expect: {
       metrics: [

@@ -70,6 +70,11 @@ def test_a_node_downloads_a_file_that_it_finds_in_the_index(cluster: Cluster, tm
         assert node.download(found["magnet"]).wait(timeout=TIMEOUT).read_bytes() == content
 
 
+def test_a_node_cannot_join_an_unknown_group(cluster: Cluster) -> None:
+    with pytest.raises(SkepError, match="no group store"):
+        cluster.add_node(group="store")
+
+
 def test_events_report_changes_in_order(cluster: Cluster) -> None:
     before = cluster.last_sequence()
     slot = cluster.add_node()["slot"]

@@ -11,6 +11,7 @@ import {
   type ScenarioPlan,
   scriptFields,
   scriptLimits,
+  withPlannedPeers,
 } from '@skep/contract';
 import {
   describeMistake,
@@ -134,7 +135,8 @@ export function runnerIssues(
   const limits = runnerLimits(plan, runner.name, runner.kernelProblem);
   if (limits.length > 0) return limits;
   // The setup may build or pull the image.
-  const missing = imagesOf(plan.cluster).find((image) => !plan.setup && runner.lacksImage?.(image));
+  const images = imagesOf(withPlannedPeers(plan.cluster, plan.timeline));
+  const missing = images.find((image) => !plan.setup && runner.lacksImage?.(image));
   const place = runner.clientPlace?.(flags);
   const message = missing
     ? describeMissingImage(missing)

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { imagesOf } from '@skep/contract';
+import { imagesOf, withPlannedPeers } from '@skep/contract';
 import type { StudyPlan } from '@skep/experiments';
 import { StudyFolder } from '@skep/experiments/node';
 import { usageError } from '../failure.ts';
@@ -57,7 +57,8 @@ async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Re
   }
   for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
     code[`The entry ${path} of \`files\``] = id;
-  for (const image of new Set([flags.image, ...plans.flatMap(({ cluster }) => imagesOf(cluster))]))
+  const ofGroups = plans.flatMap(({ cluster, timeline }) => imagesOf(withPlannedPeers(cluster, timeline)));
+  for (const image of new Set([flags.image, ...ofGroups]))
     if (runner.imageId) code[`The image ${image ?? 'of the nodes'}`] = runner.imageId(image);
   return code;
 }

@@ -65,6 +65,13 @@ export const ClusterSpec = z
       'Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. ' +
         'The remaining peers form the group `others`.',
     ),
+    joined: z
+      .array(z.string())
+      .optional()
+      .describe(
+        'The group of each peer that has joined later, in order. The control API fills this in. Peers beyond ' +
+          'this list are in `others`.',
+      ),
     strategy: z
       .enum(['skep', 'textbook'])
       .optional()
@@ -278,12 +285,21 @@ export const NewNode = z
   .strictObject({
     /** A new bootstrap node starts to vote once it is serving and has the ring's configuration. */
     role: Role.default('peer'),
+    group: z
+      .string()
+      .max(30)
+      .optional()
+      .describe('The group that a peer joins. By default, it is an ordinary BitTorrent peer.'),
     /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
     bootstrap: z.array(SlotName).min(1).optional(),
   })
   .refine(({ role, bootstrap }) => role !== 'bootstrap' || bootstrap === undefined, {
     path: ['bootstrap'],
     message: 'a bootstrap node always joins through the whole ring: omit the bootstrap field',
+  })
+  .refine(({ role, group }) => role === 'peer' || group === undefined, {
+    path: ['group'],
+    message: 'only peers have groups: omit the role or the group',
   })
   .meta({ id: 'NewNode' });
 export type NewNode = z.infer<typeof NewNode>;

@@ -3,11 +3,15 @@ import {
   attackOf,
   ClusterSpec,
   clusterRefusal,
+  imagesOf,
   memberOf,
-  peerNames,
+  numberInGroup,
   runnerAbilities,
   Scenario,
   scenarioIssues,
+  slotName,
+  withJoinedPeer,
+  withPlannedPeers,
   withProgramDefaults,
 } from '../index.ts';
 
@@ -15,23 +19,36 @@ const specOf = (fields: object) => ClusterSpec.parse({ name: 'bees', peers: 10, 
 const groupsOf = (spec: ClusterSpec, peers: number) =>
   Array.from({ length: peers }, (_, index) => memberOf(spec, `peer-${index + 1}`)?.group).join(' ');
 
-it('lets the groups alternate in the last slots, and repeats the pattern without the attackers', () => {
+/** The spec after one peer has joined each of these groups. */
+const afterJoins = (spec: ClusterSpec, ...groups: (string | undefined)[]) =>
+  groups.reduce((grown, group, at) => withJoinedPeer(grown, spec.peers + at + 1, group), spec);
+
+it('lets the groups alternate in the last slots, and churn repeats the pattern without the attackers', () => {
   const spec = specOf({ peers: 6, groups: { a: { count: '50%' }, b: { attack: 'flood' }, c: {} } });
-  expect(groupsOf(spec, 12)).toBe('others a b c a a others a c a a others');
+  const grown = withPlannedPeers(spec, [{ atMs: 0, churn: { forMs: 600, arriveEveryMs: 100 } }]);
+  expect(groupsOf(grown, 12)).toBe('others a b c a a others a c a a others');
   expect(memberOf(spec, 'index-2')).toBeUndefined();
 });
 
 it('names programs after their groups, also those that join later', () => {
   const groups = { db: { count: 2, command: 'db' }, slow: { nat: 'symmetric' }, app: { command: 'app' } };
   const spec = specOf({ peers: 5, groups });
-  const names = peerNames(spec, 11);
-  expect(names.join(' ')).toBe('peer-1 peer-2 db-1 app-1 db-2 peer-6 peer-7 db-3 app-2 db-4 peer-11');
+  const grown = afterJoins(spec, 'db', undefined, 'slow', 'db', 'app');
+  const names = Array.from({ length: 11 }, (_, at) => slotName(grown, 'peer', at + 1));
+  expect(names.join(' ')).toBe('peer-1 peer-2 db-1 app-1 db-2 db-3 peer-3 peer-4 db-4 app-2 peer-5');
+  expect(groupsOf(grown, 5)).toBe('others slow others slow others');
+  expect([1, 2, 3, 4, 5].map((each) => numberInGroup(grown, `peer-${each}`))).toEqual([1, 1, 2, 2, 3]);
   expect(names.slice(0, 4).map((name) => memberOf(spec, name)?.group)).toEqual([
     'others',
     'slow',
     'db',
     'app',
   ]);
+});
+
+it('counts the image of an empty group once a node joins it', () => {
+  const spec = specOf({ groups: { spare: { count: 0, image: 'etcd' } } });
+  expect([imagesOf(spec), imagesOf(afterJoins(spec, 'spare'))]).toEqual([[], ['etcd']]);
 });
 
 it.each([
@@ -98,6 +115,7 @@ it('numbers the attackers of all groups, so that their addresses differ', () => 
 });
 
 const crash = (nodes: unknown) => ({ timeline: [{ at: '1s', fault: { kind: 'crash', nodes } }] });
+const join = (group: string) => ({ timeline: [{ at: '1s', join: { group } }] });
 
 it.each([
   [{ a: { attack: 'flood', identities: 5 } }, {}, 'only one address'],
@@ -113,6 +131,9 @@ it.each([
   [{ 'free-riders': {} }, {}, 'such as freeRiders'],
   [{ a: {} }, crash('b'), 'or use a, others'],
   [{ a: {} }, crash({ some: 2, of: 'a' }), 'only 1 a nodes'],
+  [{ a: {} }, join('b'), 'no group b. Use a, others'],
+  [{ a: { attack: 'flood' } }, join('a'), 'attackers only when a cluster starts'],
+  [{ a: { client: 'aria2', count: 0 } }, join('a'), 'a count of at least 1'],
   [{ a: {} }, { measure: ['bDownload'] }, 'no group b'],
 ])('rejects the groups %j with %j', (groups, rest, message) => {
   const { error } = Scenario.safeParse({

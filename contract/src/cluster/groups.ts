@@ -1,15 +1,17 @@
 /** Named sets of peers that share a client, an attack, a strategy or a program, and how they fill the slots. */
+
 import * as z from 'zod';
 import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
+import { isTorrentPeer } from './kinds.ts';
 import { commandFields, type Packs, programFields } from './programs.ts';
-import { prefixOf } from './slot-names.ts';
+import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
 /** The group of the peers that are in no other. */
-const OTHERS = 'others';
+export const OTHERS = 'others';
 const MAX_GROUPS = 20;
 const MAX_IDENTITIES_PER_SUBNET = 250;
 const GROUPS_HINT = 'Give each group a name and fields, as in groups: { redis: { command: redis-server } }.';
@@ -71,6 +73,7 @@ const Group = z
   .superRefine((group, context) => {
     const { strategy, params, client = 'skep', command, image, attack, scrape, metrics } = group;
     const { identities, subnets } = addressCounts(group);
+    const isOwnProgram = isProgram(group);
     const hasOneAddress = attack === undefined || !manyAddresses.has(attack);
     const rules = [
       [params && !strategy, 'params', 'only a strategy takes parameters: add strategy, or remove this field'],
@@ -83,16 +86,16 @@ const Group = z
         command ? 'command' : 'image',
         'Skep starts this client itself: set client to custom, or remove this field',
       ],
-      [isProgram(group) && (strategy || attack), 'command', 'a program has no strategy or attack: remove it'],
+      [isOwnProgram && (strategy || attack), 'command', 'a program has no strategy or attack: remove it'],
       [
-        group.uploadBytesPerSecond && (isProgram(group) || client === 'custom'),
+        group.uploadBytesPerSecond && (isOwnProgram || client === 'custom'),
         'upload',
         'this limit would not reach your command: use network.links instead',
       ],
       [group.env && !command && !image, 'env', 'there is no command to pass these to: add command or image'],
       [group.files && !command && !image, 'files', 'no command would use these: add command or image'],
       ...(['ready', 'scrape', 'after'] as const).map(
-        (field) => [group[field] && !isProgram(group), field, 'only a program has this: remove it'] as const,
+        (field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const,
       ),
       [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],
       [metrics && !scrape, 'metrics', 'these come from Prometheus: add scrape, or remove this field'],
@@ -117,22 +120,27 @@ export const Groups = z.record(z.string(), Group, GROUPS_HINT).superRefine((grou
   const names = Object.keys(groups);
   const problem = (path: string[], message: string) => context.addIssue({ code: 'custom', path, message });
   if (names.length > MAX_GROUPS) problem([], `there are too many groups: use at most ${MAX_GROUPS}`);
+  const programs = names.filter((name) => isProgram(groups[name]!));
   for (const name of names) {
     if (reserved.includes(name)) problem([name], 'this name has another meaning in Skep: choose another');
     else if (!/^[a-z][a-zA-Z0-9]{0,29}$/.test(name))
       problem([name], 'name a group with up to 30 letters and digits, such as freeRiders');
-    else if (isProgram(groups[name]!) && name !== name.toLowerCase())
+    else if (programs.includes(name) && name !== name.toLowerCase())
       problem([name], `this name becomes part of host names, so write it as ${name.toLowerCase()}`);
-    const programs = names.filter((other) => other !== name && isProgram(groups[other]!));
+    const candidates = programs.filter((other) => other !== name);
     const awaited = new Set(groups[name]!.after);
-    const unknown = [...awaited].find((other) => !programs.includes(other));
-    for (const other of awaited) for (const next of groups[other]?.after ?? []) awaited.add(next);
-    if (unknown !== undefined)
+    const unknown = [...awaited].find((other) => !candidates.includes(other));
+    // A loop over a set also visits the entries that it adds, so this finds the indirect waits too.
+    for (const other of awaited) {
+      for (const next of groups[other]?.after ?? []) awaited.add(next);
+    }
+    if (unknown !== undefined) {
+      const advice = candidates.length > 0 ? `use ${candidates.join(', ')}` : 'remove after';
       problem(
         [name, 'after'],
-        `${unknown} is no other group of programs: ${programs.length > 0 ? `use ${programs.join(', ')}` : 'remove after'}`,
+        `\`after\` names ${unknown}, but there is no other group of programs with that name: ${advice}`,
       );
-    else if (awaited.has(name))
+    } else if (awaited.has(name))
       problem(
         [name, 'after'],
         'these groups would wait for each other forever: remove after from one of them',
@@ -144,6 +152,8 @@ export const Groups = z.record(z.string(), Group, GROUPS_HINT).superRefine((grou
 export interface Grouping {
   readonly peers: number;
   readonly groups?: Readonly<Record<string, Group>> | undefined;
+  /** The group of each peer that has joined later, in order. All peers beyond this list are in `others`. */
+  readonly joined?: readonly string[] | undefined;
 }
 
 /** What the group of one peer tells it. */
@@ -175,82 +185,114 @@ export function groupNames({ groups = {} }: Grouping): string[] {
   return names.length === 0 ? [] : [...names, OTHERS];
 }
 
-/** An initial peer of a group, and its number among the peers of that group, from 1. */
-type Numbered = Member & { readonly number?: number; readonly count?: number };
-
-/** A cache, because the control API looks up a peer's group for every report. */
-const knownMembers = new WeakMap<Grouping, { initial: Numbered[]; honest: Numbered[]; others: number }>();
-
-/**
- * Peers without a group come first, because the first peers seed. The groups alternate in the other slots. Programs
- * come last, so that they leave no gaps between the names of the other peers.
- */
-function membersOf(spec: Grouping) {
-  if (knownMembers.has(spec)) return knownMembers.get(spec)!;
+/** Peers without a group come first, because the first peers seed. The groups alternate, and programs come last. */
+function initialMembers(spec: Grouping): Member[] {
   const groups = sizedGroups(spec);
-  const grouped: Numbered[] = [];
-  let index = 0;
+  const grouped: Member[] = [];
+  let attackers = 0;
   for (let round = 0; groups.some(({ count }) => count > round); round++) {
     for (const group of groups.filter(({ count }) => count > round)) {
       const { name, attack: behaviour } = group;
-      const attack = behaviour && { behaviour, ...addressCounts(group), index: index++ };
-      grouped.push({ ...group, group: name, attack, number: round + 1 });
+      const attack = behaviour && { behaviour, ...addressCounts(group), index: attackers++ };
+      grouped.push({ ...group, group: name, attack });
     }
   }
   const others = Array<Member>(Math.max(0, spec.peers - grouped.length)).fill({ group: OTHERS });
-  const initial = [...others, ...grouped.sort((one, other) => +isProgram(one) - +isProgram(other))];
-  const members = {
-    initial,
-    honest: initial.filter(({ attack }) => attack === undefined),
-    others: others.length,
-  };
-  knownMembers.set(spec, members);
-  return members;
+  return [...others, ...grouped.filter((member) => !isProgram(member)), ...grouped.filter(isProgram)];
 }
 
-/** Peers that join later repeat the pattern of the initial peers, without the attackers. */
-function memberAt(spec: Grouping, ordinal: number): { member: Numbered; round: number } {
-  const { initial, honest } = membersOf(spec);
-  const later = ordinal - 1 - initial.length;
-  if (later < 0) return { member: initial[ordinal - 1]!, round: 0 };
-  const member = honest[later % honest.length] ?? { group: OTHERS };
-  return { member, round: 1 + Math.floor(later / honest.length) };
+/** The settings of a group that has no attackers. */
+function honestMember({ groups }: Grouping, group: string): Member {
+  return { ...groups?.[group], attack: undefined, group };
+}
+
+/** A BitTorrent peer, and its number among the peers of its group, from 1. */
+type Numbered = Member & { readonly number: number };
+
+/** A cache, because the control API looks up a peer's group for every report. */
+const knownRosters = new WeakMap<Grouping, { names: string[]; torrentPeers: Numbered[]; others: number }>();
+
+/** Names the peers in the order of their creation. Each group of programs counts from 1, and so do BitTorrent peers. */
+function rosterOf(spec: Grouping) {
+  if (knownRosters.has(spec)) return knownRosters.get(spec)!;
+  const later = (spec.joined ?? []).map((group) => honestMember(spec, group));
+  const sizes = new Map<string, number>();
+  const names: string[] = [];
+  const torrentPeers: Numbered[] = [];
+  for (const member of [...initialMembers(spec), ...later]) {
+    const number = (sizes.get(member.group) ?? 0) + 1;
+    sizes.set(member.group, number);
+    if (isProgram(member)) {
+      names.push(`${member.group}-${number}`);
+    } else {
+      torrentPeers.push({ ...member, number });
+      names.push(`peer-${torrentPeers.length}`);
+    }
+  }
+  const roster = { names, torrentPeers, others: sizes.get(OTHERS) ?? 0 };
+  knownRosters.set(spec, roster);
+  return roster;
+}
+
+function torrentPeerNamed(spec: Grouping, slot: string): Numbered {
+  const { torrentPeers, others } = rosterOf(spec);
+  const number = numberOf(slot);
+  return torrentPeers[number - 1] ?? { group: OTHERS, number: others + number - torrentPeers.length };
 }
 
 /** The name of the slot with this number among the slots of its role, such as `peer-3` or `redis-1`. */
 export function slotName(spec: Grouping, role: Role, ordinal: number): string {
-  if (role !== 'peer' || !hasPrograms(spec)) return `${role}-${ordinal}`;
-  const { member, round } = memberAt(spec, ordinal);
-  if (!isProgram(member)) return `peer-${ordinal}`;
-  const { count } = sizedGroups(spec).find(({ name }) => name === member.group)!;
-  return `${member.group}-${round * count + member.number!}`;
+  if (role !== 'peer') return `${role}-${ordinal}`;
+  const { names, torrentPeers } = rosterOf(spec);
+  return names[ordinal - 1] ?? `peer-${torrentPeers.length + ordinal - names.length}`;
 }
 
 /** A slot's number among the slots of its group, or of its role if it has no group. The first is 1. */
 export function numberInGroup(spec: Grouping, slot: string): number {
-  const ordinal = Number(slot.split('-')[1]);
-  if (prefixOf(slot) !== 'peer') return ordinal;
-  const { member, round } = memberAt(spec, ordinal);
-  const { initial, honest, others } = membersOf(spec);
-  if (member.number) return round * member.count! + member.number;
-  return round === 0 || others === 0
-    ? ordinal
-    : round * others + ((ordinal - 1 - initial.length) % honest.length) + 1;
+  return isTorrentPeer(slot) ? torrentPeerNamed(spec, slot).number : numberOf(slot);
 }
 
-/** The names of the first `count` peers, by default those that the cluster starts with. */
-export function peerNames(spec: Grouping, count = spec.peers): string[] {
-  return Array.from({ length: count }, (_, at) => slotName(spec, 'peer', at + 1));
+/** The names of the initial peers, and of those in `joined`. */
+export function peerNames(spec: Grouping): readonly string[] {
+  return rosterOf(spec).names;
 }
 
 /** The group and the settings of a peer slot. Undefined for other roles, and in a cluster without groups. */
 export function memberOf(spec: Grouping, slot: string): Member | undefined {
   if (groupNames(spec).length === 0) return undefined;
+  if (isTorrentPeer(slot)) return torrentPeerNamed(spec, slot);
   const group = prefixOf(slot);
-  if (group === 'peer') return memberAt(spec, Number(slot.slice('peer-'.length))).member;
-  return Object.hasOwn(spec.groups!, group)
-    ? { ...spec.groups![group], attack: undefined, group }
-    : undefined;
+  return Object.hasOwn(spec.groups!, group) ? honestMember(spec, group) : undefined;
+}
+
+/** The spec after the peer with this ordinal has joined a group. An ordinary peer leaves it unchanged. */
+export function withJoinedPeer<Spec extends Grouping>(spec: Spec, ordinal: number, group = OTHERS): Spec {
+  if (group === OTHERS) return spec;
+  const { joined = [] } = spec;
+  const ordinaryPeers = Array<string>(ordinal - 1 - spec.peers - joined.length).fill(OTHERS);
+  return { ...spec, joined: [...joined, ...ordinaryPeers, group] };
+}
+
+/** Explains why no peer can join this group. Without a name, the group is that of the ordinary peers. */
+export function joinRefusal(spec: Grouping, name = OTHERS): string | undefined {
+  const programs = programGroups(spec).map((group) => group.name);
+  if (hasOnlyPrograms(spec) && !programs.includes(name))
+    return `This cluster has only programs. Name one of their groups: ${programs.join(', ')}.`;
+  if (name === OTHERS) return undefined;
+  const group = sizedGroups(spec).find((each) => each.name === name);
+  if (group === undefined)
+    return `There is no group ${name}. Use ${groupNames(spec).join(', ') || 'no group, or add it to the cluster'}.`;
+  if (group.attack)
+    return `Skep sets up attackers only when a cluster starts. Increase the count of ${name}.`;
+  if (group.client && group.count === 0)
+    return `Skep sets up only the clients that a cluster starts with. Give ${name} a count of at least 1.`;
+  return undefined;
+}
+
+/** The groups of the initial peers, without the attackers. The arrivals of churn repeat this pattern. */
+export function arrivalPattern(spec: Grouping): string[] {
+  const honest = initialMembers(spec).filter(({ attack }) => attack === undefined);
+  return honest.length > 0 ? honest.map(({ group }) => group) : [OTHERS];
 }
 
 /** The upload limit of a slot's BitTorrent client, in bytes per second. 0 means none. */
@@ -294,14 +336,24 @@ export function hasPrograms({ groups = {} }: Pick<Grouping, 'groups'>): boolean 
   return Object.values(groups).some(isProgram);
 }
 
+/** The groups that run programs, with their numbers of initial peers. */
+export function programGroups(spec: Grouping) {
+  return sizedGroups(spec).filter(isProgram);
+}
+
 /** The number of initial peers that seed and download. */
 export function countTorrentPeers(spec: Grouping): number {
-  return sizedGroups(spec).reduce((left, group) => left - (isProgram(group) ? group.count : 0), spec.peers);
+  return programGroups(spec).reduce((left, { count }) => left - count, spec.peers);
+}
+
+/** Whether all initial peers run programs. */
+export function hasOnlyPrograms(spec: Grouping): boolean {
+  return hasPrograms(spec) && countTorrentPeers(spec) === 0;
 }
 
 /**
- * Fills in the defaults of an unchecked cluster with programs. It has only the peers of its groups. If all of them run
- * programs, it has no ring.
+ * Fills in `peers` and `bootstrap` for a cluster with programs, before the schema applies its own defaults. Such a
+ * cluster has only the peers of its groups, and no ring if all of them run programs. The input is not checked yet.
  */
 export function withProgramDefaults(cluster: unknown): unknown {
   const Counted = z.looseObject({ count: z.union([z.int(), z.string()]).default(1) });
@@ -318,7 +370,8 @@ export function withProgramDefaults(cluster: unknown): unknown {
 
 /** The images that the peers of a cluster run. */
 export function imagesOf(spec: Grouping): string[] {
-  return [...new Set(sizedGroups(spec).flatMap(({ image, count }) => (image && count > 0 ? image : [])))];
+  const withPeers = sizedGroups(spec).filter(({ name, count }) => count > 0 || spec.joined?.includes(name));
+  return [...new Set(withPeers.flatMap(({ image }) => image ?? []))];
 }
 
 /** The entries of `files` in all groups. */

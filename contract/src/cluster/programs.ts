@@ -3,11 +3,12 @@
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { Address, Sha256, SlotName } from './identity.ts';
+import { nodeKinds } from './kinds.ts';
 import { parseSelector } from './series.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 
 /** How long a program may take to end after SIGTERM. */
-export const PROGRAM_STOP_MS = 10_000;
+export const PROGRAM_STOP_MS = nodeKinds.program.stopMs;
 
 /** The longest end of a node's log that the control API returns. */
 export const MAX_LOG_BYTES = 32 * 2 ** 20;

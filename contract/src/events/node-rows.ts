@@ -2,7 +2,7 @@
  * The timeline of a cluster of programs, with one row per node. The dashboard and the report draw the same shapes.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
-import { runsProgram } from '../cluster/slot-names.ts';
+import { runsProgram } from '../cluster/kinds.ts';
 import type { ExpectationOutcome } from '../study/bundle.ts';
 import { type Readings, roundStep } from '../study/readings.ts';
 import { type StoryEvent, storyOf } from './story.ts';

@@ -3,7 +3,7 @@
  * the demo, `/metrics`, the space-time diagram and the results of a run all use it, so they agree.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
-import { runsProgram } from '../cluster/slot-names.ts';
+import { nodesHitIn } from '../cluster/kinds.ts';
 import type { RedeploymentRecord } from '../study/bundle.ts';
 import type { JournalEvent, RunAction } from './events.ts';
 
@@ -236,9 +236,7 @@ class Teller {
     const hitLeader = fault.slots.includes(this.#leader ?? '');
     this.story.faults.push({ ...fault, hitLeader, fromMs: this.#nowMs, untilMs: this.#nowMs + forMs });
     if (fault.kind !== 'crash' && fault.kind !== 'restart') return;
-    for (const slot of fault.slots) {
-      // The machine of a program survives these faults.
-      if (slot === 'control-api' || runsProgram(slot)) continue;
+    for (const slot of nodesHitIn('machine', fault.slots)) {
       if (['dead', 'ending', 'stopped'].includes(this.#current(slot).life)) continue;
       this.#healing(slot, fault.kind);
       this.#set(slot, 'killed');

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Groups, memberOf, peerNames } from '../cluster/groups.ts';
+import { withPlannedPeers } from '../scenario/timeline.ts';
 import { latencyBetweenMs, linkOf, NetworkSpec, regionOf } from './network.ts';
 import { regionLatencyMs } from './region-latencies.ts';
 
@@ -77,10 +78,12 @@ describe.each([{}, { command: 'app' }])('groups with %j', (kind) => {
     fast: { count: 8, ...kind },
     constructor: { count: 4, ...kind },
   });
-  const grouped = { peers: 24, groups };
+  const grouped = withPlannedPeers({ peers: 24, groups }, [
+    { atMs: 0, churn: { forMs: 240, arriveEveryMs: 10 } },
+  ]);
   /** Counts the peers by group and value. Half of them have joined later. */
   function tally(read: (slot: string) => unknown) {
-    const keys = peerNames(grouped, 48).map((slot) => `${memberOf(grouped, slot)!.group} ${read(slot)}`);
+    const keys = peerNames(grouped).map((slot) => `${memberOf(grouped, slot)!.group} ${read(slot)}`);
     return Object.fromEntries(keys.map((key) => [key, keys.filter((each) => each === key).length]));
   }
 

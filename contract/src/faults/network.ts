@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { type Grouping, hasGroupWith, memberOf, numberInGroup } from '../cluster/groups.ts';
 import { Role, SlotName } from '../cluster/identity.ts';
-import { roleOf } from '../cluster/slot-names.ts';
+import { numberOf, roleOf } from '../cluster/slot-names.ts';
 import { LinkConditions, PathImpairments } from './conditions.ts';
 import { CONTROL_API_NODE, type FaultNode } from './fault.ts';
 import { type AwsRegion, RegionName, regionLatencyMs } from './region-latencies.ts';
@@ -117,7 +117,7 @@ export function regionOf(spec: Regions, cluster: Grouping, node: FaultNode): Aws
   if (node === CONTROL_API_NODE) return spec.regions[0]!;
   // Groups alternate in the slots. By slot number, a group could miss every second region, which breaks the weights.
   const isByGroup = spec.weights !== undefined || hasGroupWith(cluster, 'region');
-  const number = isByGroup ? numberInGroup(cluster, node) : Number(node.split('-')[1]);
+  const number = isByGroup ? numberInGroup(cluster, node) : numberOf(node);
   const cycle = cycleOf(spec);
   return memberOf(cluster, node)?.region ?? cycle[(number - 1) % cycle.length]!;
 }

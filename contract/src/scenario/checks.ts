@@ -1,8 +1,16 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
-import { groupNames, hasPrograms, memberOf, peerNames } from '../cluster/groups.ts';
-import { isTorrentPeer, roleOf } from '../cluster/slot-names.ts';
+import {
+  groupNames,
+  hasOnlyPrograms,
+  hasPrograms,
+  joinRefusal,
+  memberOf,
+  peerNames,
+} from '../cluster/groups.ts';
+import { clusterKindOf, isTorrentPeer } from '../cluster/kinds.ts';
+import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isOwnMetric, isRunMetric, metricNamed, parseGroupMetric, parseOwnMetric } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation, windowFields } from './conditions.ts';
@@ -25,10 +33,12 @@ import {
   actionNames,
   countActions,
   firstTimeMs,
+  type JoinPlan,
   peersAdded,
   type ScriptPlan,
   type TimelineEntry,
   type UpgradePlan,
+  withPlannedPeers,
 } from './timeline.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
@@ -137,7 +147,7 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
       return { path, message: `there is no group ${group}: add it to cluster.groups, or use ${advice}` };
     }
     if (
-      cluster.bootstrap > 0 ||
+      clusterKindOf(cluster).hasEngine ||
       isClusterRefused ||
       ['serving', 'recoveryTime'].includes(metric) ||
       isOwnMetric(metric)
@@ -161,9 +171,10 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
 
 function contentProblems({ content, cluster, timeline, limitMs, expect }: ScenarioPlan): Contradiction[] {
   const isDownloadExpected = expect.downloads !== undefined || expect.lastFinisher !== undefined;
-  const peersAfter = (added: number) => namesOfPeers(cluster, added).filter(isTorrentPeer);
-  const [initial, all] = [peersAfter(0), peersAfter(peersAdded(timeline))];
-  if (initial.length === 0 && hasPrograms(cluster)) return [];
+  // The table in support.ts refuses all content in such a cluster.
+  if (hasOnlyPrograms(cluster)) return [];
+  const initial = peerNames(cluster).filter(isTorrentPeer);
+  const all = peerNames(withPlannedPeers(cluster, timeline)).filter(isTorrentPeer);
   return content.flatMap(({ name, seeders, leeches, atMs }, index) => {
     const found: Contradiction[] = [];
     const problem = (key: string, message: string) => found.push({ path: ['content', index, key], message });
@@ -181,7 +192,8 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
       if (unknown !== undefined) problem('seeders', `${unknown} is not one of the initial peers`);
     }
     const seederCount = countSeeders({ seeders });
-    const left = Math.max(0, peersAfter(peersAddedBefore(name, atMs, timeline)).length - seederCount);
+    const present = peerNames(withPlannedPeers(cluster, joinsBefore(name, atMs, timeline)));
+    const left = Math.max(0, present.filter(isTorrentPeer).length - seederCount);
     if (typeof leeches === 'number' && leeches > left) {
       problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
     }
@@ -229,10 +241,16 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ),
     ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
     ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
+    ...(entry.join === undefined ? [] : joinProblems(plan, entry.join)),
     ...choicesOf(leave ?? []).flatMap((choice) => leaveProblems(plan, choice)),
     ...(typeof script === 'object' ? below(['script'], scriptProblems(plan, script)) : []),
     ...(upgrade === undefined ? [] : below(['upgrade'], upgradeProblems(plan, upgrade))),
   ];
+}
+
+function joinProblems({ cluster }: ScenarioPlan, { group }: JoinPlan): Contradiction[] {
+  const message = joinRefusal(cluster, group);
+  return message === undefined ? [] : [{ path: ['join'], message }];
 }
 
 function leaveProblems(plan: ScenarioPlan, choice: NodeChoice): Contradiction[] {
@@ -264,10 +282,10 @@ function scriptProblems(plan: ScenarioPlan, script: Exclude<ScriptPlan, string>)
 }
 
 function upgradeProblems(plan: ScenarioPlan, { nodes, command, env }: UpgradePlan): Contradiction[] {
-  const found = selectorProblems(plan, 'nodes', nodes);
-  return broken([(command ?? env) === undefined, '', 'nothing would change: set command or env']).concat(
-    found,
-  );
+  return [
+    ...broken([(command ?? env) === undefined, '', 'nothing would change: set command or env']),
+    ...selectorProblems(plan, 'nodes', nodes),
+  ];
 }
 
 function selectorProblems(plan: ScenarioPlan, field: string, selector: NodeSelector): Contradiction[] {
@@ -363,13 +381,6 @@ function windowProblems(
   );
 }
 
-/** A mistake in the timeline can add peers without end. */
-const MAX_COUNTED_PEERS = 100_000;
-
-function namesOfPeers(cluster: ScenarioPlan['cluster'], added: number): string[] {
-  return peerNames(cluster, Math.min(cluster.peers + added, MAX_COUNTED_PEERS));
-}
-
 /** A cache, because a timeline can have thousands of selectors. */
 const knownCounts = new WeakMap<ScenarioPlan, Record<string, number>>();
 
@@ -377,7 +388,8 @@ const knownCounts = new WeakMap<ScenarioPlan, Record<string, number>>();
 function countNodes(plan: ScenarioPlan): Record<string, number> {
   if (knownCounts.has(plan)) return knownCounts.get(plan)!;
   const { cluster, timeline, content } = plan;
-  const names = namesOfPeers(cluster, peersAdded(timeline));
+  const grown = withPlannedPeers(cluster, timeline);
+  const names = peerNames(grown);
   const torrentPeers = names.filter(isTorrentPeer).length;
   const inAllFiles = (count: (file: ContentPlan) => number) =>
     Math.min(
@@ -392,7 +404,7 @@ function countNodes(plan: ScenarioPlan): Record<string, number> {
   } as Record<string, number>;
   for (const name of names) {
     counts[name] = 1;
-    const group = memberOf(cluster, name)?.group;
+    const group = memberOf(grown, name)?.group;
     if (group !== undefined) counts[group]! += 1;
   }
   knownCounts.set(plan, counts);
@@ -440,15 +452,16 @@ function choiceProblem(choice: NodeChoice, plan: ScenarioPlan): string | undefin
   return exists ? undefined : `there is no ${word} in this scenario: ${nodeHint(plan.cluster)}`;
 }
 
-/** The number of peers that the timeline has certainly added when it adds a file. */
-function peersAddedBefore(name: string, atMs: number, timeline: readonly TimelineEntry[]): number {
+/** The joins that have certainly happened when the timeline adds a file. Repeated ones are added up. */
+function joinsBefore(name: string, atMs: number, timeline: readonly TimelineEntry[]): TimelineEntry[] {
   const position = timeline.findIndex(({ addContent }) => addContent === name);
   const addedAtMs = position < 0 ? atMs : firstTimeMs(timeline[position]!);
-  return timeline.reduce((sum, entry, index) => {
-    if (entry.addPeers === undefined || entry.when !== undefined) return sum;
+  return timeline.flatMap((entry, index) => {
+    if (entry.join === undefined || entry.when !== undefined) return [];
     // Actions with the same time keep their order, and `content` comes before `timeline`.
-    return sum + entry.addPeers * countActions(entry, index < position ? addedAtMs : addedAtMs - 1);
-  }, 0);
+    const times = countActions(entry, index < position ? addedAtMs : addedAtMs - 1);
+    return { join: { ...entry.join, count: entry.join.count * times } };
+  });
 }
 
 function countSeeders({ seeders }: Pick<ContentPlan, 'seeders'>): number {

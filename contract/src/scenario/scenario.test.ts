@@ -128,8 +128,8 @@ describe('a scenario', () => {
   const fault = (fields: object) => ({ timeline: [{ at: '1s', fault: fields }] });
 
   it.each<[string, object, string, RegExp]>([
-    ['an entry without a trigger', { timeline: [{ addPeers: 1 }] }, 'timeline[0]', /trigger/],
-    ['an endless entry', { timeline: [{ every: '1s', addPeers: 1 }] }, 'timeline[0].every', /until/],
+    ['an entry without a trigger', { timeline: [{ join: { count: 1 } }] }, 'timeline[0]', /trigger/],
+    ['an endless entry', { timeline: [{ every: '1s', join: { count: 1 } }] }, 'timeline[0].every', /until/],
     [
       'a crash of the control API',
       fault({ kind: 'crash', nodes: 'control-api' }),
@@ -204,7 +204,10 @@ describe('a scenario', () => {
     ],
     [
       'more seeders and leeches than peers',
-      { content: [{ ...minimal.content[0], seeders: 2, leeches: 4 }], timeline: [{ at: '1s', addPeers: 1 }] },
+      {
+        content: [{ ...minimal.content[0], seeders: 2, leeches: 4 }],
+        timeline: [{ at: '1s', join: { count: 1 } }],
+      },
       'content[0].leeches',
       /^Only 3 peers are not seeders/,
     ],
@@ -234,7 +237,7 @@ describe('a scenario', () => {
     ],
     [
       'a timeline entry with two actions',
-      { timeline: [{ at: '1s', addPeers: 1, addContent: 'a.bin' }] },
+      { timeline: [{ at: '1s', join: { count: 1 }, addContent: 'a.bin' }] },
       'timeline[0]',
       /one action/,
     ],
@@ -301,14 +304,14 @@ describe('a scenario', () => {
     ['1s', false],
   ])('counts the peers that join before a file at %s', (at, isValid) => {
     const content = [{ ...minimal.content[0], at, leeches: 5 }];
-    expect(Scenario.safeParse({ ...minimal, content, timeline: [{ at: '1s', addPeers: 1 }] }).success).toBe(
-      isValid,
-    );
+    expect(
+      Scenario.safeParse({ ...minimal, content, timeline: [{ at: '1s', join: { count: 1 } }] }).success,
+    ).toBe(isValid);
   });
 
   it('can select peers that are added later', () => {
     const timeline = [
-      { at: '1s', addPeers: 1 },
+      { at: '1s', join: { count: 1 } },
       { at: '2s', fault: { kind: 'crash', nodes: 'peer-6' } },
     ];
     expect(Scenario.safeParse({ ...minimal, timeline }).success).toBe(true);

@@ -170,6 +170,7 @@ export const ScenarioForm = z.strictObject({
     seed: true,
     restart: true,
     watches: true,
+    joined: true,
   })
     .prefault({})
     .describe('Size and settings of the cluster.'),

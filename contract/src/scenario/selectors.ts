@@ -1,21 +1,23 @@
 /** Selectors name nodes in scenarios, on the command line and in Python. */
+
 import * as z from 'zod';
 import {
-  countTorrentPeers,
   type Grouping,
   groupNames,
+  hasOnlyPrograms,
   hasPrograms,
   isProgram,
   slotName,
 } from '../cluster/groups.ts';
 import { Role, SLOT_PATTERN, SlotName } from '../cluster/identity.ts';
-import { prefixOf } from '../cluster/slot-names.ts';
+import { clusterKindOf, type NodeKind, nodeKinds } from '../cluster/kinds.ts';
+import { prefixOf, roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault } from '../faults/fault.ts';
 
 const SOME_HINT = 'Write a number of nodes, or a share such as 30%.';
 
 /** Besides groups: a role, the peers that start with a file, or the peers that download one or have done so. */
-const nodeKinds: readonly string[] = [...Role.options, 'seeder', 'leech'];
+const selectorWords: readonly string[] = [...Role.options, 'seeder', 'leech'];
 /** Only the cluster knows its groups and nodes, so the schema accepts any word. See `choiceRefusal`. */
 const Word = z.string().max(80);
 /** Only editors use the pattern. */
@@ -67,31 +69,38 @@ type Cluster = Grouping & { readonly bootstrap: number };
 
 /** The groups that errors propose. Without a ring, all nodes run programs, so `others` is empty. */
 export function proposedGroups(cluster: Cluster): string[] {
-  return cluster.bootstrap === 0 ? Object.keys(cluster.groups ?? {}) : groupNames(cluster);
+  return clusterKindOf(cluster).hasEngine ? groupNames(cluster) : Object.keys(cluster.groups ?? {});
+}
+
+/** The groups and the other words for sets of nodes that errors propose. */
+function proposedSets(cluster: Cluster): string[] {
+  const groups = proposedGroups(cluster);
+  return clusterKindOf(cluster).hasEngine ? [...groups, ...selectorWords] : groups;
 }
 
 /** Says which words select nodes in this cluster. */
 export function nodeHint(cluster: Cluster): string {
-  const words = [...proposedGroups(cluster), ...(cluster.bootstrap === 0 ? [] : [...nodeKinds, 'leader'])];
+  const words = proposedSets(cluster);
+  if (clusterKindOf(cluster).electsLeader) words.push('leader');
   return `name a node such as ${slotName(cluster, 'peer', 1)}, or use ${words.join(', ')}`;
 }
 
 /** Explains why a choice never selects a node of this cluster. It does not check that a named node exists. */
 export function choiceRefusal(choice: NodeChoice, cluster: Cluster): string | undefined {
   const word = wordOf(choice);
-  const isGroup = [...nodeKinds, ...groupNames(cluster)].includes(word);
+  const isGroup = [...selectorWords, ...groupNames(cluster)].includes(word);
   const groups = proposedGroups(cluster);
   const [example = 'GROUP'] = groups;
   if (typeof choice === 'object' && 'of' in choice) {
-    const kinds = cluster.bootstrap === 0 ? groups : [...groups, ...nodeKinds];
-    return isGroup ? undefined : `there is no group ${word} to choose from: use ${kinds.join(', ')}`;
+    if (isGroup) return undefined;
+    return `there is no group ${word} to choose from: use ${proposedSets(cluster).join(', ')}`;
   }
   if (typeof choice === 'object') {
     const [key, metric] = Object.entries(choice)[0]!;
     if (isGroup && /^\w+\.[a-z]\w{0,39}$/.test(metric)) return undefined;
-    return `${metric} is no metric of a group: write { ${key}: ${example}.METRIC } (groups: ${groups.join(', ') || 'none'})`;
+    return `${metric} is not a metric of a group: write { ${key}: ${example}.METRIC } (groups: ${groups.join(', ') || 'none'})`;
   }
-  if (word === 'leader' && cluster.bootstrap === 0)
+  if (word === 'leader' && !clusterKindOf(cluster).electsLeader)
     return `leader means the leader of Skep’s own ring, which a cluster of programs lacks: select your program’s leader by a metric, as in { highest: ${example}.isLeader }`;
   return isGroup || ['leader', CONTROL_API_NODE].includes(word) || SlotName.safeParse(word).success
     ? undefined
@@ -129,11 +138,15 @@ export function choicesOf(selector: NodeSelector): readonly NodeChoice[] {
   return Array.isArray(selector) ? selector : [selector];
 }
 
-/** For the nodes that a selector can select, whether they run programs. It can have both answers. */
-export function mayRunPrograms(cluster: Grouping, selector: NodeSelector): boolean[] {
-  return choicesOf(selector).flatMap((choice) => {
+/** The kinds of the nodes that a selector can select. */
+export function selectedKinds(cluster: Grouping, selector: NodeSelector): NodeKind[] {
+  return choicesOf(selector).flatMap((choice): NodeKind | NodeKind[] => {
     const word = wordOf(choice);
-    if (word === 'peer' && hasPrograms(cluster)) return countTorrentPeers(cluster) > 0 ? [true, false] : true;
-    return word !== CONTROL_API_NODE && isProgram(cluster.groups?.[prefixOf(word)] ?? {});
+    if (word === CONTROL_API_NODE) return nodeKinds.controlApi;
+    // The role `peer` includes the nodes of programs.
+    if (word === 'peer' && hasPrograms(cluster))
+      return hasOnlyPrograms(cluster) ? nodeKinds.program : [nodeKinds.program, nodeKinds.peer];
+    if (isProgram(cluster.groups?.[prefixOf(word)] ?? {})) return nodeKinds.program;
+    return nodeKinds[word === 'leader' ? 'bootstrap' : roleOf(word)];
   });
 }

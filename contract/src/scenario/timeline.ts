@@ -1,5 +1,7 @@
 /** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
+
 import * as z from 'zod';
+import { arrivalPattern, type Grouping, OTHERS } from '../cluster/groups.ts';
 import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
 import { Condition, TimeMs } from './conditions.ts';
@@ -10,6 +12,22 @@ export const ContentName = z
   .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/, 'use 1 to 100 letters, digits, dots and dashes');
 
 const IntervalMs = TimeMs.min(10);
+
+const JOIN_HINT =
+  'Write the fields group and count, as in join: { group: store, count: 2 }. Both are optional.';
+
+export const JoinPlan = z.strictObject(
+  {
+    group: z
+      .string()
+      .max(30)
+      .optional()
+      .describe('The group that they join. By default, they are ordinary BitTorrent peers.'),
+    count: z.int().min(1).max(10_000).default(1).describe('Number of peers.'),
+  },
+  { error: ({ code }) => (code === 'invalid_type' ? JOIN_HINT : undefined) },
+);
+export type JoinPlan = z.infer<typeof JoinPlan>;
 
 export const ChurnPlan = z.strictObject({
   forMs: IntervalMs.describe('How long peers arrive and leave. The peers that are present at the end stay.'),
@@ -46,7 +64,7 @@ export type UpgradePlan = z.infer<typeof UpgradePlan>;
 /** To add an action, list it here and in experiments/src/timeline/actions.ts. */
 const Actions = z.strictObject({
   fault: FaultPlans.optional().describe('A fault to inject.'),
-  addPeers: z.int().min(1).max(10_000).optional().describe('Number of peers to add.'),
+  join: JoinPlan.optional().describe('New peers that join the cluster.'),
   leave: NodeSelector.optional().describe(
     'Peers that shut down gracefully. The cluster does not replace them.',
   ),
@@ -99,8 +117,29 @@ export function countActions(entry: TimelineEntry, byMs = Infinity): number {
 /** The number of peers that a timeline adds. Churn counts with its mean number of arrivals. */
 export function peersAdded(timeline: readonly TimelineEntry[]): number {
   return timeline.reduce((sum, entry) => {
-    const { addPeers = 0, churn } = entry;
+    const { join, churn } = entry;
     const arrivals = churn === undefined ? 0 : Math.ceil(churn.forMs / churn.arriveEveryMs);
-    return sum + countActions(entry) * (addPeers + arrivals);
+    return sum + countActions(entry) * ((join?.count ?? 0) + arrivals);
   }, 0);
+}
+
+/** A mistake in the timeline can add peers without end. */
+const MAX_PLANNED_PEERS = 100_000;
+
+/** The cluster after the timeline has added all its peers, if they join in the order of the entries. */
+export function withPlannedPeers<Spec extends Grouping>(
+  cluster: Spec,
+  timeline: readonly TimelineEntry[],
+): Spec {
+  const pattern = arrivalPattern(cluster);
+  const joined: string[] = [];
+  let arrivals = 0;
+  for (const entry of timeline) {
+    const count = Math.min(peersAdded([entry]), MAX_PLANNED_PEERS - joined.length);
+    for (let added = 0; added < count; added++) {
+      if (entry.join) joined.push(entry.join.group ?? OTHERS);
+      else joined.push(pattern[arrivals++ % pattern.length]!);
+    }
+  }
+  return { ...cluster, joined };
 }

@@ -1,6 +1,6 @@
 /** Asks machines for their reputation tables, which are too large to be part of every report. */
 
-import { formatMachineId, type MachineId, type ReputationView, runsProgram } from '@skep/contract';
+import { formatMachineId, kindOf, type MachineId, type ReputationView } from '@skep/contract';
 import { peerNameOf } from '@skep/p2p-core/reputation';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineTopic, type Wakeups } from '../clusters/wakeups.ts';
@@ -26,7 +26,7 @@ export class ReputationQuestions {
 
   /** Returns the machine's table, with slot names. Rejects with ProblemError `node-silent` after 5 s. */
   async ask(record: ClusterRecord, machine: MachineId): Promise<ReputationView> {
-    if (runsProgram(machine.slot))
+    if (!kindOf(machine.slot).hasEngine)
       throw new ProblemError({
         code: 'node-not-found',
         detail: `${machine.slot} runs a program. Name a BitTorrent peer.`,

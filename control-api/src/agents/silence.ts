@@ -9,7 +9,7 @@
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
-import { memberOf, type Role, runsProgram, strategyLimits } from '@skep/contract';
+import { kindOf, memberOf, type Role, strategyLimits } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
 import type { MachineRow } from '../decisions/rows.ts';
@@ -61,8 +61,9 @@ export class Silence {
       const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
       const timeoutMs = timeoutOf(slot.role);
       if (now - sinceMs <= timeoutMs) continue;
-      // A replacement would spoil the experiment with a program, so wait until its agent must have ended itself.
-      if (now - sinceMs <= orphanMs && runsProgram(slot.slot)) continue;
+      // The program may still run, and a replacement would spoil the experiment. After `orphanMs`, its agent has
+      // certainly exited.
+      if (now - sinceMs <= orphanMs && kindOf(slot.slot).isOnlyWatched) continue;
       // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
       const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
       if (mayBeStuck && memberOf(record.about.spec, slot.slot)?.strategy) continue;

@@ -176,15 +176,12 @@ export class ClusterRecord implements ClusterState {
 
   /** A peer's start concerns no other peer, unless it makes a new address known or programs wait for it. */
   #isPeerStarting({ table, id, value }: Change): boolean {
-    if (table !== 'machines' || value === undefined || this.#hasPrograms) return false;
+    if (table !== 'machines' || value === undefined) return false;
+    // The row `about` is missing until the last commit that creates a large cluster.
+    if (hasPrograms(this.#maps.about.get(SINGLE)?.spec ?? {})) return false;
     const before = this.#maps.machines.get(id);
     if (value.host !== undefined && (before?.host !== value.host || before.state !== 'joined')) return false;
     return this.slots.get(value.slot)?.role === 'peer' && ['joined', 'serving'].includes(value.state);
-  }
-
-  /** The row `about` is missing until the last commit that creates a large cluster. */
-  get #hasPrograms(): boolean {
-    return hasPrograms(this.#maps.about.get(SINGLE)?.spec ?? {});
   }
 
   #set(table: TableName, id: string, value: unknown): void {

@@ -85,6 +85,16 @@ describe('an order to create a cluster', () => {
     }
   });
 
+  it('grows the groups of a cluster by their shares', async () => {
+    const groups = { half: { count: '50%' } };
+    for (const peers of [2, 4, 6]) {
+      await submit(`size-${peers}`, { ...create, spec: { ...spec, peers, groups } });
+      expect(await outcome(`size-${peers}`)).toMatchObject({ state: 'done' });
+    }
+    const nodes = await world.client(ADMIN_TOKEN).listNodes({ params: { cluster: 'bees' } });
+    expect(nodes.flatMap(({ group }) => group ?? []).join(' ')).toBe('others half half others half others');
+  });
+
   // The three commits claim the order, create the cluster and store the result.
   it.each(
     [1, 2, 3].flatMap((at) => [

@@ -7,10 +7,12 @@ import {
   type ApiClient,
   ApiError,
   ClusterSpec,
+  type NewNode,
   type NodeView,
   Order,
   Role,
   type SelfTestResult,
+  sizedGroups,
   tableKeys,
 } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
@@ -135,7 +137,7 @@ export class Orders {
       const step = sizeStep(await client.listNodes({ params }), spec);
       if (step === undefined) return;
       try {
-        if ('add' in step) await client.addNode({ params, body: { role: step.add } });
+        if ('add' in step) await client.addNode({ params, body: step.add });
         else await client.removeNode({ params: { ...params, slot: step.remove } });
       } catch (error) {
         // The ring changes one bootstrap node at a time, so wait for the current change and retry.
@@ -163,22 +165,29 @@ export class Orders {
 function equalExceptSize(one: ClusterSpec, other: ClusterSpec): boolean {
   const { bootstrap, index, peers } = one;
   // The control API chooses the shaping if the spec names none.
-  const resized = { shaping: one.shaping, ...other, bootstrap, index, peers };
+  const resized = { shaping: one.shaping, joined: one.joined, ...other, bootstrap, index, peers };
   return JSON.stringify(ClusterSpec.parse(one)) === JSON.stringify(ClusterSpec.parse(resized));
 }
 
 /** The next node to add or remove to match the spec. The newest slots are removed first. */
 function sizeStep(
   nodes: readonly NodeView[],
-  { bootstrap, index, peers }: ClusterSpec,
-): { readonly add: Role } | { readonly remove: string } | undefined {
-  const wanted: Record<Role, number> = { bootstrap, index, peer: peers };
+  spec: ClusterSpec,
+): { readonly add: NewNode } | { readonly remove: string } | undefined {
+  const wanted: Record<Role, number> = { bootstrap: spec.bootstrap, index: spec.index, peer: spec.peers };
   for (const role of Role.options) {
     const slots = nodes.filter((node) => node.role === role && node.moving !== 'leaving');
-    if (slots.length < wanted[role]) return { add: role };
+    if (slots.length < wanted[role])
+      return { add: { role, group: role === 'peer' ? shortGroup(slots, spec) : undefined } };
     if (slots.length > wanted[role]) return { remove: slots.at(-1)!.slot };
   }
   return undefined;
+}
+
+/** A group that has fewer peers than the spec gives it. Attackers cannot join later. */
+function shortGroup(peers: readonly NodeView[], spec: ClusterSpec): string | undefined {
+  const sizeOf = (name: string) => peers.filter(({ group }) => group === name).length;
+  return sizedGroups(spec).find(({ name, count, attack }) => !attack && sizeOf(name) < count)?.name;
 }
 
 /** Truncates the results to fit in a row. Drops passed results before failures. */

@@ -2,10 +2,9 @@
 import {
   type ClusterSpec,
   countTorrentPeers,
-  isProgram,
+  programGroups,
   type RingConfiguration,
   type Role,
-  sizedGroups,
   slotName,
 } from '@skep/contract';
 import type { NewSlot } from '../ports/launcher.ts';
@@ -40,9 +39,7 @@ export function decideCreateCluster(
     ...slotsOf('index', spec.index),
     ...slotsOf('peer', spec.peers),
   ];
-  const programs = sizedGroups(spec)
-    .filter(isProgram)
-    .map(({ name, count }) => `${name}=${count}`);
+  const programs = programGroups(spec).map(({ name, count }) => `${name}=${count}`);
   return {
     answer: undefined,
     changes: [

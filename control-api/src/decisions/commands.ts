@@ -8,9 +8,9 @@ import {
   type Conditions,
   hasGroupWith,
   isBehindNat,
+  kindOf,
   type MachineId,
   namesControlApi,
-  runsProgram,
 } from '@skep/contract';
 import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
@@ -60,7 +60,7 @@ export function commandsFor(
     ...selfTestCommands(state, machine),
     ...scriptCommands(state, address, machine),
   ];
-  if (runsProgram(slot.slot)) return [...common, ...programCommands(state, slot)];
+  if (!kindOf(slot.slot).hasEngine) return [...common, ...programCommands(state, slot)];
   const commands: PublicCommand[] = [
     { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
     ...common,
@@ -159,7 +159,7 @@ function conditionsCommand(
   const { network } = about.spec;
   if (about.spec.shaping === 'client') return [];
   // A program does not use the control API. Its agent's reports only measure it, so they must arrive on time.
-  const spared = runsProgram(slot.slot) ? networkContext.controlApiHosts : [];
+  const spared = kindOf(slot.slot).isOnlyWatched ? networkContext.controlApiHosts : [];
   const spare = (conditions: Conditions): Conditions =>
     conditions.paths && spared.length > 0
       ? { ...conditions, paths: [{ with: spared }, ...conditions.paths] }

@@ -1,8 +1,7 @@
 /**
  * Decisions about faults. Crash, pause and restart create effects on the current machines. Other faults only
  * add a row, from which commands are derived. So do all faults of programs, because their agents apply them.
- * The row stores the expiry time, so faults still expire after
- * the control API restarts.
+ * The row stores the expiry time, so faults still expire after the control API restarts.
  */
 
 import {
@@ -14,7 +13,7 @@ import {
   isProcessFault,
   MAX_FAULTS,
   namesControlApi,
-  runsProgram,
+  nodesHitIn,
 } from '@skep/contract';
 import { isKept } from './addresses.ts';
 import {
@@ -58,9 +57,8 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
   const id = String(about.nextFault ?? 1);
   const forMs = ('forMs' in fault && fault.forMs) || 0;
   const left = targetsOf(state, fault);
-  const programs = (isProcessFault(fault) ? fault.nodes.filter(runsProgram) : []).map((slot) =>
-    machineKey(slot, state.slots.get(slot)!.generation),
-  );
+  const programSlots = isProcessFault(fault) ? nodesHitIn('program', fault.nodes) : [];
+  const programs = programSlots.map((slot) => machineKey(slot, state.slots.get(slot)!.generation));
   const row: FaultRow = {
     id,
     fault,
@@ -86,7 +84,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
 
 /** The machines that a fault kills, pauses or restarts when it is injected. */
 function targetsOf(state: ClusterState, fault: Fault): readonly Attempt[] {
-  const slots = [...new Set(fault.nodes)].filter((node) => state.slots.has(node) && !runsProgram(node));
+  const slots = [...new Set(nodesHitIn('machine', fault.nodes))].filter((node) => state.slots.has(node));
   switch (fault.kind) {
     case 'crash':
     case 'pause':
@@ -179,7 +177,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
           `A ${fault.kind} can name at most ${MAX_TARGETS} nodes. Split it into several faults.`,
         );
       }
-      if (fault.kind === 'pause' && !input.canPause && !fault.nodes.every(runsProgram)) {
+      if (fault.kind === 'pause' && !input.canPause && nodesHitIn('machine', fault.nodes).length > 0) {
         return impossible('the machines of this runner cannot be paused');
       }
       return undefined;

@@ -2,7 +2,7 @@
  * Authenticates a joining agent. The first join binds the agent's token to the machine. A join with the same
  * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
-import { formatMachineId, type JoinRequest, roleOf, runsProgram } from '@skep/contract';
+import { formatMachineId, type JoinRequest, roleOf, slotName } from '@skep/contract';
 import { completeRing } from './addresses.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
@@ -25,9 +25,10 @@ export function decideJoin(
 function isNewerThanRows(state: ClusterState, { machine, attempt }: JoinRequest): boolean {
   const slot = state.slots.get(machine.slot);
   if (slot === undefined) {
-    // The number in a program's name is not its ordinal, so any unknown one may be new.
-    if (runsProgram(machine.slot)) return true;
-    return Number(machine.slot.split('-')[1]) >= takeOrdinal(state.about, roleOf(machine.slot)).ordinal;
+    const role = roleOf(machine.slot);
+    const { ordinal: next } = takeOrdinal(state.about, role);
+    const usedNames = Array.from({ length: next - 1 }, (_, at) => slotName(state.about.spec, role, at + 1));
+    return !usedNames.includes(machine.slot);
   }
   const known = state.machines.get(machineKey(machine.slot, machine.generation));
   return known === undefined ? machine.generation >= slot.generation : attempt > known.attempt;

@@ -22,7 +22,7 @@ export interface AboutRow {
   readonly spec: ClusterSpec;
   readonly state: 'active' | 'deleting';
   readonly createdAtMs: number;
-  /** The ordinal of the next peer slot, such as 3 for `peer-3`. Ordinals are never reused. */
+  /** The ordinal of the next slot with the role `peer`, which programs have too. Ordinals are never reused. */
   readonly nextPeer: number;
   /** Missing before the first bootstrap slot is added. */
   readonly nextBootstrap?: number;
@@ -30,6 +30,8 @@ export interface AboutRow {
   readonly nextIndex?: number;
   /** Missing before the first fault. */
   readonly nextFault?: number;
+  /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
+  readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
   /** Infohashes that searches hide. Missing before the first block. */
   readonly blocked?: readonly string[];
 }

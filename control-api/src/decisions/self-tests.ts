@@ -5,14 +5,15 @@
  * A run fixes its list of machines at the start, so a machine that dies during the run shows as missing.
  * There can be 10,000 results, so each has its own row and old runs are deleted in batches.
  */
-import type { Address } from '@skep/contract';
 import {
+  type Address,
   type Command,
+  clusterKindOf,
   combinedOutcome,
   isBehindNat,
+  kindOf,
   type MachineId,
   parseMachineId,
-  runsProgram,
   type Script,
   type SelfTestReport,
   type SelfTestResult,
@@ -80,15 +81,15 @@ function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>)
     return refuse('cluster-deleting', `${about.name} is being deleted and cannot be tested`);
   }
   const { script } = run;
-  // The built-in checks test Skep's BitTorrent node, which a program does not have.
-  const serving = servingMachines(state).filter(({ slot }) => script || !runsProgram(slot));
+  // The built-in checks test Skep's engine, but a script can run on any node.
+  const serving = servingMachines(state).filter(({ slot }) => script || kindOf(slot).hasEngine);
   const named = new Set(script?.nodes);
   const machines = serving.filter(({ slot }) => named.size === 0 || named.has(slot));
   if (machines.length < named.size) {
     const absent = [...named].find((name) => !machines.some(({ slot }) => slot === name));
     return refuse('node-not-found', `${absent} is not serving in ${about.name}. Name other nodes.`);
   }
-  if (script === undefined && about.spec.bootstrap === 0) {
+  if (script === undefined && !clusterKindOf(about.spec).hasEngine) {
     return refuse('node-not-found', 'Programs have no built-in checks. Run a script of your own.');
   }
   if (machines.length === 0) {

@@ -1,5 +1,5 @@
 /** Decisions that add, change and remove a cluster's torrents. */
-import { isTorrentPeer } from '@skep/contract';
+import { clusterKindOf, isTorrentPeer } from '@skep/contract';
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
 import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
@@ -42,7 +42,7 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so torrents cannot be added`);
   }
-  if (about.spec.bootstrap === 0) {
+  if (!clusterKindOf(about.spec).hasEngine) {
     return refuse('node-not-found', `${about.name} runs only programs. Use a cluster with BitTorrent peers.`);
   }
   if (state.torrents.has(torrent.infoHash)) {

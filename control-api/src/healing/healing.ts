@@ -2,6 +2,7 @@
  * Handles redeployment requests and runs the watchdog. The watchdog checks each cluster on a timer, and
  * immediately when a confirmed death leaves the ring without a majority.
  */
+import { clusterKindOf } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { Liveness } from '../agents/liveness.ts';
@@ -212,8 +213,9 @@ export class Healing {
    * interval after the previous one, because a long poll can last that long. Without a ring, all silent slots.
    */
   #silent(record: ClusterRecord, silenceSinceMs: number, now: number): ReadonlySet<string> {
-    const { bootstrap, graceMs, watchdogMs, reportIntervalMs } = record.about.spec;
-    if (bootstrap === 0) return new Set(this.#components.silence.of(record).map(({ slot }) => slot));
+    const { graceMs, watchdogMs, reportIntervalMs } = record.about.spec;
+    if (!clusterKindOf(record.about.spec).electsLeader)
+      return new Set(this.#components.silence.of(record).map(({ slot }) => slot));
     const silent = new Set<string>();
     for (const slot of record.slots.values()) {
       if (slot.role !== 'bootstrap') continue;

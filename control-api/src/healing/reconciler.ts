@@ -4,7 +4,7 @@
  * slot's effects run in order; different slots run concurrently.
  */
 
-import { PROGRAM_STOP_MS, runsProgram } from '@skep/contract';
+import { kindOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
@@ -245,7 +245,7 @@ export class Reconciler {
   }
 
   #stopMachine(machine: MachineRef): Promise<void> {
-    const graceMs = this.#options.stopGraceMs + (runsProgram(machine.slot) ? PROGRAM_STOP_MS : 0);
+    const graceMs = this.#options.stopGraceMs + kindOf(machine.slot).stopMs;
     return this.#components.launcher.stop(machine, { graceMs });
   }
 

@@ -1,8 +1,9 @@
 /** The honeycomb of peers. Each cell fills up with the peer's part of the torrent. */
+
 import type { Link } from '@skep/contract';
+import { numberOf } from '@skep/contract/cluster/slot-names';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { type NodeMoment, states } from '../model/moment.ts';
-import { numberOf } from '../model/recording.ts';
 import { hexagon } from '../shell/sign.tsx';
 import { freshContext, palette, prefersStillness } from '../shell/theme.ts';
 import { along, bendOf, type Layout, type Point, pair } from './comb.ts';

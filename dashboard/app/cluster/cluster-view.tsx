@@ -9,7 +9,7 @@ import { askTests, showDiagram } from './inspect.tsx';
 import { selected } from './node-button.ts';
 import { NodeCard } from './node-card.tsx';
 import { NodeList } from './node-list.tsx';
-import { addNode, deleteCluster } from './operations.tsx';
+import { additionsOf, addNode, deleteCluster } from './operations.tsx';
 import type { Player } from './player.ts';
 import { Timeline } from './timeline.tsx';
 import { Tabs, useView, type View } from './views.tsx';
@@ -108,18 +108,22 @@ function killLeader(player: Player): void {
 const cutOff = (player: Player) => askFault(player, 'partition', targets(player));
 
 function Toolbar({ player }: { player: Player }) {
-  const { name: cluster, hasRing } = player.recording;
-  const diagram = hasRing ? <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action> : null;
+  const { name: cluster, kind } = player.recording;
+  const diagram = kind.electsLeader ? (
+    <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
+  ) : null;
   if (!player.allowsActions) return diagram;
   const more = (
     <Dialog title={`Cluster ${cluster}`}>
       <p>Select a node to see the actions for that node.</p>
       <div class="menu">
-        <Action onClick={() => addNode(player, 'peer')}>Add a {hasRing ? 'peer' : 'node'}</Action>
-        {hasRing && <Action onClick={() => addNode(player, 'bootstrap')}>Add a bootstrap node</Action>}
-        {hasRing && <Action onClick={() => addNode(player, 'index')}>Add an index node</Action>}
-        <Action onClick={() => askTests(cluster, hasRing)}>
-          {hasRing ? 'Test the nodes' : 'Run a script'}
+        {additionsOf(player).map(([label, node]) => (
+          <Action key={label} onClick={() => addNode(player, node)}>
+            {label}
+          </Action>
+        ))}
+        <Action onClick={() => askTests(cluster, kind.hasEngine)}>
+          {kind.hasEngine ? 'Test the nodes' : 'Run a script'}
         </Action>
         {diagram}
         {!player.isSimulated && (
@@ -132,15 +136,15 @@ function Toolbar({ player }: { player: Player }) {
   );
   return (
     <>
-      {hasRing && (
+      {kind.electsLeader && (
         <Action kind="harm" shortcut="K" onClick={() => killLeader(player)}>
           Kill the leader
         </Action>
       )}
       <Action kind="harm" onClick={() => askFault(player, 'crash', targets(player, 'peer'))}>
-        Kill a {hasRing ? 'peer' : 'node'}
+        Kill a {kind.peerNoun}
       </Action>
-      {(hasRing || !refusalOf(player, 'partition')) && (
+      {(kind.hasEngine || !refusalOf(player, 'partition')) && (
         <Action
           kind="harm"
           shortcut="C"

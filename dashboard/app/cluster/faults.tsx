@@ -2,7 +2,8 @@
 
 import type { Fault } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
-import { roleOf, runsProgram } from '@skep/contract/cluster/slot-names';
+import { kindOf } from '@skep/contract/cluster/kinds';
+import { roleOf } from '@skep/contract/cluster/slot-names';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatDuration } from '../model/format.ts';
@@ -101,9 +102,9 @@ export const faultActions = Object.entries(forms).map(
 );
 
 /** Why this cluster cannot take a fault, or undefined if it can. */
-export function refusalOf({ recording: { spec, hasRing } }: Player, kind: Kind): string | undefined {
+export function refusalOf({ recording: { spec, kind: cluster } }: Player, kind: Kind): string | undefined {
   if (kind === 'crash' || kind === 'restart' || kind === 'pause') return undefined;
-  if (!hasRing)
+  if (!cluster.hasEngine)
     return spec?.shaping === 'kernel' && (kind === 'partition' || kind === 'degrade')
       ? undefined
       : 'This fault would not reach the programs.';
@@ -162,7 +163,7 @@ function FaultDialog({
       isHarmful
     >
       <p>
-        {(runsProgram(slot) && programEffects[kind]) ||
+        {(kindOf(slot).faultTarget === 'program' && programEffects[kind]) ||
           form.effect ||
           consequences(player, kind, slot, isLeader)}
       </p>

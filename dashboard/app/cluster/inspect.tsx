@@ -90,7 +90,7 @@ function Diagram(params: { cluster: string }) {
   );
 }
 
-export function askTests(cluster: string, hasRing: boolean): void {
+export function askTests(cluster: string, hasSelfTests: boolean): void {
   async function start({ file }: Values) {
     const script = file('script');
     const run = await (script.name === ''
@@ -104,13 +104,13 @@ export function askTests(cluster: string, hasRing: boolean): void {
   show(
     <Dialog title="Test the nodes" confirm="Run the tests" onConfirm={start}>
       <p>
-        {hasRing
+        {hasSelfTests
           ? 'Each node checks its ring, DHT, transfers, disk and clock. If you choose a script, each node runs that instead.'
           : 'Each node runs the script beside its program.'}
       </p>
       <label class="field">
-        Script{hasRing && ' (optional)'}
-        <input type="file" name="script" accept=".sh,.py,.ts" required={!hasRing} />
+        Script{hasSelfTests && ' (optional)'}
+        <input type="file" name="script" accept=".sh,.py,.ts" required={!hasSelfTests} />
       </label>
     </Dialog>,
   );

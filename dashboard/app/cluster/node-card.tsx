@@ -1,6 +1,6 @@
 /** The card of the selected node: its pieces, rates, transfers and actions. */
 
-import { isTorrentPeer, runsProgram } from '@skep/contract/cluster/slot-names';
+import { kindOf } from '@skep/contract/cluster/kinds';
 import { PieceBar } from '../files/piece-bar.tsx';
 import { formatRate, formatReading, formatShare } from '../model/format.ts';
 import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
@@ -14,6 +14,7 @@ import type { Player } from './player.ts';
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
   const { slot, state, generation, share } = node;
+  const { hasEngine, sharesFiles } = kindOf(slot);
   const { torrent, timeMs, rateMs, term } = player.moment.value;
   const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
   const rateOf = (name: 'downloadedBytes' | 'uploadedBytes') =>
@@ -49,7 +50,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
       {current && (
         <p>
           {[
-            current.address && current.address.host + (runsProgram(slot) ? '' : `:${current.address.port}`),
+            current.address && current.address.host + (hasEngine ? `:${current.address.port}` : ''),
             current.machine,
             current.placement?.zone,
           ]
@@ -84,8 +85,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
           {player.allowsActions &&
             faultActions
               .filter(
-                ([kind]) =>
-                  !runsProgram(slot) || (kind !== 'clock' && kind !== 'disk' && !refusalOf(player, kind)),
+                ([kind]) => hasEngine || (kind !== 'clock' && kind !== 'disk' && !refusalOf(player, kind)),
               )
               .map(([kind, label]) => (
                 <Action
@@ -97,16 +97,14 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
                   {label}
                 </Action>
               ))}
-          {player.allowsActions && (recording.hasRing || current?.state !== 'serving') && (
+          {player.allowsActions && (recording.kind.electsLeader || current?.state !== 'serving') && (
             <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>
           )}
           {player.allowsActions && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
-          {recording.hasRing && (
+          {recording.kind.hasEngine && (
             <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
           )}
-          {isTorrentPeer(slot) && (
-            <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>
-          )}
+          {sharesFiles && <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>}
         </div>
       )}
     </section>

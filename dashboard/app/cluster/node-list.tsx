@@ -1,4 +1,5 @@
 /** The list of all nodes. It renders only the rows in view, because a cluster can have thousands. */
+import type { ClusterKind } from '@skep/contract/cluster/kinds';
 import { useMemo, useState } from 'preact/hooks';
 import { type Moment, type NodeMoment, states } from '../model/moment.ts';
 import { useSize } from '../shell/hooks.ts';
@@ -13,9 +14,9 @@ const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
 
 type Heading = { readonly title: string; readonly summary: string };
 
-function rowsOf({ nodes, spread, hasRing }: Moment): (NodeMoment | Heading)[] {
+function rowsOf({ nodes, spread }: Moment, { hasEngine }: ClusterKind): (NodeMoment | Heading)[] {
   let rows: (NodeMoment | Heading)[] = [];
-  for (const [wanted, title] of Object.entries(hasRing ? titles : { peer: 'Programs' })) {
+  for (const [wanted, title] of Object.entries(hasEngine ? titles : { peer: 'Programs' })) {
     const group = nodes.filter(({ role }) => role === wanted);
     const summary =
       wanted === 'peer' && spread.leeches > 0
@@ -30,7 +31,7 @@ export function NodeList({ player }: { player: Player }) {
   const { ref, height } = useSize<HTMLElement>();
   const [scrolled, setScrolled] = useState(0);
   const rowHeight = isPhone.value ? 40 : 24;
-  const rows = rowsOf(player.moment.value);
+  const rows = rowsOf(player.moment.value, player.recording.kind);
   const first = Math.max(0, Math.floor(scrolled / rowHeight) - SPARE_ROWS);
   const visible = rows.slice(first, first + Math.ceil(height / rowHeight) + 2 * SPARE_ROWS);
   return (

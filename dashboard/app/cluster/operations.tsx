@@ -1,13 +1,29 @@
 /** The actions that change a cluster's size, and that create and delete clusters. */
-import type { Role } from '@skep/contract';
+import type { NewNode } from '@skep/contract';
 import { attempt, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
 import { amend, visitCluster } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
 
-export const addNode = ({ recording }: Player, role: Role) =>
+type Addition = readonly [label: string, node: NewNode];
+
+const skepNodes: readonly Addition[] = [
+  ['Add a peer', { role: 'peer' }],
+  ['Add a bootstrap node', { role: 'bootstrap' }],
+  ['Add an index node', { role: 'index' }],
+];
+
+/** The nodes that can join this cluster. Attackers cannot. */
+export function additionsOf({ recording: { spec, kind } }: Player): Addition[] {
+  const ofGroups = Object.entries(spec?.groups ?? {})
+    .filter(([, { attack }]) => !attack)
+    .map(([group]): Addition => [`Add a node to ${group}`, { role: 'peer', group }]);
+  return kind.hasEngine ? [...skepNodes, ...ofGroups] : ofGroups;
+}
+
+export const addNode = ({ recording }: Player, body: NewNode) =>
   attempt(async () => {
-    const { slot } = await api.addNode({ params: { cluster: recording.name }, body: { role } });
+    const { slot } = await api.addNode({ params: { cluster: recording.name }, body });
     amend({ t: undefined });
     return `Added ${slot}. It is starting.`;
   });

@@ -1,9 +1,10 @@
 /** The picture of the cluster at the playhead. */
 
+import { numberOf } from '@skep/contract/cluster/slot-names';
 import { countWhile } from '@skep/contract/study/readings';
 import { useMemo } from 'preact/hooks';
 import { isOpen, type Moment, type NodeMoment, states } from '../model/moment.ts';
-import { numberOf, type Recording } from '../model/recording.ts';
+import type { Recording } from '../model/recording.ts';
 import { useSize } from '../shell/hooks.ts';
 import { SignPath } from '../shell/sign.tsx';
 import {

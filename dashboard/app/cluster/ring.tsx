@@ -1,7 +1,7 @@
 /** The bootstrap nodes and the rope between them. */
+import { numberOf } from '@skep/contract/cluster/slot-names';
 import { formatDuration } from '../model/format.ts';
 import { type Moment, type NodeMoment, states } from '../model/moment.ts';
-import { numberOf } from '../model/recording.ts';
 import { prefersStillness } from '../shell/theme.ts';
 import { arc, type Layout, pair, polar } from './comb.ts';
 import { buttonProps, wordOf } from './node-button.ts';

@@ -2,7 +2,7 @@
 
 import { computed, signal, useComputed } from '@preact/signals';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
-import { runsProgram } from '@skep/contract/cluster/slot-names';
+import { runsProgram } from '@skep/contract/cluster/kinds';
 import type { ComponentChild, FunctionComponent } from 'preact';
 import type { Words } from '../model/headline.ts';
 import { amend, route } from '../shell/route.ts';
@@ -33,7 +33,7 @@ const tabs: Record<string, readonly [label: string, isOffered: (player: Player) 
 const pictureName = computed(() => Object.keys(tabs).find((name) => name === route.value.picture));
 const hasPrograms = ({ recording }: Player) => runsProgram(recording.slots.at(-1) ?? 'peer-1');
 const openTab = (player: Player) =>
-  (player.recording.hasRing && pictureName.value) || (hasPrograms(player) ? 'programs' : 'ring');
+  (player.recording.kind.hasEngine && pictureName.value) || (hasPrograms(player) ? 'programs' : 'ring');
 const views = signal<Record<string, View>>({ ring: ringView });
 const requested = new Set(['ring']);
 
@@ -85,7 +85,7 @@ export function Tabs({ player }: { player: Player }) {
     <nav class="tabs" aria-label="Pictures">
       {Object.entries(tabs).map(
         ([name, [label, isOffered]]) =>
-          player.recording.hasRing &&
+          player.recording.kind.hasEngine &&
           (name === openTab(player) || isOffered(player)) && (
             <button
               type="button"

@@ -1,6 +1,6 @@
 /** The sentence that says what matters now, and a second one with the background. */
 
-import { runsProgram } from '@skep/contract/cluster/slot-names';
+import { kindOf } from '@skep/contract/cluster/kinds';
 import type { Healing } from '@skep/contract/events/story';
 import { countOf, formatDuration, formatShare } from './format.ts';
 import { faultWords } from './lines.ts';
@@ -89,7 +89,7 @@ function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words 
   const name = leads ? `${slot}, the leader,` : slot;
   const others =
     count > 1 ? ` ${countOf(count - 1, 'other node does', 'other nodes do')} not serve either.` : '';
-  if (runsProgram(slot))
+  if (kindOf(slot).isOnlyWatched)
     return [`${name} ${state === 'failed' ? 'has' : 'is'} ${states[state].word}.`, others];
   if (state === 'suspected' || state === 'silent')
     return [

@@ -48,7 +48,6 @@ export interface Moment {
   readonly nodes: readonly NodeMoment[];
   readonly leader: string | undefined;
   readonly term: number;
-  readonly hasRing: boolean;
   readonly isDeleting: boolean;
   readonly faults: readonly FaultSpan[];
   /** The healings that have begun, oldest first. */
@@ -165,7 +164,6 @@ export function momentOf(
     nodes,
     leader,
     term,
-    hasRing: recording.hasRing,
     faults,
     healings,
     torrents,

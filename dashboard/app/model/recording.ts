@@ -1,4 +1,5 @@
 /** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
+
 import type {
   ClusterSpec,
   ExpectationOutcome,
@@ -9,8 +10,9 @@ import type {
   Sample,
   TorrentView,
 } from '@skep/contract';
+import { type ClusterKind, clusterKinds } from '@skep/contract/cluster/kinds';
 import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
-import { prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
+import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
 import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { countWhile, Readings } from '@skep/contract/study/readings';
 import { type Line, linesOf } from './lines.ts';
@@ -37,8 +39,6 @@ const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
   ...{ 'program-started': 'starting', 'program-ready': 'serving', 'program-failed': 'failed' },
   ...{ 'program-stopped': 'stopped', 'program-exited': 'stopped' },
 } as const;
-
-export const numberOf = (slot: string) => Number(slot.slice(slot.indexOf('-') + 1));
 
 export class Recording {
   readonly name: string;
@@ -85,12 +85,13 @@ export class Recording {
 
   /** False for a run without content, and for a cluster of programs that has no files. */
   get hasFiles(): boolean {
-    return this.torrents.size > 0 || (this.isLive && this.hasRing);
+    return this.torrents.size > 0 || (this.isLive && this.kind.hasEngine);
   }
 
-  /** False for a cluster of programs, which has no leader and does not heal. */
-  get hasRing(): boolean {
-    return this.slots.length === 0 || roleOf(this.slots[0]!) === 'bootstrap';
+  /** A recorded run has no spec, so the slots must tell the kind. Bootstrap slots come first. */
+  get kind(): ClusterKind {
+    const [first = 'bootstrap-1'] = this.slots;
+    return roleOf(first) === 'bootstrap' ? clusterKinds.withRing : clusterKinds.withoutRing;
   }
 
   /** The newest reports are still on their way, so rates are known only up to this long before the present. */

@@ -8,9 +8,10 @@ import {
   faultDurationMs,
   formatMetric,
   isProcessFault,
+  kindOf,
   type NodeView,
   namesControlApi,
-  runsProgram,
+  nodesHitIn,
   type ScenarioPlan,
 } from '@skep/contract';
 import { isProgramBusy, isRunning, isUp } from '../selectors.ts';
@@ -84,7 +85,7 @@ export class Audit {
   expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
     const needsTarget = isProcessFault(fault) && fault.kind !== 'restart';
     if (needsTarget && !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))) {
-      const target = fault.nodes.some(runsProgram) ? 'program' : 'machine';
+      const target = nodesHitIn('program', fault.nodes).length > 0 ? 'program' : 'machine';
       this.flag(
         `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`,
       );
@@ -104,7 +105,7 @@ export class Audit {
     const deadlineMs = nowMs + (('forMs' in fault && fault.forMs) || 0) + MACHINE_TIMEOUT_MS;
     if (isProcessFault(fault)) {
       const isSeen = ({ program }: NodeView) => program?.appliedFaults.includes(id) === true;
-      for (const slot of fault.nodes.filter(runsProgram))
+      for (const slot of nodesHitIn('program', fault.nodes))
         this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
       return;
     }
@@ -149,7 +150,8 @@ export class Audit {
     const isLost = state === 'dead' || generation !== watched.generation;
     const isExcused = this.#updateExcuse(node, watched);
     // Faults hit only the processes of a program, so they never explain the loss of its machine.
-    if (isLost && runsProgram(slot)) this.flagCause(unplanned(`The machine of ${slot} died`));
+    if (isLost && kindOf(slot).faultTarget === 'program')
+      this.flagCause(unplanned(`The machine of ${slot} died`));
     if (isExcused) return;
     if (isLost) this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
     if (watched.heardAtMs === undefined) {
@@ -179,7 +181,7 @@ export class Audit {
 
   /** How the fault shows in a node's state. Undefined if samples cannot show it. */
   #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
-    if (isProcessFault(fault) && runsProgram(before.slot)) return undefined;
+    if (isProcessFault(fault) && kindOf(before.slot).faultTarget === 'program') return undefined;
     const isNamed = fault.nodes.includes(before.slot);
     const isReplaced = (node: NodeView) =>
       node.generation > before.generation || node.attempt > before.attempt;
@@ -204,7 +206,7 @@ export class Audit {
 
 /** True if the fault can silence the node or cause its replacement. */
 function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
-  if (runsProgram(slot) && !namesControlApi(fault)) return false;
+  if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
   if (fault.nodes.includes(slot)) return true;
   if (fault.kind !== 'partition' && fault.kind !== 'degrade') return false;
   const others = fault.kind === 'partition' ? fault.from : fault.with;
@@ -213,7 +215,7 @@ function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
 }
 
 function blocksReports(fault: Fault, slot: string): boolean {
-  if (runsProgram(slot) && !namesControlApi(fault)) return false;
+  if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
   if (fault.kind !== 'partition') return fault.kind === 'pause' && fault.nodes.includes(slot);
   const separates = (inside: string, outside: string) =>
     fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);

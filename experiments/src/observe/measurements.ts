@@ -1,6 +1,6 @@
 /** Turns the observations of a run into the figures of its record. */
 
-import { hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
+import { clusterKindOf, hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
 import { namedMetrics } from '../named-metrics.ts';
 import { mean, quantile } from '../statistics/bootstrap.ts';
@@ -61,7 +61,7 @@ export function measurementsOf(observer: Observer): Measurements {
     redeployments,
     left: observer.audit.departed.size === 0 ? undefined : [...observer.audit.departed],
     healing:
-      healing.lastEndMs === undefined || observer.view.spec.bootstrap === 0
+      healing.lastEndMs === undefined || !clusterKindOf(observer.view.spec).electsLeader
         ? undefined
         : withoutUndefined({
             faults: faults.length,
@@ -75,7 +75,7 @@ export function measurementsOf(observer: Observer): Measurements {
 
 /** Computes the run metrics of the catalogue in contract/src/study/metrics.ts. Omits those without a value. */
 export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
-  if (observer.view.spec.bootstrap === 0) return {};
+  if (!clusterKindOf(observer.view.spec).hasEngine) return {};
   const { downloads, traffic, population } = observer;
   const times = downloads.flatMap(({ leeches }) => leeches.map(({ finished }) => finished?.tookMs));
   const summaries = downloads.map((tracker) => tracker.summary());

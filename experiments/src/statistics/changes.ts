@@ -1,14 +1,14 @@
 /** Says in words what happened to the cluster: which nodes died, were replaced or left. */
-import { type RunRecord, roleOf, runsProgram } from '@skep/contract';
+import { kindOf, nodesHitIn, type RunRecord } from '@skep/contract';
 
 const MAX_NAMED = 5;
 
 /** The slots of each change in a run. A slot appears once for each time that it happened. */
 const changes: Record<string, (run: RunRecord) => readonly string[]> = {
   died: ({ faults }) =>
-    faults
-      .flatMap(({ kind, nodes }) => (kind === 'crash' || kind === 'restart' ? nodes : []))
-      .filter((slot) => !runsProgram(slot)),
+    faults.flatMap(({ kind, nodes }) =>
+      kind === 'crash' || kind === 'restart' ? nodesHitIn('machine', nodes) : [],
+    ),
   replaced: ({ redeployments }) => redeployments.map(({ slot }) => slot),
   left: ({ left = [] }) => left,
 };
@@ -21,9 +21,8 @@ export function describeChanges(runs: readonly RunRecord[]): string {
     if (all.length === 0)
       return change === 'replaced' && runs.flatMap(changes.died!).length > 0 ? 'none was replaced' : [];
     const counts = slots.map(({ length }) => length);
-    const roles = new Set(all.map(roleOf));
-    const noun =
-      roles.size > 1 || all.some(runsProgram) ? 'node' : roles.has('peer') ? 'peer' : `${[...roles][0]} node`;
+    const nouns = [...new Set(all.map((slot) => kindOf(slot).noun))];
+    const noun = nouns.length === 1 ? nouns[0] : 'node';
     const isOne = Math.max(...counts) === 1;
     const names = runs.length === 1 && all.length <= MAX_NAMED ? ` (${all.toSorted().join(', ')})` : '';
     const verb = change === 'replaced' ? `${isOne ? 'was' : 'were'} replaced` : change;

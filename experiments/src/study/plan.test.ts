@@ -69,7 +69,7 @@ expect: { invariants: true }`;
   });
 
   it('setting a field leaves its YAML aliases alone, and null removes a field', () => {
-    const { variants } = plan(`timeline: [&e { at: 1s, addPeers: 1 }, *e]
+    const { variants } = plan(`timeline: [&e { at: 1s, join: { count: 1 } }, *e]
 network: {}
 vary: { timeline.0.at: [5s], network: [null] }`);
     expect(variants[0]!.plan.timeline.map(({ atMs }) => atMs)).toEqual([5_000, 1_000]);

@@ -31,10 +31,21 @@ it.each([
   ['expect: { metrics: [{ metric: elections, atMost: 0 }] }', '', 'as in redis.METRIC'],
   ['expect: { variants: [{ metric: elections, of: a, atMost: 0 }] }', '', 'as in redis.METRIC'],
   ['limit: 6s\nexpect: { metrics: [{ metric: redis.up, atMost: 0, until: 6s }] }', '', 'increase limit'],
-  ['timeline: [{ when: { metric: leaders, atMost: 0 }, addPeers: 1 }]', '', 'as in redis.METRIC'],
+  ['timeline: [{ when: { metric: leaders, atMost: 0 }, join: { group: app } }]', '', 'as in redis.METRIC'],
+  ['timeline: [{ at: 1s, join: {} }]', '', 'only programs. Name one of their groups: redis, app.'],
+  ['timeline: [{ at: 1s, join: { group: reddis } }]', '', 'Name one of their groups: redis, app.'],
+  ['timeline: [{ at: 1s, join: 2 }]', '', 'as in join: { group: store, count: 2 }'],
+  ['timeline: [{ at: 1s, addPeers: 2 }]', '', 'There is no field addPeers here'],
+  ['timeline: [{ at: 1s, join: { group: redis, count: 2 } }, { at: 2s, leave: app-2 }]', '', 'no app-2'],
+  ['timeline: [{ at: 1s, join: { group: redis, count: 2 } }, { at: 2s, leave: redis-6 }]', '', 'no redis-6'],
   ['vary: { cluster.groups: [[redis]] }', '', 'as in groups: { redis: {'],
   ['vary: { cluster.groups.app: [b] }', '', 'as in groups: { redis: {'],
   ['vary: { setup: [a, b] }', '', 'All variants share this field'],
 ])('says what to write instead of %s%s', (more, client, advice) => {
   expect(() => parseScenario(scenario(more, client))).toThrow(advice);
+});
+
+it('knows the names of the nodes that join', () => {
+  const timeline = 'timeline: [{ at: 1s, join: { group: redis, count: 2 } }, { at: 2s, leave: redis-5 }]';
+  expect(() => parseScenario(scenario(timeline))).not.toThrow();
 });

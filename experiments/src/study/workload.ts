@@ -6,6 +6,7 @@ import {
   peerNames,
   peersAdded,
   type ScenarioPlan,
+  withPlannedPeers,
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 
@@ -35,12 +36,13 @@ export function workloadOf(plan: ScenarioPlan): Workload {
   const { cluster, content, timeline } = plan;
   const peers = cluster.peers + peersAdded(timeline);
   const nodes = cluster.bootstrap + cluster.index + peers;
-  const downloads = content.map((file) => downloadOf(plan, file, peers));
+  const grown = { ...plan, cluster: withPlannedPeers(cluster, timeline) };
+  const downloads = content.map((file) => downloadOf(grown, file));
   const downloadMs = downloads.reduce((sum, { tookMs }) => sum + tookMs, 0);
   const ends = timeline.map((entry) => {
-    const { untilMs = firstTimeMs(entry), fault, churn, addPeers, addContent } = entry;
+    const { untilMs = firstTimeMs(entry), fault, churn, join, addContent } = entry;
     if (fault !== undefined) return untilMs + (('forMs' in fault && fault.forMs) || 0);
-    return untilMs + (churn?.forMs ?? 0) + (addPeers || addContent ? downloadMs : 0);
+    return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
   });
   const busyMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs)) + SETTLE_MS;
   const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
@@ -54,10 +56,10 @@ export function workloadOf(plan: ScenarioPlan): Workload {
   };
 }
 
-function downloadOf(plan: ScenarioPlan, file: ContentPlan, peers: number): { bytes: number; tookMs: number } {
+function downloadOf(plan: ScenarioPlan, file: ContentPlan): { bytes: number; tookMs: number } {
   const pick = (slots: string[], choice: ContentPlan['leeches']) =>
     typeof choice === 'object' ? choice : slots.slice(0, choice === 'all' ? undefined : choice);
-  const slots = peerNames(plan.cluster, peers).filter(isTorrentPeer);
+  const slots = peerNames(plan.cluster).filter(isTorrentPeer);
   const seeders = pick(slots, file.seeders);
   const leeches = pick(
     slots.filter((slot) => !seeders.includes(slot)),

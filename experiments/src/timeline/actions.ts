@@ -4,6 +4,7 @@ import type {
   ExpectationOutcome,
   Fault,
   FaultPlan,
+  JoinPlan,
   NodeSelector,
   ScenarioPlan,
   TimelineEntry,
@@ -53,7 +54,7 @@ type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
 
 const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) => Promise<void> } = {
   fault: injectFault,
-  addPeers,
+  join,
   leave,
   addContent,
   churn,
@@ -70,9 +71,9 @@ export function perform<Name extends ActionName>(
   return actions[name](plan, run);
 }
 
-async function addPeers(count: number, { observer, subject }: ActionContext): Promise<void> {
-  observer.emit({ kind: 'peers-added', data: { count } });
-  for (let added = 0; added < count; added++) await subject.addPeer();
+async function join({ group, count }: JoinPlan, { observer, subject }: ActionContext): Promise<void> {
+  observer.emit({ kind: 'peers-added', data: { count, ...(group && { group }) } });
+  for (let added = 0; added < count; added++) await subject.addPeer(group);
   await observer.poll();
 }
 
@@ -95,7 +96,7 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   if (content.problem !== undefined) observer.audit.flag(content.problem);
   const addedAtMs = observer.now();
   await subject.addTorrent(content, seeders, leeches);
-  const rates = (slot: string) => slotRates(slot, run.plan);
+  const rates = (slot: string) => slotRates(slot, { network: run.plan.network, cluster: observer.view.spec });
   const boundMs = minimumDistributionMs(content.lengthBytes, {
     seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
     leeches: (leeches === 'all' ? others : leeches).map(rates),
@@ -116,6 +117,8 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
   const programOf = (slot: string) => observer.view.nodes.find((node) => node.slot === slot)?.program;
   await observer.poll();
   const slots = resolveNodes(nodes, swarmOf(observer), run.draw, run.label);
+  // A `join` that follows at once must already get the new version, so this change cannot wait for the background.
+  await subject.changeProgram(slots[0]!, change);
   run.background(async () => {
     for (const slot of slots) {
       await subject.changeProgram(slot, change);

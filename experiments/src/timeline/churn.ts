@@ -1,5 +1,5 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
-import { type ChurnPlan, type NodeView, runsProgram } from '@skep/contract';
+import { type ChurnPlan, kindOf, type NodeView } from '@skep/contract';
 import { drawExponential } from '../selectors.ts';
 import type { ActionContext } from './actions.ts';
 
@@ -26,7 +26,7 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
     meanMs === undefined
       ? Infinity
       : observer.now() + drawExponential(run.draw, `${run.label}/${name}`, meanMs);
-  const slot = await subject.addPeer();
+  const slot = await subject.addArrival();
   observer.emit({ kind: 'peer-arrived', data: { slot } });
   await observer.poll();
 
@@ -45,13 +45,16 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
 export async function depart(slot: string, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
   observer.trackDeparture(slot);
-  if (!runsProgram(slot)) return run.saveLog(slot).then(() => subject.removePeer(slot));
+  const remove = async () => {
+    await run.saveLog(slot);
+    await subject.removePeer(slot);
+  };
+  if (kindOf(slot).faultTarget === 'machine') return remove();
   run.background(async () => {
     const id = await subject.inject({ kind: 'stop', nodes: [slot] });
     const isStopping = (node: NodeView) =>
       node.slot === slot && node.state === 'serving' && !node.program?.appliedFaults.includes(id);
     while (observer.view.nodes.some(isStopping)) await run.sleep(run.plan.sampleIntervalMs / 4);
-    await run.saveLog(slot);
-    await subject.removePeer(slot);
+    await remove();
   });
 }

@@ -2,7 +2,7 @@
  * A copy of the control API's rows, built by observing commits. If a cluster is deleted and created again, it
  * gets a new uid. Accessors refer to the newest cluster unless they take a uid.
  */
-import type { Address, RingConfiguration } from '@skep/contract';
+import type { Address, ClusterSpec, RingConfiguration } from '@skep/contract';
 import type {
   EffectRow,
   LeaseRow,
@@ -41,6 +41,8 @@ export class Ledger {
   #rows = noRows();
   #uid: string | undefined;
   readonly events: NewEvent[] = [];
+  /** The spec as the control API stores it, with the groups of the peers that have joined. */
+  spec: ClusterSpec | undefined;
   /** When the lease was last granted or renewed, in virtual ms. */
   leaseGrantedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -102,6 +104,7 @@ export class Ledger {
     const changes: RowChange[] = [];
     for (const { key, put, remove } of writes) {
       const [, uid = '', table, ...rest] = key.split('/');
+      if (table === 'about' && put !== undefined) this.spec = (put as unknown as { spec: ClusterSpec }).spec;
       if (table === undefined || !Object.hasOwn(this.#rows, table)) continue;
       if (put === undefined && remove === undefined) continue;
       const rows = this.#rowsOf(uid)[table as keyof Tables] as Map<string, unknown>;

@@ -61,13 +61,13 @@ export function freeUploadSlotsAreGiven(): Invariant {
       return undefined;
     },
     assert(world) {
+      const spec = world.ledger.spec ?? world.spec;
       for (const [machine, ofMachine] of peers) {
         if (machine.state !== 'alive') {
           peers.delete(machine);
           continue;
         }
-        const slots =
-          uploadLimitOf(world.spec, machine.ref.slot) > 0 ? uploadSlots.limited : uploadSlots.unlimited;
+        const slots = uploadLimitOf(spec, machine.ref.slot) > 0 ? uploadSlots.limited : uploadSlots.unlimited;
         const interested: PeerState[] = [];
         for (const [{ queuedBytes }, peer] of ofMachine) {
           trackReads(peer, queuedBytes, world.nowMs);

@@ -61,7 +61,7 @@ describe('a scenario with reputation', () => {
 
   it('runs eigentrust, and lets finished leeches leave before a late peer joins', async () => {
     const { metrics, table } = await run({ reputation: 'eigentrust', seedFor: '0s' }, [
-      { at: '60s', addPeers: 1 },
+      { at: '60s', join: { count: 1 } },
     ]);
     expect(table.policy).toBe('eigentrust');
     expect(table.peers[0]!.reported).toBeGreaterThan(0);

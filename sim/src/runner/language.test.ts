@@ -33,6 +33,33 @@ async function run(fields: object, options: Partial<SimRunOptions> = {}) {
 }
 
 describe('a timeline', () => {
+  it('gives a peer that joins a group the link of that group', async () => {
+    const { record, verdict } = await run({
+      cluster: { bootstrap: 1, peers: 1, groups: { slow: { count: 0 } } },
+      network: { links: { byGroup: { slow: { down: '32 KiB/s' } } } },
+      timeline: [
+        { at: '1s', join: {} },
+        { at: '1s', join: { group: 'slow', count: 2 } },
+        { at: '30s', leave: { some: 2, of: 'slow' } },
+      ],
+    });
+    expect(verdict).toBe('passed');
+    expect(record.left?.toSorted()).toEqual(['peer-3', 'peer-4']);
+    expect(record.metrics.slowDownload).toBeGreaterThan(9_000);
+    expect(record.metrics.othersDownload).toBeLessThan(5_000);
+  });
+
+  it('keeps the mix of groups during churn', async () => {
+    const { record } = await run({
+      cluster: { ...cluster, groups: { half: { count: '50%' } } },
+      timeline: [{ at: 0, churn: { for: '10s', arriveEvery: '2s' } }],
+    });
+    const [half, others] = record.groups!.map(({ downloads }) => downloads);
+    // The seeder is in `others`, and downloads nothing.
+    expect(half).toBeGreaterThan(1);
+    expect(half! - others!).toBeOneOf([0, 1]);
+  });
+
   it('kills the seeder for good, and the run has no download time', async () => {
     const { record, verdict } = await run({
       cluster: { ...cluster, heal: ['bootstrap'] },
@@ -134,7 +161,7 @@ describe('a timeline', () => {
       timeline: [
         { at: '2s', fault: { kind: 'partition', nodes: 'control-api', way: 'both', for: '30s' } },
         { at: '12s', fault: { kind: 'clock', nodes: 'leader', skew: '1m' } },
-        { every: '14s', until: '42s', addPeers: 1 },
+        { every: '14s', until: '42s', join: { count: 1 } },
       ],
     });
     expect(verdict).toBe('passed');
@@ -143,7 +170,7 @@ describe('a timeline', () => {
 
   it('fails if a condition never holds', async () => {
     const { record } = await run({
-      timeline: [{ when: { metric: 'seeders', atLeast: 3 }, addPeers: 1 }],
+      timeline: [{ when: { metric: 'seeders', atLeast: 3 }, join: { count: 1 } }],
       limit: '20s',
     });
     expect(record.verdict).toBe('failed');
@@ -230,7 +257,7 @@ describe('a sabotaged run', () => {
   const scenario = {
     content: [],
     timeline: [
-      { at: '1s', addPeers: 1 },
+      { at: '1s', join: { count: 1 } },
       { at: '2s', fault: { kind: 'crash', nodes: 'peer-1' } },
     ],
     expect: { metrics: [{ metric: 'leaders', atMost: 1, holds: 'always' }] },

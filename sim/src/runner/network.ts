@@ -10,7 +10,7 @@ const MIN_LATENCY_MS = 0.05;
 /** `nodeAt` returns the node at an address, or undefined for an address outside the cluster. */
 export function networkOptions(
   spec: NetworkSpec | undefined,
-  cluster: Grouping,
+  cluster: () => Grouping,
   nodeAt: (address: string) => FaultNode | undefined,
 ): FabricOptions {
   if (spec === undefined) return { latencyMs: MIN_LATENCY_MS };
@@ -29,7 +29,7 @@ export function networkOptions(
 /** Caches the latency of each pair of addresses, because every packet needs it. */
 function latencyByPair(
   spec: NetworkSpec,
-  cluster: Grouping,
+  cluster: () => Grouping,
   nodeAt: (address: string) => FaultNode | undefined,
 ): (from: string, to: string) => number {
   const known = new Map<string, Map<string, number>>();
@@ -39,14 +39,17 @@ function latencyByPair(
     const [one, other] = [nodeAt(from), nodeAt(to)];
     // Do not cache this result: the address may join the cluster later.
     if (one === undefined || other === undefined) return MIN_LATENCY_MS;
-    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, cluster, one, other));
+    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, cluster(), one, other));
     const row = known.get(from) ?? new Map<string, number>();
     known.set(from, row.set(to, ms));
     return ms;
   };
 }
 
-export function linkOptions(spec: NetworkSpec | undefined, cluster: Grouping): Pick<FleetOptions, 'linkOf'> {
+export function linkOptions(
+  spec: NetworkSpec | undefined,
+  cluster: () => Grouping,
+): Pick<FleetOptions, 'linkOf'> {
   if (spec?.links === undefined) return {};
-  return { linkOf: (slot) => linkOf(spec, cluster, slot) ?? {} };
+  return { linkOf: (slot) => linkOf(spec, cluster(), slot) ?? {} };
 }

@@ -66,7 +66,7 @@ describe('a run in the simulator', () => {
 
   it('runs timeline steps in time order, and added peers download the content', async () => {
     const timeline = [
-      { at: '6s', addPeers: 2 },
+      { at: '6s', join: { count: 2 } },
       { at: '2s', addContent: 'a.bin' },
     ];
     const { record, events, samples } = await run({ cluster, content, timeline, expect: { downloads } });

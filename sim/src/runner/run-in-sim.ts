@@ -110,10 +110,12 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
 function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): Promise<ClusterWorld> {
   const { boot, launchFailureRate = 0 } = plan.sim ?? {};
   const places = new Map<string, string>([[CONTROL_ADDRESS, CONTROL_API_NODE]]);
+  // Only the stored spec knows the groups of the peers that join later.
+  const cluster = () => world?.ledger.spec ?? plan.cluster;
   const opening: Promise<ClusterWorld> = ClusterWorld.open({
     seed: options.seed,
     spec: plan.cluster,
-    network: networkOptions(plan.network, plan.cluster, (address) => {
+    network: networkOptions(plan.network, cluster, (address) => {
       const known = places.get(address);
       if (known !== undefined || world === undefined) return known;
       for (const { slot, addresses } of world.ledger.slots.values()) places.set(addresses.listen.host!, slot);
@@ -123,7 +125,7 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
       ...(boot === undefined ? {} : { bootMs: [boot.minMs, boot.maxMs] as const }),
       launchFailureRate,
       ...(options.fleet && fleetPresets[options.fleet]),
-      ...linkOptions(plan.network, plan.cluster),
+      ...linkOptions(plan.network, cluster),
     },
     invariants: safetyInvariants(),
     ...(options.onTrace === undefined ? {} : { onTrace: (entry) => outbox.trace(entry) }),

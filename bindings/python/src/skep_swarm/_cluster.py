@@ -109,9 +109,13 @@ class Cluster:
                     return node
         raise AssertionError("unreachable")
 
-    def add_node(self, role: models.Role = "peer") -> models.Node:
-        """Adds a slot. Its node starts in the background."""
-        return cast(models.Node, self._request("POST", "/nodes", {"role": role}))
+    def add_node(self, role: models.Role = "peer", *, group: str | None = None) -> models.Node:
+        """Adds a slot. Its node starts in the background.
+
+        A peer joins `group`. Without one, it is an ordinary BitTorrent peer.
+        """
+        body = {"role": role} if group is None else {"role": role, "group": group}
+        return cast(models.Node, self._request("POST", "/nodes", body))
 
     def remove_node(self, slot: str) -> None:
         """Stops a node gracefully in the background, then removes its slot."""

@@ -1552,6 +1552,10 @@ class ClusterSpec(TypedDict):
     """
     Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
     """
+    joined: NotRequired[list[str]]
+    """
+    The group of each peer that has joined later, in order. The control API fills this in. Peers beyond this list are in `others`.
+    """
     strategy: NotRequired[Literal['skep', 'textbook']]
     """
     The rules of all honest peers that run Skep, and the base of each group’s strategy. `textbook` is BitTorrent without Skep’s additions. By default, `skep`.

@@ -8,10 +8,14 @@ export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')
     .description('Add a node (bootstrap nodes join the ring one at a time)')
     .addOption(new Option('--role <role>', 'role of the new node').choices(Role.options).default('peer'))
-    .action((flags: ClusterFlags & { role: Role }) =>
+    .option('--group <group>', 'group that the new peer joins; a cluster of programs needs one')
+    .action((flags: ClusterFlags & { role: Role; group?: string }) =>
       perform(flags, async (context) => {
         const { api, cluster } = await connectToCluster(context, flags);
-        const node = await api.addNode({ params: { cluster }, body: { role: flags.role } });
+        const node = await api.addNode({
+          params: { cluster },
+          body: { role: flags.role, group: flags.group },
+        });
         context.output.result(node);
         const votes =
           node.role === 'bootstrap'

@@ -1,4 +1,4 @@
-import { hasPrograms, type NodeView, runsProgram } from '@skep/contract';
+import { hasPrograms, kindOf, type NodeView } from '@skep/contract';
 import { formatAddress } from '@skep/p2p-core/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../context.ts';
@@ -76,7 +76,7 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     String(node.generation),
     stateOf(node),
     node.moving === undefined ? ring : `${ring} (${node.moving})`,
-    node.address ? (runsProgram(node.slot) ? node.address.host : formatAddress(node.address)) : '-',
+    addressOf(node),
     node.machine ?? '-',
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
@@ -87,6 +87,12 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     faults.join(', ') || '-',
     describeMetrics(node) || '-',
   ];
+}
+
+/** A program chooses its own ports, so Skep knows only its host. */
+function addressOf({ slot, address }: NodeView): string {
+  if (address === undefined) return '-';
+  return kindOf(slot).hasEngine ? formatAddress(address) : address.host;
 }
 
 function stateOf({ state, reason, held, silent }: NodeView): string {

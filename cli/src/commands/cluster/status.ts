@@ -1,5 +1,5 @@
 import { existsSync, statfsSync } from 'node:fs';
-import type { ClusterView, NodeView, RedeploymentView } from '@skep/contract';
+import { type ClusterView, clusterKindOf, type NodeView, type RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../context.ts';
 import {
@@ -71,18 +71,19 @@ function describeCluster(
   { name, state, lease, nodes, spec }: ClusterView,
   redeployments: readonly RedeploymentView[],
 ): string[] {
+  const { electsLeader } = clusterKindOf(spec);
   const leader = lease.held && lease.holder !== undefined ? lease.holder : 'none';
   return [
     `${name}  ${state}`,
     `  nodes   ${byState(nodes)}`,
-    ...(spec.bootstrap === 0 ? [] : [`  leader  ${leader}, term ${lease.term}`]),
+    ...(electsLeader ? [`  leader  ${leader}, term ${lease.term}`] : []),
     ...describeIndex(nodes),
     ...describeValues(nodes),
     ...redeployments
       .filter((each) => each.state !== 'complete' && each.state !== 'cancelled')
       .map(
         (each) =>
-          `  ${spec.bootstrap === 0 ? 'new    ' : 'healing'} ${each.id}: ${each.state}, attempt ${each.attempts}`,
+          `  ${electsLeader ? 'healing' : 'new    '} ${each.id}: ${each.state}, attempt ${each.attempts}`,
       ),
     ...nodes
       .filter((node) => node.held)

@@ -16,13 +16,16 @@
  */
 import {
   type ClusterSpec,
+  clusterKindOf,
   formatMachineId,
+  joinRefusal,
   MAX_BOOTSTRAP,
   type MachineId,
   type NewNode,
   type Report,
   type RingConfiguration,
   type Role,
+  withJoinedPeer,
 } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import { isKept, keptRingAddress } from '../addresses.ts';
@@ -64,12 +67,14 @@ export function decideAddNode(
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
   }
-  if (about.spec.bootstrap === 0 && node.role !== 'peer') {
+  if (!clusterKindOf(about.spec).roles.includes(node.role)) {
     return refuse(
       'ring-size',
       `${about.name} has no ring. To add such nodes, create a cluster with \`bootstrap\`.`,
     );
   }
+  const refusal = node.role === 'peer' && joinRefusal(about.spec, node.group);
+  if (refusal) return refuse('bad-request', refusal);
   const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
   if (unknown !== undefined) {
     return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
@@ -80,13 +85,16 @@ export function decideAddNode(
   }
   if (node.role !== 'bootstrap') {
     const { ordinal, next } = takeOrdinal(about, node.role);
+    const spec = withJoinedPeer(about.spec, ordinal, node.group);
+    const upgrade = about.upgrades?.find(({ group }) => group === node.group);
     const slot: SlotRow = {
-      ...newSlot(about.spec, node.role, ordinal, addresses),
+      ...newSlot(spec, node.role, ordinal, addresses),
+      ...(upgrade && { program: upgrade.program }),
       ...(node.bootstrap === undefined ? {} : { bootstrap: node.bootstrap }),
     };
     return {
       answer: slot,
-      changes: [put.about(next), ...firstMachine(about.spec, slot, now)],
+      changes: [put.about({ ...next, spec }), ...firstMachine(spec, slot, now)],
       events: [{ kind: 'node-added', slot: slot.slot, generation: 1, data: {} }],
     };
   }

@@ -13,7 +13,7 @@
  * - There has been no leader for twice `watchdogMs`, for example because members cannot reach each other.
  */
 
-import { formatMachineId } from '@skep/contract';
+import { clusterKindOf, formatMachineId } from '@skep/contract';
 import { type Change, type ClusterState, currentMachine, type Decided, put } from '../decision.ts';
 import { isHeld } from './lease.ts';
 
@@ -49,14 +49,12 @@ export function decideWatchdog(
   if (victims.length === 0) return nothing;
   const term = renewing ? lease.term : lease.term + 1;
   const taken: Change = put.lease({ term, holder: { kind: 'watchdog' }, untilMs: now + about.spec.leaseMs });
+  const isNews = !renewing && clusterKindOf(about.spec).electsLeader;
   return {
     answer: { term, victims },
     changes: [taken],
     guards: ['about'],
-    events:
-      renewing || about.spec.bootstrap === 0
-        ? []
-        : [{ kind: 'lease-granted', data: { term, holder: 'watchdog' } }],
+    events: isNews ? [{ kind: 'lease-granted', data: { term, holder: 'watchdog' } }] : [],
   };
 }
 
@@ -66,20 +64,20 @@ function victimsOf(
   isElectionStuck: boolean,
 ): WatchdogOrder['victims'] {
   const lostMajority = !lostVoters(state, silent).canElect;
-  const hasRing = state.about.spec.bootstrap > 0;
+  const { electsLeader } = clusterKindOf(state.about.spec);
   const why = lostMajority
     ? 'silent, with a majority of the ring dead or silent'
     : 'silent, and the ring has not elected a leader';
   return [...state.slots.values()]
     .filter(({ slot, role, held, leaving }) => {
       if (held || leaving || !state.about.spec.heal.includes(role)) return false;
-      const silenceCounts = !hasRing || (role === 'bootstrap' && (lostMajority || isElectionStuck));
+      const silenceCounts = !electsLeader || (role === 'bootstrap' && (lostMajority || isElectionStuck));
       return isDead(state, slot) || (silenceCounts && silent.has(slot));
     })
     .map((row) => ({
       slot: row.slot,
       generation: row.generation,
-      reason: currentMachine(state, row).reason ?? (hasRing ? why : 'silent'),
+      reason: currentMachine(state, row).reason ?? (electsLeader ? why : 'silent'),
     }));
 }
 

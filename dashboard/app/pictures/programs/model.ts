@@ -1,5 +1,5 @@
 /** A cluster of programs at one moment: the state of each node, the traffic between them, and a headline. */
-import { runsProgram } from '@skep/contract/cluster/slot-names';
+import { runsProgram } from '@skep/contract/cluster/kinds';
 import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
 import type { Story } from '@skep/contract/events/story';
 import { countOf, formatDuration } from '../../model/format.ts';

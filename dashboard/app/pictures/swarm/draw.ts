@@ -1,8 +1,8 @@
 /** Draws the links and the peers. Each has its own canvas, because the links change only once per second. */
+import { numberOf } from '@skep/contract/cluster/slot-names';
 import { bendOf, type Point, shortOf } from '../../cluster/comb.ts';
 import { formatShare } from '../../model/format.ts';
 import { states } from '../../model/moment.ts';
-import { numberOf } from '../../model/recording.ts';
 import { type Layout, lookOf, type Place } from './layout.ts';
 import { type Band, type Flow, type Member, ownerOf, type Swarm } from './model.ts';
 

@@ -1,4 +1,4 @@
-import { formatMetric, type RunRecord } from '@skep/contract';
+import { clusterKindOf, formatMetric, type RunRecord } from '@skep/contract';
 import { h } from 'preact';
 import { conclusiveRuns } from '../../statistics/values.ts';
 import type { StudyResults } from '../../study/results.ts';
@@ -30,8 +30,8 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
   );
   if (examples.every(({ faults }) => faults.length === 0)) return [];
   const scale = scaleOf([0, ...examples.map(({ run }) => run.durationMs ?? 0)], 'ms');
-  const hasRing = variants.some(({ plan }) => plan.cluster.bootstrap > 0);
-  const withRing = <T>(item: T) => (hasRing ? [item] : []);
+  const electsLeader = variants.some(({ plan }) => clusterKindOf(plan.cluster).electsLeader);
+  const withRing = <T>(item: T) => (electsLeader ? [item] : []);
   const rows = examples.map(({ name, run, faults }) => ({
     name,
     cells: [

@@ -1,5 +1,5 @@
 /** The metrics that programs and strategies record, over time. */
-import { formatMetric, groupFigure, memberOf, numbersIn } from '@skep/contract';
+import { formatMetric, groupFigure, numbersIn } from '@skep/contract';
 import type { StudySummary } from '../../statistics/summary.ts';
 import { coverageOf } from '../../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
@@ -88,19 +88,15 @@ function linesOf(
   const perGroup = Math.max(MIN_LINES_PER_GROUP, maxLines / Object.keys(cluster.groups ?? {}).length);
   const stepMs = (run.durationMs ?? 0) / STEPS;
   let [previousMs, nowMs] = [Number.NaN, Number.NaN];
-  for (const { atMs, slot, state, metrics = {} } of samples()) {
+  for (const { atMs, slot, state, group = '', metrics = {} } of samples()) {
     if (atMs !== nowMs) [previousMs, nowMs] = [nowMs, atMs];
     if (state !== 'serving') continue;
     for (const [metric, value] of numbersIn(metrics)) {
       const bySlot = lines.get(metric) ?? new Map<string, Line>();
-      const line = bySlot.get(slot) ?? {
-        group: memberOf(cluster, slot)?.group ?? '',
-        stretches: [],
-        lastMs: -1,
-      };
+      const line = bySlot.get(slot) ?? { group, stretches: [], lastMs: -1 };
       if (
         !bySlot.has(slot) &&
-        [...bySlot.values()].filter(({ group }) => group === line.group).length >= perGroup
+        [...bySlot.values()].filter((other) => other.group === group).length >= perGroup
       ) {
         cut.add(metric);
         continue;
