@@ -137,7 +137,11 @@ it('fails a run whose program cannot start again after its last fault', async ()
 it('ends a run as soon as a script fails on one node', async () => {
   // A run that waited for app-1 would exceed the timeout of this test, or report two failed nodes.
   const timeline = [{ at: '0s', script: 'test $SKEP_SLOT = app-1 && sleep 600' }];
-  const { said } = await run('script', { count: 2, command: 'sleep 600' }, { timeline, for: '9m' });
+  const { said } = await run(
+    'script',
+    { count: 2, command: 'sleep 600' },
+    { timeline, for: '9m', limit: '10m' },
+  );
   expect(said).toMatch(/✗ script .*failed on 1 of 2 nodes\. app-2/);
 });
 

@@ -30,7 +30,6 @@ export const BASE_IMAGE = 'skep-test-base:24';
 /** Skep images are tagged with a hash of their sources. */
 const PRODUCT_REPOSITORY = 'skep-test';
 const FIXTURE_REPOSITORY = 'skep-test-fixture';
-const ARM_PLATFORM = '--platform=linux/arm64';
 const TEST_LABEL = 'skep.test=image';
 
 /** The fake agent for launcher tests. */
@@ -160,7 +159,7 @@ function build(flavor: Flavor): string {
     '--build-arg',
     `${name}=${value}`,
   ]);
-  const build = ['build', '--quiet', '--network', 'host', '--tag', image, ...(isArm ? [ARM_PLATFORM] : [])];
+  const build = ['build', '--quiet', '--network', 'host', '--tag', image];
   run('docker', [...build, ...given, '--label', TEST_LABEL, '.']);
   // Remove test images that are older than a day. Docker keeps any that a container uses.
   const filters = [`label=${TEST_LABEL}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
@@ -170,7 +169,8 @@ function build(flavor: Flavor): string {
 
 /**
  * Builds a minimal Debian with Node and npm. Copies this computer's CA certificates so that npm can reach its
- * registry.
+ * registry. For arm64, only the programs have that architecture, and the image's metadata does not. Docker 20.10
+ * cannot finish a build with `--platform`.
  */
 function buildBase(name: string, isArm: boolean): void {
   const directory = mkdtempSync(join(tmpdir(), 'skep-test-base-'));
@@ -195,10 +195,9 @@ function buildBase(name: string, isArm: boolean): void {
       'sh',
       [
         '-c',
-        'tar --create --one-file-system --directory "$0" . | docker import --change "CMD node" $2 - "$1"',
+        'tar --create --one-file-system --directory "$0" . | docker import --change "CMD node" - "$1"',
         directory,
         name,
-        isArm ? ARM_PLATFORM : '',
       ],
       { stdio: ['ignore', 'ignore', 'inherit'] },
     );
