@@ -275,13 +275,13 @@ export function withJoinedPeer<Spec extends Grouping>(spec: Spec, ordinal: numbe
 
 /** Explains why no peer can join this group. Without a name, the group is that of the ordinary peers. */
 export function joinRefusal(spec: Grouping, name = OTHERS): string | undefined {
-  const programs = programGroups(spec).map((group) => group.name);
-  if (hasOnlyPrograms(spec) && !programs.includes(name))
-    return `This cluster has only programs. Name one of their groups: ${programs.join(', ')}.`;
-  if (name === OTHERS) return undefined;
+  const choices = hasOnlyPrograms(spec) ? programGroups(spec).map((group) => group.name) : groupNames(spec);
   const group = sizedGroups(spec).find((each) => each.name === name);
-  if (group === undefined)
-    return `There is no group ${name}. Use ${groupNames(spec).join(', ') || 'no group, or add it to the cluster'}.`;
+  if (group === undefined && name !== OTHERS)
+    return `There is no group ${name}. Use ${choices.join(', ') || 'no group, or add it to the cluster'}.`;
+  if (hasOnlyPrograms(spec) && !choices.includes(name))
+    return `This cluster has only programs. Set the group to one of: ${choices.join(', ')}.`;
+  if (group === undefined) return undefined;
   if (group.attack)
     return `Skep sets up attackers only when a cluster starts. Increase the count of ${name}.`;
   if (group.client && group.count === 0)
