@@ -3,10 +3,11 @@ import type { FleetMachine } from './fleet.ts';
 import type { PeerMessage } from './peer-wire.ts';
 import { freeUploadSlotsAreGiven } from './upload-invariant.ts';
 
+type World = Parameters<NonNullable<ReturnType<typeof freeUploadSlotsAreGiven>['assert']>>[0];
+
 test('a peer whose connection was stalled before its first message may wait, but only until it reads', () => {
   const invariant = freeUploadSlotsAreGiven();
-  const at = (nowMs: number) =>
-    ({ nowMs, spec: { uploadBytesPerSecond: 0 } }) as Parameters<NonNullable<typeof invariant.assert>>[0];
+  const at = (nowMs: number) => ({ nowMs, ledger: { spec: { uploadBytesPerSecond: 0 } } }) as World;
   const machine = { state: 'alive', ref: { slot: 'peer-1' } } as FleetMachine;
   const connection = { queuedBytes: 400 };
   invariant.onPeerMessage!(at(25_000), machine, {
