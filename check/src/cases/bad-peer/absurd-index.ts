@@ -1,6 +1,7 @@
 // A real client had this bug: Mys7erio/aiotorrent#29
 import type { Case } from '../../case.ts';
 import type { Seed } from '../../seed.ts';
+import type { Wire } from '../../wire.ts';
 import { badPeerDisconnect } from './disconnect.ts';
 
 export const badPeerAbsurdIndex: Case = {
@@ -12,11 +13,17 @@ export const badPeerAbsurdIndex: Case = {
   after: [badPeerDisconnect],
   async run(session) {
     let [isSent, isRead] = [false, false];
+    let sender: Wire | undefined;
+    // A client that crashes on the message can end the case before the waits below are over.
+    const isMet = () => isRead || sender?.isClosed;
     const bad: Seed['greet'] = (wire) => {
       wire.sendHandshake();
       wire.separate();
       wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
       wire.separate();
+      wire.later(() => {
+        sender = wire;
+      });
       wire.send({ type: 'have', index: 2 ** 31 - 1 });
       wire.later(async () => {
         await wire.untilRead();
@@ -29,11 +36,11 @@ export const badPeerAbsurdIndex: Case = {
     // In some clients, the damage shows only at the next bitfield.
     const good: Seed['greet'] = (wire) => {
       wire.sendHandshake();
-      session.hold(wire, () => isSent);
+      session.hold(wire, () => isSent || isMet());
       wire.send({ type: 'bitfield', bits: wire.torrent.bitfield() });
       wire.separate();
     };
-    await session.badAndGoodSeed({ greet: bad }, { greet: good }, () => isRead);
+    await session.badAndGoodSeed({ greet: bad }, { greet: good }, isMet);
     await session.start();
     await session.download();
   },
