@@ -7,7 +7,8 @@ import { type Browser, type ElementHandle, launch, type Page } from 'puppeteer-c
 
 export const isFirefox = process.env.SKEP_BROWSER === 'firefox';
 const executablePath = isFirefox ? '/usr/bin/firefox-esr' : '/usr/bin/chromium';
-const TIMEOUT = 45_000;
+/** On a busy computer, the playground can need a minute to simulate up to the moment of a link. */
+const TIMEOUT = 150_000;
 
 /** Reduced motion saves the processor time of the moving dots. */
 export function startBrowser({ hasMotion = false, downloads = '' } = {}): Promise<Browser> {

@@ -62,7 +62,7 @@ export function* replayBreaches(
     if (value === undefined) nodes.delete(slot);
     else nodes.set(slot, { slot, value });
     const { atMs: nextMs = Infinity, slot: nextSlot } = changes[index + 1] ?? {};
-    // Of the changes before the window, only the last one still holds when the window begins.
+    // Only the last change before the window still holds when the window begins.
     if (atMs < fromMs && nextMs <= fromMs) continue;
     // The order of two nodes' changes within one millisecond is unknown, so the state between them does not count.
     if (isCombined && nextMs === atMs && nextSlot !== slot) continue;

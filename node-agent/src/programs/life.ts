@@ -203,7 +203,7 @@ export class ProgramLife {
     const { ready, scrape } = this.#command!;
     const withinMs = ready?.withinMs ?? DEFAULT_WITHIN_MS;
     const ranMs = runTimeMs(running, nowMs);
-    // A ready program stays ready, whatever a scrape finds.
+    // A ready program stays ready, also if a scrape fails.
     if (missing === undefined || running.state === 'ready') {
       this.#becomeReady(running, outputs);
       running.nextCheckMs = scrape === undefined ? Infinity : ranMs + this.#scrapeEveryMs;
