@@ -1,5 +1,5 @@
 /**
- * What each kind of node and of cluster has and can do. Ask these tables for the ability that you need, instead of
+ * The abilities of each kind of node and of cluster. Ask these tables for the ability that you need, instead of
  * comparing kinds. This file imports no schemas, which keeps zod out of the dashboard.
  */
 import type { Role } from './identity.ts';

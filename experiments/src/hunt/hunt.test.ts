@@ -234,7 +234,7 @@ describe('a hunt', () => {
     ]);
   });
 
-  it('tells the endings of a program apart, whatever its message says', async () => {
+  it('tells the endings of a program apart, even with the same message', async () => {
     const endedWith = (ending: string) =>
       failedOutcome(
         { kind: 'program', message: 'Ended.', cause: 'exit', ending },

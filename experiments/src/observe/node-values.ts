@@ -79,7 +79,7 @@ export class NodeValues {
         ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
       });
     }
-    // A node that was told to leave before its first poll had no reading to mark at that time.
+    // A node can begin to leave before its first poll. It had no reading to mark then, so mark it now.
     for (const slot of this.#audit.departed) this.trackDeparture(slot, nowMs);
   }
 

@@ -281,7 +281,7 @@ it('a program is overdue after three times its longest gap, and a pause does not
   expect(world.run(1_000).life.status(world.nowMs).overdueMs).toBe(700);
 });
 
-it('stays safe and then settles, whatever the order of faults, exits and output', () => {
+it('stays safe and then settles, with faults, exits and output in any order', () => {
   const fault = fc.oneof(
     fc.record({ kind: fc.constant('pause'), isActive: fc.boolean() }),
     fc.record({ kind: fc.constant('restart'), losesDisk: fc.boolean() }),
