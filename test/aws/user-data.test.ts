@@ -17,6 +17,7 @@ import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { askFreezer } from '../../control-api/src/launchers/aws/freezer.ts';
 import { productImage } from '../containers/image.ts';
+import { fetchOnNewConnection } from '../setup/fetch.ts';
 import { Machine, until } from './machine/machines.ts';
 import { Registry } from './machine/registry.ts';
 import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
@@ -95,7 +96,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     server = await host.http.serve({ host: network.gateway, port: 0 }, api.handler);
     await api.start();
     const baseUrl = `http://${network.gateway}:${server.local.port}`;
-    client = createApiClient({ baseUrl, token: ADMIN_TOKEN, fetch });
+    client = createApiClient({ baseUrl, token: ADMIN_TOKEN, fetch: fetchOnNewConnection });
     const groups = {
       web: { image, command: 'python3 -m http.server 80', ready: { tcp: 80, withinMs: 280_000 } },
     };

@@ -8,6 +8,7 @@ import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { readDaemonRecord } from 'skep/daemon/daemon';
 import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { fetchOnNewConnection } from '../setup/fetch.ts';
 
 const SCENARIO = `name: small
 question: How fast is it?
@@ -28,8 +29,12 @@ let daemon: number;
 async function up(): Promise<void> {
   expect(await skep('up', '--bootstrap', '1', '--peers', '0')).toMatchObject({ code: 0 });
   const { url, token, process } = readDaemonRecord(state)!;
-  api = createApiClient({ baseUrl: url, token, fetch });
-  viewer = createApiClient({ baseUrl: url, token: (await api.getViewerToken({})).token!, fetch });
+  api = createApiClient({ baseUrl: url, token, fetch: fetchOnNewConnection });
+  viewer = createApiClient({
+    baseUrl: url,
+    token: (await api.getViewerToken({})).token!,
+    fetch: fetchOnNewConnection,
+  });
   daemon = process.pid;
 }
 

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient, type NodeView } from '@skep/contract';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { fetchOnNewConnection } from '../setup/fetch.ts';
 import { productImage } from './image.ts';
 
 const BUILD_MS = 900_000;
@@ -223,7 +224,7 @@ limit: 3m
 async function expectImportToArrive(state: string): Promise<void> {
   const { url } = JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8'));
   const token = readFileSync(join(state, 'admin-token'), 'utf8').trim();
-  const api = createApiClient({ baseUrl: url, token, fetch });
+  const api = createApiClient({ baseUrl: url, token, fetch: fetchOnNewConnection });
   const [bytes, upload, params] = [randomBytes(100_000), '0123456789abcdef', { cluster: 'lab' }];
   await api.uploadPart({
     params: { upload },

@@ -10,6 +10,7 @@ import { type ApiClient, createApiClient, type NodeView } from '@skep/contract';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../chaos/waiting.ts';
 import { freePort } from '../interop/clients/client.ts';
+import { fetchOnNewConnection } from '../setup/fetch.ts';
 import { freeSubnet, productImage } from './image.ts';
 import { dockerSocket } from './socket.ts';
 
@@ -45,7 +46,8 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
     createApiClient({
       baseUrl: `http://127.0.0.1:${port}`,
       token: docker('exec', containerOf('control-api')[0]!, 'cat', '/state/admin-token'),
-      fetch: (url, { method, headers, body }) => fetch(url, { method, headers, ...(body && { body }) }),
+      fetch: (url, { method, headers, body }) =>
+        fetchOnNewConnection(url, { method, headers, ...(body && { body }) }),
     });
   const nodes = (): Promise<NodeView[]> => api().listNodes({ params: { cluster: 'skep' } });
   /**
