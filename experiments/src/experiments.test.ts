@@ -269,6 +269,7 @@ describe('expectations', () => {
     nowMs: 10_000,
     timelineDone: true,
     isSettled: true,
+    unfinished: [],
     runMetrics: () => ({}),
     downloads: [],
     healing: new HealingWatch(spec),

@@ -13,6 +13,9 @@ const prelude = `import json, os, signal, sys, time
 say = lambda **values: print(json.dumps({"metrics": values}))
 number, start = int(os.environ["SKEP_INDEX"]) + 1, int(os.environ["SKEP_GENERATION"])`;
 
+/** Values expire, so a program must print now and then. */
+const keepPrinting = 'while True: say(alive=1); time.sleep(0.5)';
+
 async function run(name: string, scenario: object, runner = 'process') {
   const path = join(directory, name);
   writeFileSync(`${path}.yaml`, JSON.stringify({ name, limit: '50s', ...scenario }));
@@ -38,7 +41,8 @@ it('judges each node, each value and each gap', async () => {
   const program = `say(lost_writes=500 * (number == 3), errors=0, up=1, hash="b" if number == 2 else "a")
 if number != 2: say(height=50)
 time.sleep(4)
-if number == 1: say(errors=9); say(errors=0); say(up=None)`;
+if number == 1: say(errors=9); say(errors=0); say(up=None)
+${keepPrinting}`;
   const metrics = [
     { metric: 'app.lost_writes', atMost: 0 },
     { metric: 'app.lost_writes.median', atMost: 0 },
@@ -65,11 +69,12 @@ if number == 1: say(errors=9); say(errors=0); say(up=None)`;
   expect(coverage?.['app.height.min']).toEqual({ withValue: 2, nodes: 3 });
 });
 
-it('skips a dead leader, keeps the last values of a node that leaves, and measures the recovery', async () => {
+it('skips a dead leader and a node that has left, and measures the recovery', async () => {
   const program = `signal.signal(signal.SIGTERM, lambda *_: (say(saved=7), sys.exit()))
 say(isLeader=int(number == 1), saved=0)
-while number == 2 and not os.path.exists("crashed"): time.sleep(0.05)
-if number == 2: time.sleep(2); say(isLeader=1)`;
+while number == 2 and not os.path.exists("crashed"): say(alive=1); time.sleep(0.05)
+if number == 2: time.sleep(2); say(isLeader=1)
+${keepPrinting}`;
   const timeline = [
     { at: '0s', leave: 'app-3' },
     { at: '1s', fault: { kind: 'crash', nodes: { highest: 'app.isLeader' } } },
@@ -81,15 +86,20 @@ if number == 2: time.sleep(2); say(isLeader=1)`;
     { metric: 'app.saved.sum', atLeast: 7 },
     { metric: 'app.saved.sum', atLeast: 7, from: '2s', within: '2s' },
   ];
-  const { lines, metrics: measured } = await runProgram('leader', program, { timeline, expect: { metrics } });
+  const { lines, metrics: measured } = await runProgram('leader', program, {
+    timeline,
+    measure: ['app.saved.sum'],
+    expect: { metrics },
+  });
   expect(lines.slice(0, 4)).toEqual(
     [
       /^passed: recovered after .*skipped app-1/,
       /^failed/,
-      /^passed: 7 .*app-3, which exited or left/,
+      /^failed: 0 .*skipped app-1, app-3/,
       /^failed: 0 /,
     ].map((each) => expect.stringMatching(each)),
   );
+  expect(measured['app.saved.sum']).toBe(7);
   expect(measured.recoveryTime).toBeGreaterThan(2_000);
 });
 
@@ -154,7 +164,7 @@ it('applies the same rules to strategies in the simulator', async () => {
 });
 
 // These two tests mostly wait, so they overlap.
-it.concurrent('does not pass a node that hangs, and names one that has exited', async () => {
+it.concurrent('fails a node that hangs, names one that has exited, and waits for a job', async () => {
   const program = `for tick in range(200):
   say(up=1, early=int(tick < 20)); time.sleep(0.2)
   if number == 2 and tick == 10: time.sleep(99)
@@ -165,9 +175,18 @@ it.concurrent('does not pass a node that hangs, and names one that has exited', 
     { metric: 'app.up.sum', atLeast: 3, missing: 'ignore' },
     { metric: 'app.early', atLeast: 1, within: '10s', missing: 'ignore' },
   ];
-  const { verdict, lines } = await runProgram('hang', program, { for: '14s', expect: { metrics } });
-  expect(verdict).toBe('inconclusive');
-  for (const line of lines.slice(0, 2)) expect(line).toMatch(/^not-judged: app-2 stopped printing/);
+  const job = { command: `sleep 14; echo '{"metrics": {"checked": 1}}'` };
+  const { verdict, lines } = await runProgram('hang', program, {
+    cluster: { groups: { app: { count: 3, command: [python, 'hang.py'] }, job } },
+    waitFor: ['job'],
+    expect: { metrics: [...metrics, { metric: 'job.checked', atLeast: 1 }] },
+  });
+  expect(lines.slice(4, 6)).toEqual([
+    expect.stringMatching(/^passed: 1 /),
+    'passed: the programs have finished',
+  ]);
+  expect(verdict).toBe('failed');
+  for (const line of lines.slice(0, 2)) expect(line).toMatch(/^failed: only an old value on app-2 /);
   expect(lines[2]).toMatch(/^passed: 3 .*app-3, which exited/);
   expect(lines[3]).toMatch(/^passed: .*no longer at the end/);
 }, 90_000);
@@ -175,7 +194,7 @@ it.concurrent('does not pass a node that hangs, and names one that has exited', 
 it.concurrent('dates a recovery by the line of the program, not by the next sample', async () => {
   const { metrics, lines } = await runProgram(
     'quick',
-    'say(up=1)',
+    `say(up=1)\n${keepPrinting}`,
     {
       ...{
         sampleInterval: '8s',

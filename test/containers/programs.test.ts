@@ -22,8 +22,7 @@ const program = `set -e
 grep -q 'CapEff:.0*$' /proc/self/status
 [ -z "$(find /data -name agent.json -o -path '*/agent/*')" ]
 echo >>"$SKEP_DATA/starts"
-echo "{\\"metrics\\":{\\"starts\\":$(wc -l <"$SKEP_DATA/starts")}}"
-sleep 600`;
+while echo "{\\"metrics\\":{\\"starts\\":$(wc -l <"$SKEP_DATA/starts")}}"; do sleep 1; done`;
 
 beforeAll(() => {
   productImage();

@@ -1,5 +1,5 @@
 /**
- * Compares Skep's verdicts with a plain model of rules 1 to 4 of docs/reference/verdicts.md. The model sees the whole
+ * Compares Skep's verdicts with a plain model of rules 1, 3 and 4 of docs/reference/verdicts.md. The model sees the whole
  * history. Skep sees only what real agents would send: one report per sample, and the crossings.
  */
 import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
@@ -126,10 +126,7 @@ function model(given: Case): boolean | undefined {
   const areEnough = (nodes: Node[], has: (node: Node) => boolean) =>
     nodes.some(has) && (isIgnoring || nodes.every(has));
   const passesAt = (all: Node[]) => {
-    const keepsLeft = holds === 'atEnd' && combination !== 'distinct';
-    const nodes = all.filter(
-      (node) => isHere(node) || (node.life === 'left' && node.value !== undefined && keepsLeft),
-    );
+    const nodes = all.filter(isHere);
     return areEnough(nodes, ({ value }) => value !== undefined) && fits(nodes);
   };
   if (lateActions(given).some((action) => typeof action !== 'number' && action !== 'null')) return undefined;
@@ -141,7 +138,7 @@ function model(given: Case): boolean | undefined {
   );
   const flagTicks =
     firstNonFlag < 0 ? ticks : ticks.slice(0, Math.max(0, firstNonFlag - window[0]! / TICK_MS));
-  const seen = { sum: [...flagTicks, ...samples], distinct: samples }[combination as string] ?? ticks;
+  const seen = combination === 'sum' ? [...flagTicks, ...samples] : ticks;
   if (!seen.every((nodes) => fits(nodes.filter(isHere)))) return false;
   if (!areEnough(ticks.at(-1)!.filter(isHere), ({ hadValue }) => hadValue)) return false;
   const gapsMs = given.first.flatMap((_, at) => {
@@ -219,7 +216,9 @@ function skep(given: Case) {
     });
     if (atMs % 1_000 === 0) {
       nodeValues.observe(views as unknown as NodeView[], atMs + lagMs);
-      expectation!.sample!(sampleOf({ nodeValues, downloads: [] } as unknown as Sources, atMs + lagMs));
+      expectation!.sample!(
+        sampleOf({ nodeValues, downloads: [], faults: [] } as unknown as Sources, atMs + lagMs),
+      );
     }
     atMs += TICK_MS;
   }
@@ -229,9 +228,12 @@ function skep(given: Case) {
 it('judges histories of values, gaps, crashes and restarts as the rules say', () => {
   const counts = { passed: 0, failed: 0 };
   const property = fc.property(cases, (given) => {
+    fc.pre(given.combination !== 'distinct' || judgesOneMoment(given));
     const passes = model(given);
     fc.pre(passes !== undefined);
-    const { outcome, detail } = skep(given);
+    const { outcome, detail, reason } = skep(given);
+    // The agents report only the changes between 0 and 1 for a sum, so other values leave `always` open.
+    if (reason?.kind === 'unknown' && reason.why === 'sampled-sum' && passes && !given.hasOnlyFlags) return;
     const needsReports = given.combination === 'sum' || given.combination === 'distinct';
     // Reports do not say when a value changed, so Skep may have no answer. But it must never give the wrong one.
     if (outcome === 'not-judged' && lateActions(given).some((action) => needsReports || action === 'null'))

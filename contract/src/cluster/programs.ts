@@ -174,13 +174,11 @@ export const ProgramStatus = z
     starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
     appliedFaults: AppliedFaults.describe('The latest faults that have reached the program.'),
     metrics: OwnMetrics.describe('The last value of each metric since that start.'),
-    overdueMs: z
+    metricsAgeMs: z
       .number()
-      .min(0)
       .optional()
-      .describe(
-        'Set if the program has printed values regularly. How long it has printed none, beyond three times its longest gap.',
-      ),
+      .describe('Time since the program last printed metrics or was scraped.'),
+    observedAgeMs: z.number().optional().describe('Time since it last printed an observation.'),
     observed: z
       .record(OwnMetricName, z.base64().max(32_768))
       .refine((each) => Object.keys(each).length <= strategyLimits.metrics, 'too many distributions')

@@ -12,8 +12,10 @@ import {
 import { clusterKindOf, isTorrentPeer } from '../cluster/kinds.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
-import { isOwnMetric, isRunMetric, metricNamed, parseGroupMetric, parseOwnMetric } from '../study/metrics.ts';
-import { boundSchemas, type MetricExpectation, windowFields } from './conditions.ts';
+import { isOwnMetric, metricNamed, parseGroupMetric } from '../study/metrics.ts';
+import { boundSchemas, type MetricExpectation } from './conditions.ts';
+import { below, broken, type Contradiction } from './contradiction.ts';
+import { growthProblems, samplingProblems, waitProblems, windowProblems } from './expectation-checks.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import { type ContentPlan, ScenarioForm, type ScenarioPlan } from './scenario.ts';
 import {
@@ -57,12 +59,6 @@ export function scenarioJsonSchema(): object {
   };
 }
 
-export interface Contradiction {
-  /** The field's path, using the names in the file. */
-  readonly path: (string | number)[];
-  readonly message: string;
-}
-
 /** Finds errors that involve more than one field. */
 function contradictions(plan: ScenarioPlan): Contradiction[] {
   const refusals = planRefusals(plan);
@@ -70,29 +66,27 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
   const found = [
     ...expectationProblems(plan),
     ...metricProblems(plan, isClusterRefused),
+    ...waitProblems(plan),
     ...contentProblems(plan),
     ...Object.keys(plan.network?.links?.bySlot ?? {}).flatMap((slot) =>
       below(['network', 'links', 'bySlot'], selectorProblems(plan, slot, slot)),
     ),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
-      below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),
+      below(
+        ['expect', 'metrics', index],
+        [
+          ...conditionProblems(plan, each),
+          ...windowProblems(plan, each),
+          ...samplingProblems(each),
+          ...growthProblems(plan, each),
+        ],
+      ),
     ),
   ];
   // The table cannot judge an action whose nodes do not exist.
   const actionOf = ({ path }: Contradiction) => path.slice(0, 3).join();
   return [...refusals.filter((each) => !found.some((other) => actionOf(other) === actionOf(each))), ...found];
-}
-
-function below(parent: Contradiction['path'], found: readonly Contradiction[]): Contradiction[] {
-  return found.map(({ path, message }) => ({ path: [...parent, ...path], message }));
-}
-
-/** The problems of the rules that are broken. An empty field name means the whole object. */
-function broken(...rules: (readonly [isBroken: boolean, field: string, message: string])[]): Contradiction[] {
-  return rules.flatMap(([isBroken, field, message]) =>
-    isBroken ? { path: field ? [field] : [], message } : [],
-  );
 }
 
 function expectationProblems({
@@ -103,6 +97,7 @@ function expectationProblems({
   network,
   limitMs,
   forMs,
+  waitFor,
   hunt,
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
@@ -130,7 +125,8 @@ function expectationProblems({
   if (expect.lastFinisher !== undefined && network?.links === undefined) {
     problem(['expect', 'lastFinisher'], 'this expectation needs limited link rates: set network.links');
   }
-  const waits = expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
+  const waits =
+    waitFor ?? expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
   if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits && !hunt)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
@@ -315,69 +311,12 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
   return found.concat(
     broken(
       [
-        (condition.atLeast ?? condition.atMost) === undefined,
+        (condition.atLeast ?? condition.atMost ?? condition.grows) === undefined,
         '',
         'a bound is missing: set atLeast or atMost',
       ],
       [low > high, 'atLeast', 'this is more than atMost, so no value fits'],
     ),
-  );
-}
-
-function windowProblems(
-  { limitMs, timeline, hunt }: ScenarioPlan,
-  expectation: MetricExpectation,
-): Contradiction[] {
-  const { metric, holds, withinMs, untilMs, missing } = expectation;
-  const isRecovery = expectation.fromMs === 'lastFault';
-  const fromMs = typeof expectation.fromMs === 'number' ? expectation.fromMs : 0;
-  const [unusable] = broken(
-    [
-      missing !== undefined && !isOwnMetric(metric),
-      'missing',
-      'only the metric of a program or a strategy has this: remove it',
-    ],
-    [
-      (isRecovery || fromMs > 0) && isOwnMetric(metric) && parseOwnMetric(metric).percent !== undefined,
-      'from',
-      'a percentile covers all observations since the start: remove this, or observe later ones under another name',
-    ],
-    [
-      metric === 'recoveryTime',
-      'metric',
-      'to limit this time, give another metric within and from: lastFault',
-    ],
-    [
-      isRecovery && withinMs === undefined,
-      'from',
-      'add the time that the recovery may take, such as within: 20s',
-    ],
-    [
-      isRecovery && !hunt && !timeline.some(({ fault, upgrade }) => fault ?? upgrade),
-      'from',
-      'there is no fault: add one to the timeline',
-    ],
-  );
-  if (unusable !== undefined) return [unusable];
-  if (isRunMetric(metric) && !isOwnMetric(metric)) {
-    return windowFields
-      .filter((key) => expectation[key] !== undefined)
-      .map((key) => ({
-        path: [fileField(key).name],
-        message: `the metric ${metric} has one value for the whole run: remove this field`,
-      }));
-  }
-  const endMs = untilMs ?? fromMs + (withinMs ?? 0);
-  // The nodes' reports about the end of the window arrive after it.
-  const judgedAtMs = endMs > 0 && isOwnMetric(metric) ? endMs + 3_000 : endMs;
-  return broken(
-    [
-      withinMs !== undefined && (holds ?? untilMs) !== undefined,
-      'within',
-      'use within without holds and until',
-    ],
-    [untilMs !== undefined && untilMs <= fromMs, 'until', 'the time window is empty: increase until'],
-    [judgedAtMs > limitMs, '', 'the run ends before it can judge this time window: increase limit'],
   );
 }
 

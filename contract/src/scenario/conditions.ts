@@ -60,6 +60,10 @@ export const MetricExpectation = Condition.extend({
   metric: metricNameAmong([...sampledMetricNames, ...runMetricNames]).describe(
     'The metric to judge, by its name in metrics.md. A metric of a whole run takes only `atLeast` and `atMost`.',
   ),
+  grows: z
+    .literal(true, { error: 'Write true, or remove this field.' })
+    .optional()
+    .describe('Instead of bounds: the counter must have risen in the last 5 s, and after the last fault.'),
   withinMs: TimeMs.optional().describe('The metric must reach the bounds within this time after `from`.'),
   holds: z
     .enum(['always', 'never', 'atEnd', 'onAverage'])
@@ -76,12 +80,14 @@ export const MetricExpectation = Condition.extend({
   missing: z
     .literal('ignore', { error: 'Write ignore, or remove this field.' })
     .optional()
-    .describe('Skips the nodes of a group that have no value. By default, they fail the expectation.'),
+    .describe(
+      'Skips the nodes of a group that have no value, and accepts old values. By default, both fail.',
+    ),
 });
 export type MetricExpectation = z.infer<typeof MetricExpectation>;
 
 /** The fields of an expectation that need samples. */
-export const windowFields = ['of', 'holds', 'withinMs', 'fromMs', 'untilMs'] as const;
+export const windowFields = ['of', 'grows', 'holds', 'withinMs', 'fromMs', 'untilMs'] as const;
 
 /** Whether one value of the whole run decides. A program's metric has both such a value and samples. */
 export function judgesWholeRun(expectation: MetricExpectation): boolean {

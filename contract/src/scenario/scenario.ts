@@ -196,6 +196,13 @@ export const ScenarioForm = z.strictObject({
     .optional()
     .describe('If true, the run ends at the first violation of an invariant, or of `always` or `never`.'),
   forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
+  waitFor: z
+    .array(z.string().max(30), { error: 'Write a list of groups, such as [client].' })
+    .min(1)
+    .optional()
+    .describe(
+      'Groups of programs. The run goes on until they have exited, and fails if `limit` comes first.',
+    ),
   limitMs: TimeMs.min(1_000)
     .default(600_000)
     .describe('Max duration of the run. Expectations that are not met by then fail.'),

@@ -27,12 +27,21 @@ const Reason = z
       forMs: z.number().optional(),
       otherMetrics: z.array(z.string()).optional(),
     }),
+    reason('old-value', {
+      slot: SlotName,
+      atMs,
+      printedAtMs: atMs,
+      faultEndMs: atMs,
+      hasFinished: z.boolean(),
+    }),
+    reason('no-growth', { slot: SlotName.optional(), atMs }),
+    reason('growth', { tookMs: z.number().optional() }),
     reason('recovery', { tookMs: z.number(), spike: WrongValue.optional(), range: ValueRange.optional() }),
     reason('unknown', {
       why: z.enum([
         'silent-nodes',
         'silent-cluster',
-        'hang',
+        'sampled-sum',
         'no-sample',
         'empty-samples',
         'near-deadline',

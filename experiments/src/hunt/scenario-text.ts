@@ -50,6 +50,8 @@ export function scenarioWith(text: string, plan: HuntPlan, faults: readonly Time
     const entry = document.getIn(['expect', 'metrics', index]);
     const hasSamples = isOwnMetric(metric) || !isRunMetric(metric);
     if (!hasSamples || holds === 'always' || holds === 'never' || !isMap(entry)) continue;
+    // The final values of a program that the run waits for come at its end, whenever that is.
+    if (withinMs === undefined && plan.waitFor !== undefined) continue;
     if (withinMs !== undefined) for (const key of ['within', 'from']) entry.delete(key);
     entry.set('until', seconds(withinMs === undefined ? endMs : quietMs + withinMs));
   }

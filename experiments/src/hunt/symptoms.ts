@@ -34,7 +34,7 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
     const [headline] = reason.message.replace('The', 'the').split('. It');
     return { key, text: crash ? `${headline} (${crash})` : headline! };
   }
-  const verb = reason.kind === 'no-value' ? 'had' : 'was';
+  const verb = ['no-value', 'old-value', 'no-growth'].includes(reason.kind) ? 'had' : 'was';
   const text = `${expectation} ${verb} ${describeFinding(expectation, { reason, notes })}, expected ${expected}`;
   return { key: `${expectation} ${expected} ${reason.kind}`, text };
 }

@@ -74,7 +74,7 @@ export class NodeValues {
         isSilent: life === 'running' && heardAgoMs !== undefined && this.#audit.isSilent(node),
         // The control API forgets the last report of a machine that has ended.
         values: lastMetricsOf(node) ?? (before?.start === start ? before.values : {}),
-        overdueMs: program?.overdueMs,
+        ...printTimes(program, atMs),
         observed: program?.observed ?? before?.observed,
         ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
       });
@@ -93,6 +93,13 @@ export class NodeValues {
   of(metric: OwnMetric): Reading[] {
     const { group } = parseOwnMetric(metric);
     return [...this.#readings.values()].filter((reading) => reading.group === group);
+  }
+
+  /** The nodes of a group whose programs still run. A group without any finished program cannot count as done. */
+  unfinished(group: string): string[] {
+    const nodes = [...this.#readings.values()].filter((reading) => reading.group === group);
+    const hasResult = nodes.some(({ life }) => life === 'finished');
+    return nodes.filter(({ life }) => life === 'running' || !hasResult).map(({ slot }) => slot);
   }
 
   /** The figures of all metrics that the nodes have, and of the `wanted` ones. */
@@ -126,6 +133,16 @@ export class NodeValues {
       ),
     };
   }
+}
+
+/** Turns the ages in a report of the time `atMs` into times of the run. */
+function printTimes(
+  program: NodeView['program'],
+  atMs: number,
+): Pick<Reading, 'printedAtMs' | 'metricsAtMs'> {
+  const { metricsAgeMs = Infinity, observedAgeMs = Infinity } = program ?? {};
+  const timeOf = (ageMs: number) => (ageMs === Infinity ? undefined : atMs - ageMs);
+  return { printedAtMs: timeOf(Math.min(metricsAgeMs, observedAgeMs)), metricsAtMs: timeOf(metricsAgeMs) };
 }
 
 function recordOf<T>(entries: [string, T][]): Record<string, T> | undefined {

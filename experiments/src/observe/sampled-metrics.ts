@@ -22,6 +22,7 @@ export interface Sources {
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
   readonly nodeValues: NodeValues;
+  readonly faults: Sample['faults'];
 }
 
 /** The nodes and files of a run, for selectors. */
@@ -81,7 +82,12 @@ export function measure(condition: SampledCondition, sources: Sources): number |
 /** The present state of a run, in the form that verdicts take. */
 export function sampleOf(sources: Sources, atMs: number): Sample {
   const { crossings } = sources.nodeValues;
-  return { atMs, crossings, readingsOf: (plan) => readingsOf(plan as Condition, sources, atMs) };
+  return {
+    atMs,
+    crossings,
+    faults: sources.faults,
+    readingsOf: (plan) => readingsOf(plan as Condition, sources, atMs),
+  };
 }
 
 function readingsOf(condition: Condition, sources: Sources, atMs: number): Reading[] {

@@ -27,10 +27,11 @@ export const mustAlwaysHold = ({ holds }: MetricExpectation) => holds === 'alway
 
 /** For example, `progress of peer-2 at least 50%`. */
 export function describeCondition(
-  { metric, of, atLeast, atMost }: MetricExpectation,
+  { metric, of, atLeast, atMost, grows }: MetricExpectation,
   name: string = metric,
 ): string {
   const subject = of === undefined ? name : `${name} of ${choicesOf(of).join(', ')}`;
+  if (grows) return `${subject} to grow`;
   if (atLeast === atMost) return `${subject} exactly ${atLeast}`;
   if (atMost === undefined) return `${subject} at least ${atLeast}`;
   return atLeast === undefined

@@ -37,6 +37,7 @@ export function seesEveryValue(plan: MetricExpectation, changes: readonly Change
 /** The bounds whose crossings the agents must report. */
 export function watchesOf(plans: readonly MetricExpectation[]): Watches {
   return plans.flatMap((plan) => {
+    if (plan.grows) return [];
     const { group, name } = partsOf(plan.metric);
     if (countsFlags(plan)) return [0, 1].map((flag) => ({ group, name, atLeast: flag, atMost: flag }));
     const hasDeadline = (plan.withinMs ?? plan.untilMs) !== undefined;

@@ -4,7 +4,8 @@
  * report cannot fail it early.
  *
  * The samples of a metric (readings.ts) go into a history (history.ts). The judge (judge.ts) examines single moments
- * of it (moment.ts) and the time between samples (crossings.ts). Its reason then becomes a sentence (reasons.ts).
+ * of it (moment.ts), the time between samples (crossings.ts) and the age of the values (expiry.ts). Its reason then
+ * becomes a sentence (reasons.ts).
  * Comments refer to the rules of docs/reference/verdicts.md by their numbers.
  */
 import {
@@ -20,6 +21,7 @@ import {
   type Verdict,
 } from '@skep/contract';
 import { describeEnd, describeExpectation, mustAlwaysHold } from './conditions.ts';
+import { Growth } from './growth.ts';
 import { History } from './history.ts';
 import { judge, type RunProgress } from './judge.ts';
 import { judgeNumber } from './moment.ts';
@@ -41,6 +43,8 @@ interface Downloads {
 export interface Observations extends RunProgress {
   readonly runMetrics: () => RunRecord['metrics'];
   readonly downloads: readonly Downloads[];
+  /** The nodes of `waitFor` whose programs have not ended yet. */
+  readonly unfinished: readonly string[];
   readonly healing: RunProgress['healing'] & { healedAfterMs(nowMs: number): number | undefined };
   /** The reason why the cluster is unhealthy, or undefined if it is healthy. */
   readonly unhealthyReason: string | undefined;
@@ -76,6 +80,18 @@ export function expectationsOf(
   return list;
 }
 
+/** The scenario's `waitFor`. */
+export const groupsFinish: Expectation = {
+  name: 'waitFor',
+  evaluate: ({ unfinished }) =>
+    unfinished.length === 0
+      ? { outcome: 'passed', detail: 'the programs have finished' }
+      : {
+          outcome: 'undecided',
+          detail: `${unfinished.join(', ')} did not finish (read the log, or increase limit)`,
+        },
+};
+
 /** The final outcome. An expectation that is still undecided at the end of the run fails. */
 export function outcomeOf(expectation: Expectation, observations: Observations): ExpectationOutcome {
   const { outcome, ...rest } = expectation.evaluate(observations);
@@ -87,8 +103,10 @@ export function violatedSoFar(all: readonly Expectation[], observations: Observa
   // The run may go on after it has settled, so a value that is still missing is no violation yet.
   const soFar = { ...observations, isSettled: false };
   return all.flatMap((each) => {
-    const { outcome, violation } = each.isConstant ? each.evaluate(soFar) : {};
-    return outcome === 'failed' || violation ? outcomeOf(each, soFar) : [];
+    const { outcome, violation, reason } = each.isConstant ? each.evaluate(soFar) : {};
+    // A node may still print in time, so the age of its values is no violation until the judge says so.
+    const isBroken = outcome === 'failed' || (violation && reason?.kind !== 'old-value');
+    return isBroken ? outcomeOf(each, soFar) : [];
   });
 }
 
@@ -123,6 +141,15 @@ function metricInBounds(plan: MetricExpectation, reportIntervalMs: number): Expe
     const evaluate = ({ isSettled, runMetrics }: Observations) =>
       inWords(isSettled ? judgeNumber(plan, runMetrics()[name]) : undecided('window-open'));
     return { name, evaluate };
+  }
+  if (plan.grows) {
+    const growth = new Growth(plan, reportIntervalMs);
+    const history = new History(growth.plan, reportIntervalMs);
+    return {
+      name,
+      sample: (sample) => history.add(growth.derive(sample)),
+      evaluate: (observations) => inWords(growth.explain(judge(history, observations))),
+    };
   }
   const history = new History(plan, reportIntervalMs);
   return {

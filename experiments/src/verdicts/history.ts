@@ -1,10 +1,11 @@
 /**
  * The history of each node for one expectation. A long run has too many samples to keep, so `add` notes only what
- * judge.ts will ask about. No other code of verdicts has state.
+ * judge.ts will ask about.
  */
 import { isOwnMetric, type MetricExpectation, runsProgram } from '@skep/contract';
 import { isMet } from './conditions.ts';
 import { countsFlags, fitsFlag, seesEveryValue } from './crossings.ts';
+import { Expiry, maxAgeMs } from './expiry.ts';
 import { failure, findBreach, findSilence, judgeMoment } from './moment.ts';
 import {
   type Change,
@@ -24,7 +25,7 @@ interface NodeHistory {
   state?: string;
   /** Its newest report up to the end of the window. The first sample after the window can still bring it. */
   beforeEnd?: Reading;
-  /** Its first report from the end of the window on. */
+  /** Its first report from the end of the window on that has values from after the last fault. */
   afterEnd?: Reading;
   /** Set while it lacks a value that it once had. */
   lackingSinceMs?: number | undefined;
@@ -36,6 +37,8 @@ export class History {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly nodes = new Map<string, NodeHistory>();
+  readonly expiry: Expiry;
+  faults: Sample['faults'] = [];
   /** The changes of all nodes, in order of time. */
   readonly changes: Change[] = [];
   /** All running nodes have reported since this time, so no earlier crossing is still on its way. */
@@ -72,13 +75,16 @@ export class History {
     this.fromMs = fromMs === 'lastFault' ? 0 : fromMs;
     this.untilMs = withinMs === undefined || fromMs === 'lastFault' ? untilMs : fromMs + withinMs;
     // Skep's own metrics may lack a value for any time. For example, there is no progress before a file is added.
-    this.#maxGapMs = isOwnMetric(plan.metric) ? Math.max(5_000, 3 * reportIntervalMs) : Infinity;
+    this.#maxGapMs = isOwnMetric(plan.metric) ? maxAgeMs(reportIntervalMs) : Infinity;
+    this.expiry = new Expiry(plan, reportIntervalMs);
   }
 
   /** Call this for each sample, also outside of the window. */
-  add({ atMs, readingsOf, crossings }: Sample): void {
+  add({ atMs, readingsOf, crossings, faults }: Sample): void {
     const { plan } = this;
     const readings = readingsOf(plan);
+    this.faults = faults;
+    this.expiry.add(readings, faults);
     this.#addCrossings(crossings, readings);
     for (const reading of readings) this.#addReading(reading, atMs);
     this.changes.sort((one, other) => one.atMs - other.atMs);
@@ -90,7 +96,8 @@ export class History {
     }
     if (atMs < this.fromMs || atMs > this.untilMs) return;
     this.last = { readings, atMs };
-    if (this.now.outcome === 'passed') this.firstPass ??= { judgement: this.now, atMs };
+    if (this.now.outcome === 'passed' && this.expiry.judge(readings, atMs) === undefined)
+      this.firstPass ??= { judgement: this.now, atMs };
     if (readings.some(({ isSilent }) => isSilent)) this.lastSilentMs = atMs;
     if (valuesIn(plan.metric, readings).length > 0) this.samplesWithValue += 1;
     if (plan.holds === undefined || plan.holds === 'atEnd') return;
@@ -130,7 +137,8 @@ export class History {
     // A node without a program cannot report that it is down, so its fault may have begun after the window.
     const isReported = atMs <= untilMs && !isSilent && (life !== 'down' || runsProgram(slot));
     if (nowMs <= untilMs || isReported) node.beforeEnd = reading;
-    if (atMs >= untilMs) node.afterEnd ??= reading;
+    const needsLater = node.afterEnd === undefined || this.expiry.predatesFault(node.afterEnd, untilMs);
+    if (atMs >= untilMs && needsLater) node.afterEnd = reading;
   }
 
   /** Rules 2 and 3: a node without a value is either skipped, or must get its value back soon. */

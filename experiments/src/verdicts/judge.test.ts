@@ -16,7 +16,7 @@ function judged(
     const values = value === undefined ? {} : { [partsOf(plan.metric).name]: value };
     const reading: Reading = { slot: 'app-1', life: 'running', start: 1, atMs, isSilent: false, values };
     const crossings = all.filter((each) => each.atMs <= atMs);
-    expectation!.sample!({ atMs, crossings, readingsOf: () => [reading] });
+    expectation!.sample!({ atMs, crossings, faults: [], readingsOf: () => [reading] });
   }
   const nowMs = (series.length - 1) * 1_000;
   const run = { nowMs, timelineDone: true, isSettled: true, healing: { lastEndMs: 1_000, settleMs: 1_000 } };

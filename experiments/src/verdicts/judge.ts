@@ -2,12 +2,11 @@
  * The judge of `expect.metrics`: a pure function of the nodes' histories. It waits until the time window is over, makes
  * sure that the samples cover the window, and then looks at the part of the history that the expectation asks about.
  */
-import { isOwnMetric } from '@skep/contract';
+import { isOwnMetric, isTrafficMetric } from '@skep/contract';
 import { lastEntryMs, replayBreaches, seesEveryValue } from './crossings.ts';
 import type { History } from './history.ts';
 import {
   findBreach,
-  findHang,
   findLack,
   findSilence,
   inBounds,
@@ -22,6 +21,10 @@ import { doubt, type Judgement, undecided } from './reasons.ts';
 const MAX_UNSEEN_MS = 3_000;
 /** An agent reports a skipped crossing within this time. */
 const SKIP_MS = 2_000;
+/** An agent skips no crossing before it has reported this many. See node-agent/src/metric-watch.ts. */
+const MIN_CROSSINGS_TO_SKIP = 40;
+/** A fault shows in the reports within this time. */
+const FAULT_DELAY_MS = 2_000;
 
 export interface RunProgress {
   readonly nowMs: number;
@@ -60,7 +63,13 @@ function isWindowOver(history: History, { nowMs, isSettled }: RunProgress): bool
   // A verdict about the end does not wait long for a silent node. `judgeEnd` names that node instead.
   const waitedUntilMs = untilMs === Infinity ? nowMs : nowMs - MAX_UNSEEN_MS;
   const knownUntilMs = asksOnlyAboutEnd(history) ? Math.max(reportedUntilMs, waitedUntilMs) : reportedUntilMs;
-  return untilMs === Infinity ? isSettled && knownUntilMs >= fromMs : knownUntilMs >= untilMs;
+  if (untilMs === Infinity) return isSettled && knownUntilMs >= fromMs;
+  return knownUntilMs >= untilMs + (history.changes.length >= MIN_CROSSINGS_TO_SKIP ? SKIP_MS : 0);
+}
+
+/** Whether an agent has left out crossings between these times, because they came too fast. */
+function hasSkipped({ changes }: History, fromMs: number, untilMs: number): boolean {
+  return changes.some(({ skipped, atMs }) => skipped && atMs >= fromMs && atMs <= untilMs + SKIP_MS);
 }
 
 /** The earliest failure that the changes or the samples show. */
@@ -91,33 +100,47 @@ function findGap(history: History): Judgement | undefined {
  * reports before and after the end must then give the same outcome.
  */
 function judgeEnd(history: History): Judgement {
-  const { plan, changes, untilMs } = history;
-  // A metric of the whole cluster exists only at samples, so its last sample is exact.
-  const isExact = !isOwnMetric(plan.metric) || seesEveryValue(plan, changes);
-  const before: Reading[] = [];
-  const after: Reading[] = [];
-  for (const [slot, { beforeEnd, afterEnd }] of history.nodes) {
-    if (beforeEnd === undefined) continue;
-    const change = changes.findLast(
-      (each) => each.slot === slot && each.atMs > beforeEnd.atMs && each.atMs <= untilMs,
-    );
-    const latest: Reading =
-      change?.value === undefined
-        ? beforeEnd
-        : { ...beforeEnd, life: 'running', values: { [partsOf(plan.metric).name]: change.value } };
-    const hasLostValue = change !== undefined && change.value === undefined;
-    const isKnown = isExact && !hasLostValue;
-    before.push(latest);
-    after.push(!isKnown && afterEnd !== undefined && isPresent(afterEnd) ? afterEnd : latest);
-  }
-  const isWithin = plan.withinMs !== undefined;
+  const { plan, untilMs, expiry } = history;
+  const ends = [...history.nodes.values()].flatMap(({ beforeEnd, afterEnd }) =>
+    beforeEnd === undefined ? [] : possibleEnds(history, beforeEnd, afterEnd),
+  );
+  const [before, after] = [ends.map((each) => each.before), ends.map((each) => each.after)];
   const endMs = untilMs === Infinity ? history.last!.atMs : untilMs;
-  const judgement = judgeMoment(plan, before, endMs, !isWithin);
-  // A later report cannot undo a pass of `within`.
-  if (judgement.outcome === 'not-judged' || (isWithin && judgement.outcome === 'passed')) return judgement;
-  return judgement.outcome === judgeMoment(plan, after, endMs, !isWithin).outcome
-    ? judgement
-    : doubt('near-deadline');
+  const judgement = judgeMoment(plan, before, endMs);
+  if (judgement.outcome === 'not-judged') return judgement;
+  const expired = expiry.judge(before, endMs);
+  // A broken bound says more than the age of a value.
+  if (expired !== undefined && (judgement.outcome === 'passed' || expired.outcome === 'undecided'))
+    return judgement.outcome === 'passed' ? expired : { ...judgement, outcome: 'undecided' };
+  // A later report cannot undo a pass of `within`, if that pass has values from after the last fault.
+  const isCurrent = !before.some((each) => isPresent(each) && expiry.predatesFault(each, endMs));
+  if (plan.withinMs !== undefined && judgement.outcome === 'passed' && isCurrent) return judgement;
+  return judgement.outcome === judgeMoment(plan, after, endMs).outcome ? judgement : doubt('near-deadline');
+}
+
+/** The two states that a node can have had at the end of the window. They are the same if its state is known. */
+function possibleEnds(history: History, beforeEnd: Reading, afterEnd: Reading | undefined) {
+  const { plan, changes, faults, untilMs, expiry } = history;
+  const { slot } = beforeEnd;
+  const { name } = partsOf(plan.metric);
+  const change = changes.findLast(
+    (each) => each.slot === slot && each.atMs > beforeEnd.atMs && each.atMs <= untilMs,
+  );
+  const before: Reading =
+    change?.value === undefined
+      ? beforeEnd
+      : { ...beforeEnd, life: 'running', values: { [name]: change.value } };
+  // A metric of the whole cluster exists only at samples, so its last sample is exact.
+  if (afterEnd === undefined || !isOwnMetric(plan.metric)) return { before, after: before };
+  const hasLateFault = faults.some(
+    ({ nodes, atMs }) => nodes.includes(slot) && atMs > beforeEnd.atMs - FAULT_DELAY_MS && atMs < untilMs,
+  );
+  if (!isPresent(afterEnd)) return { before, after: hasLateFault ? afterEnd : before };
+  const hasAllChanges =
+    seesEveryValue(plan, changes) && !isTrafficMetric(name) && !hasSkipped(history, beforeEnd.atMs, untilMs);
+  const hasValue =
+    change === undefined ? !expiry.predatesFault(beforeEnd, untilMs) : change.value !== undefined;
+  return { before, after: hasAllChanges && hasValue ? before : afterEnd };
 }
 
 /** Judges `always`, `never` and `onAverage` if no single value has failed. A pass still needs evidence from all nodes. */
@@ -134,18 +157,15 @@ function judgeWindow(history: History): Judgement {
     history.sampledSilence ??
     findSilence(readings, atMs) ??
     findLack(plan, { counted, lacking, all: readings }, atMs) ??
-    findHang(plan, readings);
+    history.expiry.judge(readings, untilMs === Infinity ? atMs : untilMs);
   if (problem !== undefined) return problem;
   if (!isOwnMetric(plan.metric)) {
     if (isAverage) return judgeNumber(plan, averages[0]!.value);
     return { outcome: 'passed', reason: { kind: 'held', every: 'sample', count: history.samplesWithValue } };
   }
   if (isAverage) return findBreach(plan, averages, atMs) ?? inBounds(averages);
-  if (!seesEveryValue(plan, changes)) return { outcome: 'passed', reason: { kind: 'held', every: 'sample' } };
-  const missedSome = changes.some(
-    (each) => each.skipped && each.atMs >= fromMs && each.atMs <= untilMs + SKIP_MS,
-  );
-  return missedSome
+  if (!seesEveryValue(plan, changes)) return doubt('sampled-sum');
+  return hasSkipped(history, fromMs, untilMs)
     ? doubt('too-many-crossings')
     : { outcome: 'passed', reason: { kind: 'held', every: 'value' } };
 }
@@ -177,8 +197,16 @@ function judgeRecovery(
   const recovery = { tookMs: Math.round(recoveredAtMs - lastEndMs) };
   const reason = { kind: 'recovery', ...recovery, spike } as const;
   if (recoveredAtMs > dueMs) return { outcome: 'failed', reason, violation: { atMs: dueMs }, recovery };
+  const { readings, atMs } = history.last!;
+  const expiredAtDeadline = dueMs < atMs ? history.expiry.judge(readings, dueMs) : undefined;
+  if (expiredAtDeadline !== undefined) return { ...expiredAtDeadline, recovery: {} };
   // The values may look good only because the fault has not shown its effect yet.
   if (!isSettled || nowMs - recoveredAtMs < settleMs)
     return { ...undecided('recovery-unconfirmed'), recovery: {} };
+  const expired = history.expiry.judge(readings, atMs);
+  // The node may still print in time for the deadline.
+  if (expired !== undefined)
+    return { ...expired, ...(atMs < dueMs && { outcome: 'undecided' }), recovery: {} };
+  if (hasSkipped(history, dueMs, Infinity)) return { ...doubt('too-many-crossings'), recovery: {} };
   return { ...now, reason: { ...reason, range: now.reason.range }, recovery };
 }

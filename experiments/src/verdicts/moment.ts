@@ -1,12 +1,12 @@
 /**
- * Judges one moment: a set of readings. It passes only if the nodes still report, have values, are inside the bounds
- * and do not seem to hang. Each `find` function checks one of these, and returns undefined if it sees no problem.
+ * Judges one moment: a set of readings. It passes only if the nodes still report, have values, and are inside the
+ * bounds. expiry.ts judges the age of the values. Each `find` function checks one of these, and returns undefined if it sees no problem.
  */
 import { isOwnMetric, type MetricExpectation, type Reason } from '@skep/contract';
 import { isMet } from './conditions.ts';
 import {
   combine,
-  countedAtEnd,
+  countedIn,
   isPresent,
   partsOf,
   type Reading,
@@ -16,27 +16,17 @@ import {
 } from './readings.ts';
 import { doubt, type Judgement } from './reasons.ts';
 
-/** How much longer than the others of its group a program may print nothing. */
-const MAX_OVERDUE_MS = 5_000;
-
 const slotsOf = (readings: readonly Reading[]) => readings.map(({ slot }) => slot);
 
-/** Judges by rules 1 to 3. A node that has left counts only at the end, or with its observations. */
-export function judgeMoment(
-  plan: MetricExpectation,
-  readings: readonly Reading[],
-  atMs: number,
-  isEnd = false,
-): Judgement {
+/** Judges by rules 1 and 3. */
+export function judgeMoment(plan: MetricExpectation, readings: readonly Reading[], atMs: number): Judgement {
   const { metric } = plan;
   if (!isOwnMetric(metric)) return judgeNumber(plan, readings[0]!.values[metric] as number | undefined);
-  const counted =
-    isEnd || partsOf(metric).percent ? countedAtEnd(metric, readings) : readings.filter(isPresent);
+  const counted = countedIn(metric, readings);
   const lacking = counted.filter((each) => valueIn(metric, each) === undefined);
   const values = combine(metric, valuesIn(metric, counted));
   const lack = findLack(plan, { counted, lacking, all: readings }, atMs);
-  const problem =
-    findSilence(counted, atMs) ?? lack ?? findBreach(plan, values, atMs) ?? findHang(plan, counted);
+  const problem = findSilence(counted, atMs) ?? lack ?? findBreach(plan, values, atMs);
   const ignored = lack === undefined ? lacking : [];
   const skipped = readings.filter((each) => !counted.includes(each) || ignored.includes(each));
   return withNotes(problem ?? inBounds(values), slotsOf(skipped), counted);
@@ -52,9 +42,8 @@ export function judgeNumber(plan: MetricExpectation, value: number | undefined):
 export function holdsNow(plan: MetricExpectation, readings: readonly Reading[]): boolean {
   const isCombined = partsOf(plan.metric).combination !== undefined;
   const present = readings.filter((each) => isPresent(each) && !(isCombined && each.isSilent));
-  const neverHanging = present.map((each) => ({ ...each, overdueMs: undefined }));
   return (
-    judgeMoment({ ...plan, missing: isCombined ? 'ignore' : undefined }, neverHanging, 0).outcome === 'passed'
+    judgeMoment({ ...plan, missing: isCombined ? 'ignore' : undefined }, present, 0).outcome === 'passed'
   );
 }
 
@@ -95,19 +84,8 @@ export function findBreach(
   return found && failure({ kind: 'wrong-value', ...found, atMs }, found.slot);
 }
 
-/** Rule 2: a program that hangs keeps its last values. They are no evidence if it alone has stopped printing. */
-export function findHang(
-  { missing }: MetricExpectation,
-  readings: readonly Reading[],
-): Judgement | undefined {
-  const regular = readings.filter(({ life, overdueMs }) => life === 'running' && overdueMs !== undefined);
-  const leastMs = Math.min(...regular.map(({ overdueMs }) => overdueMs!));
-  const slots = slotsOf(regular.filter(({ overdueMs }) => overdueMs! > leastMs + MAX_OVERDUE_MS));
-  return slots.length === 0 || missing === 'ignore' ? undefined : doubt('hang', { slots });
-}
-
 export function failure(
-  reason: Extract<Reason, { kind: 'wrong-value' | 'no-value' }>,
+  reason: Extract<Reason, { kind: 'wrong-value' | 'no-value' | 'old-value' }>,
   slot?: string,
 ): Judgement {
   const { atMs } = reason;

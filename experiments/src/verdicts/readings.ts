@@ -3,6 +3,7 @@
  * whole cluster, such as `progress`, has the same form. It is the reading of one more node.
  */
 import {
+  type FaultRecord,
   isOwnMetric,
   type MetricExpectation,
   type MetricName,
@@ -26,8 +27,10 @@ export interface Reading {
   readonly isSilent: boolean;
   /** The last values of this start. */
   readonly values: Readonly<Record<string, OwnValue>>;
-  /** See `ProgramStatus.overdueMs`. */
-  readonly overdueMs?: number | undefined;
+  /** When a program last printed metrics or observations, or was scraped. */
+  readonly printedAtMs?: number | undefined;
+  /** The same without observations. */
+  readonly metricsAtMs?: number | undefined;
   /** See `ProgramStatus.observed`. */
   readonly observed?: Readonly<Record<string, string>> | undefined;
 }
@@ -44,6 +47,8 @@ export interface Change {
 
 export interface Sample {
   readonly atMs: number;
+  /** All faults so far. `forMs` is 0 for a fault without an end. */
+  readonly faults: readonly Pick<FaultRecord, 'atMs' | 'forMs' | 'nodes'>[];
   /** The nodes that an expectation selects. A metric of the whole cluster has exactly one reading. */
   readingsOf(plan: MetricExpectation): Reading[];
   /** All changes that the agents have reported since the run began, in the order of their arrival. */
@@ -112,18 +117,20 @@ function mergeHistograms(nodes: readonly Value[]) {
   };
 }
 
-/** Rule 3: the nodes that count at the end. Observations are past events, so they count even for a node that is down. */
-export function countedAtEnd(metric: MetricName, readings: readonly Reading[]): Reading[] {
-  const { combination, percent } = partsOf(metric);
-  const keepsValue = ({ life }: Reading) => percent || (life === 'left' && combination !== 'distinct');
-  return readings.filter(
-    (each) => isPresent(each) || (keepsValue(each) && valueIn(metric, each) !== undefined),
-  );
+/** Rule 3: the nodes that count in an expectation. Observations are past events, so they count for every node. */
+export function countedIn(metric: MetricName, readings: readonly Reading[]): Reading[] {
+  const { percent } = partsOf(metric);
+  return readings.filter((each) => isPresent(each) || (percent && valueIn(metric, each) !== undefined));
 }
 
 /** Rule 5: a metric's value for a whole run, and how many nodes are behind it. Without a combination, the median. */
 export function summaryOf(metric: OwnMetric, readings: readonly Reading[]) {
-  const counted = countedAtEnd(metric, readings);
+  // A table also has the last values of the nodes that have left. They would only distort a comparison of the nodes.
+  const keepsLeft = partsOf(metric).combination !== 'distinct';
+  const inExpectations = countedIn(metric, readings);
+  const counted = readings.filter(
+    (each) => inExpectations.includes(each) || (keepsLeft && each.life === 'left'),
+  );
   const nodes = valuesIn(metric, counted);
   const skipped = readings.filter((each) =>
     valueIn(metric, each) === undefined ? each.life === 'down' : !counted.includes(each),

@@ -79,6 +79,12 @@ function describeReason(name: string, reason: Reason): string {
       const hint = otherMetrics === undefined ? '' : ` (the run has ${otherMetrics.join(', ')})`;
       return lack + duration + hint + at(atMs);
     }
+    case 'old-value':
+      return describeOldValue(reason);
+    case 'no-growth':
+      return `no recent rise${reason.slot ? ` on ${reason.slot}` : ''}${at(reason.atMs)}`;
+    case 'growth':
+      return reason.tookMs === undefined ? 'it rises' : `it rose again after ${time(reason.tookMs)}`;
     case 'recovery': {
       const spike = reason.spike ? `${describeReason(name, reason.spike)}, so it ` : '';
       const values = reason.range ? `, with ${showRange(reason.range)}` : '';
@@ -95,11 +101,22 @@ function describeReason(name: string, reason: Reason): string {
   }
 }
 
+function describeOldValue(reason: Extract<Reason, { kind: 'old-value' }>): string {
+  const { slot, atMs, printedAtMs = 0, faultEndMs, hasFinished } = reason;
+  const printed = printedAtMs < 0 ? ' before the timeline started' : at(printedAtMs);
+  const fault = faultEndMs === undefined ? '' : `, and the last fault ended${at(faultEndMs)}`;
+  const advice = hasFinished
+    ? 'It has exited. Let it go on after errors, and print its metrics after the faults'
+    : 'It may hang. If not, let it print every second, or set missing: ignore';
+  return `only an old value on ${slot}${at(atMs)} (it last printed${printed}${fault}. ${advice})`;
+}
+
 function describeUnknown({ why, slots, atMs }: Unknown): string {
   return {
     'silent-nodes': `${named(slots)} did not report${at(atMs)}`,
     'silent-cluster': `nodes did not report${at(atMs)} (leave them out with of, from or until)`,
-    hang: `${named(slots)} stopped printing values, unlike the others, and may hang (if that is normal, set missing: ignore)`,
+    'sampled-sum':
+      'a sum can hold at all times only if each value is 0 or 1 (put the bound on each node, or judge the end)',
     'no-sample': `no sample after ${time(atMs)} (decrease sampleInterval)`,
     'empty-samples': 'no sample had a value',
     'near-deadline':

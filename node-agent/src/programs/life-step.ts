@@ -25,8 +25,6 @@ export interface Failure {
 export type StartNews =
   /** It printed the text of `ready.log`. */
   | { readonly kind: 'printed-ready' }
-  /** It printed a metric or an observation. */
-  | { readonly kind: 'printed-values' }
   /** The answer to the output `check-ready` or `scrape`. `missing` says why the program is not ready. */
   | { readonly kind: 'checked'; readonly missing?: string | undefined }
   /** All its processes have ended, and all its output has been read. */

@@ -195,7 +195,7 @@ describe('readiness', () => {
     world.inject({ kind: 'restart' });
     world.finishTask();
     world.answerCheck();
-    expect(world.life.status(0)).toMatchObject({ starts: 2, state: 'starting' });
+    expect(world.life.status()).toMatchObject({ starts: 2, state: 'starting' });
   });
 });
 
@@ -227,8 +227,8 @@ describe('a fault', () => {
     const world = readyWorld();
     const crash = world.inject({ kind: 'crash', isActive: true, losesDisk: true });
     world.finishTask();
-    expect(world.life.status(0)).toMatchObject({ state: 'restarting', appliedFaults: [] });
-    expect(world.run(9_000).life.status(0)).toMatchObject({ state: 'restarting', appliedFaults: [crash] });
+    expect(world.life.status()).toMatchObject({ state: 'restarting', appliedFaults: [] });
+    expect(world.run(9_000).life.status()).toMatchObject({ state: 'restarting', appliedFaults: [crash] });
     world.end(crash);
     expect(world.run(1_000).news()).toEqual([
       '1000 stop within 0',
@@ -261,7 +261,7 @@ describe('a fault', () => {
     world.inject({ kind: 'pause', isActive: true });
     expect([world.run(0).life.state, world.life.hasValues]).toEqual(['paused', false]);
     world.inject({ kind: 'crash', isActive: false });
-    expect(world.run(1_000).life.status(0)).toMatchObject({ state: 'ready', starts: 2 });
+    expect(world.run(1_000).life.status()).toMatchObject({ state: 'ready', starts: 2 });
   });
 
   it('does not count as applied if the agent closes during its task', () => {
@@ -269,16 +269,8 @@ describe('a fault', () => {
     world.inject({ kind: 'crash', losesDisk: true });
     world.finishTask();
     world.step({ kind: 'close', graceMs: 0 });
-    expect(world.run(0).life.status(0).appliedFaults).toEqual([]);
+    expect(world.run(0).life.status().appliedFaults).toEqual([]);
   });
-});
-
-it('a program is overdue after three times its longest gap, and a pause does not count', () => {
-  const world = readyWorld();
-  for (let count = 0; count < 5; count++) world.run(100).tell({ kind: 'printed-values' });
-  const pause = world.inject({ kind: 'pause', isActive: true });
-  world.run(5_000).end(pause);
-  expect(world.run(1_000).life.status(world.nowMs).overdueMs).toBe(700);
 });
 
 it('stays safe and then settles, with faults, exits and output in any order', () => {
@@ -290,7 +282,6 @@ it('stays safe and then settles, with faults, exits and output in any order', ()
   ) as fc.Arbitrary<NewFault>;
   const news = fc.constantFrom<StartNews>(
     { kind: 'printed-ready' },
-    { kind: 'printed-values' },
     { kind: 'exited', exit: { code: 0, signal: null } },
     { kind: 'exited', exit: { code: null, signal: 'SIGSEGV' } },
     { kind: 'failed', failure: { cause: 'output', problem: 'printed too much' } },
@@ -340,7 +331,7 @@ it('stays safe and then settles, with faults, exits and output in any order', ()
 /** Ends all faults. Each must then have been applied once, and only a fault without an end may keep the program down. */
 function expectToSettle(world: World): void {
   for (const { id } of world.faults) world.end(id);
-  const { state, appliedFaults } = world.run(0).life.status(world.nowMs);
+  const { state, appliedFaults } = world.run(0).life.status();
   expect(appliedFaults).toEqual(world.faults.map(({ id }) => id));
   expect(world.emptiedDisks).toBe(world.faults.filter(({ losesDisk }) => losesDisk).length);
   if (world.holdingDown().length > 0) expect(state).toBe('stopped');

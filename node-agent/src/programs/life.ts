@@ -28,10 +28,6 @@ const DEFAULT_WITHIN_MS = 60_000;
 const READY_POLL_MS = 100;
 /** A ready command costs more than the other checks, so it runs less often. */
 const COMMAND_POLL_MS = 250;
-/** A program counts as printing regularly after this many prints. */
-const REGULAR_PRINTS = 5;
-/** Prints that are closer together than this count as one. */
-const BURST_MS = 50;
 
 /** The program has been launched, and nothing has ended it. */
 interface Running {
@@ -43,8 +39,6 @@ interface Running {
   pausedAtMs: number | undefined;
   /** The run time of the next readiness check or scrape. Infinity during a launch or a check, or if none is needed. */
   nextCheckMs: number;
-  /** When the program printed values, in its run time. */
-  readonly prints: { count: number; lastMs: number; longestGapMs: number };
 }
 
 interface Down {
@@ -135,9 +129,8 @@ export class ProgramLife {
     return isStillEnding || this.state === 'exited' || this.state === 'failed';
   }
 
-  status(nowMs: number): Pick<ProgramStatus, 'state' | 'starts' | 'appliedFaults' | 'overdueMs'> {
-    const overdueMs = this.#phase.name === 'running' ? overdueMsOf(this.#phase, nowMs) : undefined;
-    return { state: this.state, starts: this.start, appliedFaults: this.#faults.applied, overdueMs };
+  status(): Pick<ProgramStatus, 'state' | 'starts' | 'appliedFaults'> {
+    return { state: this.state, starts: this.start, appliedFaults: this.#faults.applied };
   }
 
   #summary(): string {
@@ -160,7 +153,6 @@ export class ProgramLife {
   /** Only a running program has news. Once Skep has begun to stop it, its exit is no failure. */
   #receiveNews(nowMs: number, running: Running, news: StartNews, outputs: LifeOutput[]): void {
     if (news.kind === 'printed-ready') running.hasPrintedReady = true;
-    else if (news.kind === 'printed-values') notePrint(running, nowMs);
     else if (news.kind === 'checked') this.#finishCheck(nowMs, running, news.missing, outputs);
     else if (news.kind === 'exited') this.#exit(nowMs, running, news.exit, outputs);
     else this.#fail(nowMs, news.failure, outputs);
@@ -289,7 +281,6 @@ export class ProgramLife {
       sinceMs: nowMs,
       pausedAtMs: undefined,
       nextCheckMs: Infinity,
-      prints: { count: 0, lastMs: 0, longestGapMs: 0 },
     };
     outputs.push({ kind: 'event', event: { kind: 'program-started', data: { start: this.start } } });
     this.#begin({ task: { kind: 'launch' } }, outputs);
@@ -337,23 +328,4 @@ const isPermanent = ({ isActive }: ProgramFault) => isActive === undefined;
 /** How long the program has run. Pauses do not count, so they cannot make it late. */
 function runTimeMs({ sinceMs, pausedAtMs }: Running, nowMs: number): number {
   return (pausedAtMs ?? nowMs) - sinceMs;
-}
-
-function notePrint(running: Running, nowMs: number): void {
-  const { prints } = running;
-  const atMs = runTimeMs(running, nowMs);
-  if (prints.count > 0) {
-    const gapMs = atMs - prints.lastMs;
-    if (gapMs < BURST_MS) return;
-    prints.longestGapMs = Math.max(prints.longestGapMs, gapMs);
-  }
-  prints.count += 1;
-  prints.lastMs = atMs;
-}
-
-/** See `ProgramStatus.overdueMs`. */
-function overdueMsOf(running: Running, nowMs: number): number | undefined {
-  const { count, lastMs, longestGapMs } = running.prints;
-  if (count < REGULAR_PRINTS) return undefined;
-  return Math.max(0, Math.round(runTimeMs(running, nowMs) - lastMs - 3 * longestGapMs));
 }

@@ -432,9 +432,13 @@ class ProgramStatus(TypedDict):
     """
     The last value of each metric since that start.
     """
-    overdueMs: NotRequired[float]
+    metricsAgeMs: NotRequired[float]
     """
-    Set if the program has printed values regularly. How long it has printed none, beyond three times its longest gap.
+    Time since the program last printed metrics or was scraped.
+    """
+    observedAgeMs: NotRequired[float]
+    """
+    Time since it last printed an observation.
     """
     observed: NotRequired[dict[str, str]]
     """
@@ -461,20 +465,25 @@ class ReasonReason1(TypedDict):
     count: NotRequired[int]
 
 
-class ReasonReason4Range(TypedDict):
+class ReasonReason6(TypedDict):
+    kind: Literal['growth']
+    tookMs: NotRequired[float]
+
+
+class ReasonReason7Range(TypedDict):
     low: float
     high: float
     count: int
 
 
-class ReasonReason6(TypedDict):
+class ReasonReason9(TypedDict):
     kind: Literal['program']
     message: str
     cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
     ending: NotRequired[str]
 
 
-class ReasonReason8(TypedDict):
+class ReasonReason11(TypedDict):
     kind: Literal['invariant']
     invariant: str
     detail: str
@@ -1302,26 +1311,41 @@ class ReasonReason3(TypedDict):
     otherMetrics: NotRequired[list[str]]
 
 
-class ReasonReason4Spike(TypedDict):
+class ReasonReason4(TypedDict):
+    kind: Literal['old-value']
+    slot: SlotName
+    atMs: NotRequired[float]
+    printedAtMs: NotRequired[float]
+    faultEndMs: NotRequired[float]
+    hasFinished: bool
+
+
+class ReasonReason5(TypedDict):
+    kind: Literal['no-growth']
+    slot: NotRequired[SlotName]
+    atMs: NotRequired[float]
+
+
+class ReasonReason7Spike(TypedDict):
     kind: Literal['wrong-value']
     value: float | str
     slot: NotRequired[SlotName]
     atMs: NotRequired[float]
 
 
-class ReasonReason4(TypedDict):
+class ReasonReason7(TypedDict):
     kind: Literal['recovery']
     tookMs: float
-    spike: NotRequired[ReasonReason4Spike]
-    range: NotRequired[ReasonReason4Range]
+    spike: NotRequired[ReasonReason7Spike]
+    range: NotRequired[ReasonReason7Range]
 
 
-class ReasonReason5(TypedDict):
+class ReasonReason8(TypedDict):
     kind: Literal['unknown']
     why: Literal[
         'silent-nodes',
         'silent-cluster',
-        'hang',
+        'sampled-sum',
         'no-sample',
         'empty-samples',
         'near-deadline',
@@ -1334,7 +1358,7 @@ class ReasonReason5(TypedDict):
     atMs: NotRequired[float]
 
 
-class ReasonReason7(TypedDict):
+class ReasonReason10(TypedDict):
     kind: Literal['assertion']
     message: str
     place: str
@@ -1352,6 +1376,9 @@ Reason: TypeAlias = (
     | ReasonReason6
     | ReasonReason7
     | ReasonReason8
+    | ReasonReason9
+    | ReasonReason10
+    | ReasonReason11
 )
 
 
