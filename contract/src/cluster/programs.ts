@@ -180,10 +180,18 @@ export const ProgramStatus = z
       .describe('Time since the program last printed metrics or was scraped.'),
     observedAgeMs: z.number().optional().describe('Time since it last printed an observation.'),
     observed: z
-      .record(OwnMetricName, z.base64().max(32_768))
+      .record(
+        OwnMetricName,
+        z
+          .string()
+          .max(32_768)
+          .regex(/^\d+ [A-Za-z0-9+/]+={0,2}$/),
+      )
       .refine((each) => Object.keys(each).length <= strategyLimits.metrics, 'too many distributions')
       .optional()
-      .describe('The observations of all starts, in millionths. Each is a compressed HdrHistogram.'),
+      .describe(
+        'The observations of all starts, in millionths. Each text is the largest one, a space and a compressed HdrHistogram.',
+      ),
   })
   .meta({ id: 'ProgramStatus' });
 export type ProgramStatus = z.infer<typeof ProgramStatus>;

@@ -34,9 +34,12 @@ export const boundSchemas: Readonly<Record<MetricUnit, z.ZodType<number>>> = {
   count: Plain,
 };
 
+/** Without `abort`, a union reports the regular expression instead of its own message. */
+const matching = (pattern: RegExp) => z.string().regex(pattern, { abort: true });
+
 /** A schema for the name of one of these metrics, or of a group's metric. */
 export function metricNameAmong<const Name extends string>(names: readonly Name[]) {
-  const ofGroup = z.string().regex(groupMetricPattern) as z.ZodType<GroupMetricName>;
+  const ofGroup = matching(groupMetricPattern) as z.ZodType<GroupMetricName>;
   return z.union([z.enum(names), ofGroup], {
     error: `Use one of ${names.join(', ')}, or ${GROUP_METRIC_HINT}.`,
   });
@@ -44,7 +47,7 @@ export function metricNameAmong<const Name extends string>(names: readonly Name[
 
 export const Condition = z.strictObject({
   metric: z
-    .union([z.enum(sampledMetricNames), z.string().regex(ownMetricPattern) as z.ZodType<OwnMetric>], {
+    .union([z.enum(sampledMetricNames), matching(ownMetricPattern) as z.ZodType<OwnMetric>], {
       error: `Use one of ${sampledMetricNames.join(', ')}, or ${GROUP_METRIC_HINT}.`,
     })
     .describe('The metric to watch.'),

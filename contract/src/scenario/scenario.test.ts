@@ -146,6 +146,12 @@ describe('a scenario', () => {
       'expect.metrics[0].from',
       /all observations since the start/,
     ],
+    [
+      'an unknown percentile',
+      metric({ metric: 'app.delayMs.p99.9', atMost: 1 }),
+      'expect.metrics[0].metric',
+      /\.p95, \.p99 may follow/,
+    ],
     ['a missing bound', metric({ metric: 'leaders' }), 'expect.metrics[0]', /bound is missing/],
     ['a wrong unit', metric({ metric: 'downloadP99', atMost: '1 MB' }), 'expect.metrics[0].atMost', /a time/],
     ['a share above 1', metric({ metric: 'progress', atMost: 90 }), 'expect.metrics[0].atMost', /90%/],

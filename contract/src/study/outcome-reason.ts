@@ -4,8 +4,11 @@ import { SlotName } from '../cluster/identity.ts';
 import { OwnValue } from '../cluster/strategy.ts';
 import { programFailure } from '../events/events.ts';
 
+/** For a percentile: the number of observations behind it. */
+const observations = z.int().optional();
+
 /** The lowest and the highest of the values that were judged, and their number. */
-const ValueRange = z.strictObject({ low: z.number(), high: z.number(), count: z.int() });
+const ValueRange = z.strictObject({ low: z.number(), high: z.number(), count: z.int(), observations });
 export type ValueRange = z.infer<typeof ValueRange>;
 
 function reason<Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, fields: Shape) {
@@ -13,7 +16,7 @@ function reason<Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, fi
 }
 const atMs = z.number().optional();
 const slots = z.array(SlotName).optional();
-const WrongValue = reason('wrong-value', { value: OwnValue, slot: SlotName.optional(), atMs });
+const WrongValue = reason('wrong-value', { value: OwnValue, slot: SlotName.optional(), atMs, observations });
 
 /** Why an expectation has its outcome. docs/reference/bundle.md explains each kind. */
 const Reason = z

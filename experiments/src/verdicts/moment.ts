@@ -95,7 +95,8 @@ export function failure(
 export function inBounds(values: readonly Value[]): Judgement {
   const numbers = values.map(({ value }) => Number(value));
   const range = { low: Math.min(...numbers), high: Math.max(...numbers), count: numbers.length };
-  return { outcome: 'passed', reason: { kind: 'in-bounds', range } };
+  const observations = values[0]?.observations;
+  return { outcome: 'passed', reason: { kind: 'in-bounds', range: { ...range, observations } } };
 }
 
 /** Rule 3: names the nodes that were left out, and those whose values are from a program that has finished or left. */

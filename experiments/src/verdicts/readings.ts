@@ -59,6 +59,8 @@ export interface Sample {
 export interface Value {
   readonly slot?: string | undefined;
   readonly value: OwnValue;
+  /** Set for a percentile. */
+  readonly observations?: number;
 }
 
 /** A metric of the whole cluster already combines its nodes, so it counts as a mean over its single reading. */
@@ -88,7 +90,10 @@ export function valuesIn(metric: MetricName, readings: readonly Reading[]): Valu
 export function combine(metric: MetricName, nodes: readonly Value[]): readonly Value[] {
   const { combination, percent } = partsOf(metric);
   if (combination === undefined || nodes.length === 0) return nodes;
-  if (percent) return [{ value: mergeHistograms(nodes).at(percent) }];
+  if (percent) {
+    const { at, count } = mergeHistograms(nodes);
+    return [{ value: at(percent), observations: count }];
+  }
   const values = nodes.map(({ value }) => value);
   if (combination === 'distinct') return [{ value: new Set(values).size }];
   // A text cannot be combined. Returning it makes the expectation fail with the name of its node.
@@ -110,10 +115,18 @@ function median(values: readonly number[]): number {
 
 function mergeHistograms(nodes: readonly Value[]) {
   const all = build({ numberOfSignificantValueDigits: 2 });
-  for (const { value } of nodes) all.add(decodeFromCompressedBase64(String(value)));
+  let largest = 0;
+  for (const { value } of nodes) {
+    const [max, histogram] = String(value).split(' ');
+    largest = Math.max(largest, Number(max));
+    all.add(decodeFromCompressedBase64(histogram!));
+  }
+  // A histogram returns the upper edge of a bucket, which can exceed every observation. For 0 % it would return the
+  // lower edge, which can be below all of them.
+  const upperEdge = (percent: number) => all.getValueAtPercentile(Math.max(percent, Number.EPSILON));
   return {
     count: all.totalCount,
-    at: (percent: number) => all.getValueAtPercentile(percent) / OBSERVATION_SCALE,
+    at: (percent: number) => Math.min(upperEdge(percent), largest) / OBSERVATION_SCALE,
   };
 }
 

@@ -29,6 +29,7 @@ export function undecided(why: Unknown['why']): Judgement {
 const MAX_NAMED = 5;
 const time = (ms = 0) => formatMetric(ms, 'ms');
 const at = (atMs: number | undefined) => (atMs === undefined ? '' : ` at ${time(atMs)}`);
+const basedOn = (count?: number) => (count ? ` from ${count} observation${count === 1 ? '' : 's'}` : '');
 
 function named(slots: readonly string[] = []): string {
   const more = slots.length > MAX_NAMED ? ` and ${slots.length - MAX_NAMED} more` : '';
@@ -52,9 +53,9 @@ export function describeFinding(
 
 function describeReason(name: string, reason: Reason): string {
   const show = (value: number) => formatMetric(value, metricNamed(name as MetricName).unit);
-  const showRange = ({ low, high, count }: ValueRange) => {
+  const showRange = ({ low, high, count, observations }: ValueRange) => {
     const range = show(low) === show(high) ? show(low) : `${show(low)} to ${show(high)}`;
-    return count > 1 ? `${range} on ${count} nodes` : range;
+    return count > 1 ? `${range} on ${count} nodes` : range + basedOn(observations);
   };
   switch (reason.kind) {
     case 'in-bounds':
@@ -69,7 +70,7 @@ function describeReason(name: string, reason: Reason): string {
         typeof value === 'number'
           ? show(value)
           : `the text ${JSON.stringify(value)} (only .distinct takes texts)`;
-      return `${shown}${slot ? ` on ${slot}` : ''}${at(atMs)}`;
+      return `${shown}${basedOn(reason.observations)}${slot ? ` on ${slot}` : ''}${at(atMs)}`;
     }
     case 'no-value': {
       const { slots, forMs, otherMetrics, atMs } = reason;

@@ -442,7 +442,7 @@ class ProgramStatus(TypedDict):
     """
     observed: NotRequired[dict[str, str]]
     """
-    The observations of all starts, in millionths. Each is a compressed HdrHistogram.
+    The observations of all starts, in millionths. Each text is the largest one, a space and a compressed HdrHistogram.
     """
 
 
@@ -450,6 +450,7 @@ class ReasonReasonRange(TypedDict):
     low: float
     high: float
     count: int
+    observations: NotRequired[int]
 
 
 class ReasonReason(TypedDict):
@@ -474,6 +475,7 @@ class ReasonReason7Range(TypedDict):
     low: float
     high: float
     count: int
+    observations: NotRequired[int]
 
 
 class ReasonReason9(TypedDict):
@@ -1301,6 +1303,7 @@ class ReasonReason2(TypedDict):
     value: float | str
     slot: NotRequired[SlotName]
     atMs: NotRequired[float]
+    observations: NotRequired[int]
 
 
 class ReasonReason3(TypedDict):
@@ -1331,6 +1334,7 @@ class ReasonReason7Spike(TypedDict):
     value: float | str
     slot: NotRequired[SlotName]
     atMs: NotRequired[float]
+    observations: NotRequired[int]
 
 
 class ReasonReason7(TypedDict):
@@ -1471,6 +1475,7 @@ class RunRecord(TypedDict):
     scenario: str
     seed: str
     runner: str
+    file: NotRequired[str]
     image: NotRequired[str]
     images: NotRequired[dict[str, list[str]]]
     files: NotRequired[dict[str, str]]
