@@ -30,4 +30,9 @@ it('never mixes the runs of a program before and after an edit', { timeout: 120_
   expect(await skep('run', at(folder))).toMatchObject({ code: 0 });
   expect(values(folder)).toEqual(['10', '10']);
   expect(values(`${folder}-2`)).toEqual(['10']);
+
+  // A bundle finds the program beside the original scenario, whether it is part of a study or not.
+  const { bundle } = JSON.parse(read(`${folder}-2/runs.ndjson`));
+  expect(await skep('run', at(`${folder}-2/${bundle}`), ...flags)).toMatchObject({ code: 0 });
+  expect(await skep('run', at('runs/edit-1-process'), ...flags)).toMatchObject({ code: 0 });
 });

@@ -29,6 +29,7 @@ import { runSetup } from '../run/setup.ts';
 import type { RunnerFlags } from '../runners/choice.ts';
 import { chosenRunner } from '../runners/registry.ts';
 import { saving } from '../study/conclusion.ts';
+import { hasOtherCode } from '../study/resume.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatDuration, printable } from '../terminal/format.ts';
 import { HuntReport } from './report.ts';
@@ -140,7 +141,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
         });
       if (record.verdict === 'passed') return { ...trial, record };
       const wasOverloaded = runner.clientPlace !== undefined && busyShare() > MAX_BUSY_SHARE;
-      const { path, record: saved } = bundle.finish(record);
+      const { path, record: saved } = bundle.finish(hasOtherCode(planned) ? { ...record, file } : record);
       if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure!);
       unused.add(path);
       return { ...trial, record: saved, bundle: path, wasOverloaded };

@@ -64,7 +64,8 @@ export async function assign(context: Context, source: string, given: RunFlags):
   const saved = isStudy ? StudyFolder.read(source).study.manifest : undefined;
   const flags = { ...(saved ? flagsOfStudy(saved) : isFolder && flagsOfBundle(source)), ...given };
   const copy = isFolder ? join(source, bundleFiles.scenario) : source;
-  const file = saved?.file !== undefined && existsSync(dirname(saved.file)) ? saved.file : copy;
+  const original = isFolder && !isStudy ? originalOfBundle(source) : saved?.file;
+  const file = original !== undefined && existsSync(dirname(original)) ? original : copy;
   const { seed = '1', out = absolutePath('runs'), vary, repeats, image, shard, variant: patterns } = flags;
   flags.runner ??= await defaultRunner(context.host, copy);
   const runner = chosenRunner('run', flags);
@@ -112,6 +113,15 @@ function flagsOfStudy({ seed, runner, image, vary, repeats }: StudyManifest): Ru
 function flagsOfBundle(path: string): RunFlags {
   const { seed, runner } = readBundle(path).record;
   return { seed, runner };
+}
+
+/** The scenario file that a bundle of programs came from. Their files are beside it, and not in the bundle. */
+function originalOfBundle(path: string): string | undefined {
+  const study = join(path, '..', '..');
+  const isInStudy = existsSync(join(study, studyFiles.manifest));
+  return (
+    readBundle(path).record.file ?? (isInStudy ? StudyFolder.read(study).study.manifest.file : undefined)
+  );
 }
 
 function requireCompatible(

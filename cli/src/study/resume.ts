@@ -13,7 +13,7 @@ import type { Assignment } from './assignment.ts';
 import { saving } from './conclusion.ts';
 
 /** Whether the study runs code that its scenario does not contain. */
-const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
+export const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
   manifest.image !== undefined ||
   variants
     .flatMap(({ plan }) => Object.values(plan.cluster.groups ?? {}))

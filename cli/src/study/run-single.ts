@@ -12,11 +12,12 @@ import { summaryLines } from '../run/summary.ts';
 import { createBoard } from '../terminal/board.ts';
 import type { Assignment } from './assignment.ts';
 import { saving } from './conclusion.ts';
+import { hasOtherCode } from './resume.ts';
 
 /** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
 export async function runSingle(
   context: Context,
-  { runs, runner, path, flags }: Assignment,
+  { file, study, runs, runner, path, flags }: Assignment,
 ): Promise<number> {
   const { host, output } = context;
   const { seed, variant } = runs[0]!;
@@ -46,7 +47,7 @@ export async function runSingle(
           advice.push(...lines),
         )
       : await runner.run(context, plan, options);
-    const { record, path: place } = bundle.finish(measured);
+    const { record, path: place } = bundle.finish(hasOtherCode(study) ? { ...measured, file } : measured);
     board.settle();
     for (const line of summaryLines(record)) output.line(line);
     if (place !== undefined) {

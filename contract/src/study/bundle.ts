@@ -199,6 +199,8 @@ export const RunRecord = z
     scenario: z.string(),
     seed: z.string(),
     runner: RunnerName,
+    /** For programs: the path of the scenario file. A study has it in its manifest instead. */
+    file: z.string().optional(),
     /** The value of `--image`, if the run had one. */
     image: z.string().optional(),
     /** On Docker and Kubernetes: the digests of the images that the nodes ran at the start. */
