@@ -81,6 +81,11 @@ export function flagsOf({ lines }: Readings): string[] {
   });
 }
 
+const bandColours = ['honey', 'v5', 'v4', 'v3', 'doubt', 'v0'];
+
+/** The colour of a band, by the place of its metric in `flagsOf`. */
+export const bandColour = (place: number): string => `var(--${bandColours[place % bandColours.length]})`;
+
 /** The failed expectations, earliest first. One that names no time fails at `endMs`. */
 export function failuresOf(outcomes: readonly ExpectationOutcome[], endMs: number) {
   return outcomes
@@ -130,6 +135,17 @@ export function drawRows<T>(
     );
   const flags = flagsOf(readings);
 
+  /** Keeps a word off the red line. If it does not fit before the line, it takes the side with more room. */
+  function placeWord(word: string, startMs: number, endMs: number) {
+    const between = (from: number, until: number, margin = 4) => ({
+      startMs: from,
+      length: Math.floor(((share(until) - share(from)) * width - margin) / CHARACTER_WIDTH),
+    });
+    if (!failure || failure.atMs <= startMs || failure.atMs > endMs) return between(startMs, endMs);
+    const [before, after] = [between(startMs, failure.atMs, 8), between(failure.atMs, endMs)];
+    return before.length >= Math.min(word.length, after.length) ? before : after;
+  }
+
   function drawRow({ slot, outages, events }: NodeRow, place: number): T[] {
     const top = AXIS_HEIGHT + place * ROW_HEIGHT;
     const own = flags.filter((name) => readings.lines.get(name)!.has(slot));
@@ -172,7 +188,12 @@ export function drawRows<T>(
       text('0', top + 15, slot, 'text-anchor:end', -6),
       box({ label: 'runs', fromMs, untilMs: toMs }, top + 1, ROW_HEIGHT - 2, 'fill:var(--sunk)'),
       bands.map((band) =>
-        box(band, top + 4 + band.lane * laneHeight, laneHeight, 'fill:var(--honey);opacity:.55'),
+        box(
+          band,
+          top + 4 + band.lane * laneHeight,
+          laneHeight,
+          `fill:${bandColour(flags.indexOf(band.label))};opacity:.45`,
+        ),
       ),
       outages.map((span) => {
         const colour = `var(--${outageColours[span.label]})`;
@@ -185,10 +206,13 @@ export function drawRows<T>(
       ),
       // A word may use the room up to the next one.
       words.map(({ label, fromMs, untilMs }, at) => {
-        const room = share(Math.min(untilMs, words[at + 1]?.fromMs ?? toMs)) - share(fromMs);
-        const length = Math.floor((room * width - 4) / CHARACTER_WIDTH);
+        const { startMs, length } = placeWord(
+          label,
+          fromMs,
+          Math.min(untilMs, words[at + 1]?.fromMs ?? toMs),
+        );
         const fitting = label.length <= length ? label : length > 8 && `${label.slice(0, length - 1)}…`;
-        return fitting ? text(percent(share(fromMs)), top + 15, fitting, '', 4) : [];
+        return fitting ? text(percent(share(startMs)), top + 15, fitting, '', 4) : [];
       }),
     ].flat(2) as T[];
   }

@@ -1,5 +1,13 @@
 /** The timeline at the top of a report on programs, with one row per node. */
-import { drawRows, failuresOf, heightOfRows, NAME_WIDTH, nodeRowsOf } from '@skep/contract/events/node-rows';
+import {
+  bandColour,
+  drawRows,
+  failuresOf,
+  flagsOf,
+  heightOfRows,
+  NAME_WIDTH,
+  nodeRowsOf,
+} from '@skep/contract/events/node-rows';
 import { inOrderOfTime } from '@skep/contract/events/story';
 import { Readings } from '@skep/contract/study/readings';
 import { type ComponentChild, h } from 'preact';
@@ -35,6 +43,10 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
     });
     const which = variants.length * repeats > 1 ? `: ${name}, seed ${run.seed}` : '';
     const rest = all.length > rows.length ? ` ${all.length - rows.length} more nodes are not shown.` : '';
+    const legend = flagsOf(readings).map((flag, place) => [
+      h('span', { style: `color:${bandColour(place)};opacity:.6;margin-left:8px` }, ' ■\u00a0'),
+      flag,
+    ]);
     const style = `width:calc(100% - ${NAME_WIDTH + 8}px);min-width:${WIDTH}px;margin:8px 0 0 ${NAME_WIDTH}px`;
     return h(
       'section',
@@ -43,7 +55,8 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       h(
         'p',
         { class: 'note' },
-        `A yellow band shows that a metric is 1. A mark is an event of the program.${rest}`,
+        `A mark is an event of the program.${rest}`,
+        legend.length > 0 && [' A band shows that a metric is 1:', legend],
       ),
       h(
         'div',
