@@ -16,6 +16,7 @@ export { analyse, assertionWarnings } from './statistics/analyse.ts';
 export { estimate } from './statistics/bootstrap.ts';
 export { describeChanges } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
+export { describeFirstFailure } from './statistics/first-failure.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
 export { comparedGroups } from './statistics/groups.ts';
 export { overviewText } from './statistics/overview.ts';

@@ -2,7 +2,7 @@
 
 import { clusterKindOf, hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
-import { namedMetrics } from '../named-metrics.ts';
+import { namedMetrics, worstNodeMetrics } from '../named-metrics.ts';
 import { mean, quantile } from '../statistics/bootstrap.ts';
 import { isHealingMetric } from '../statistics/values.ts';
 import type { Observer } from './observer.ts';
@@ -37,7 +37,10 @@ export function measurementsOf(observer: Observer): Measurements {
   const { downloads, traffic, faults, healing } = observer;
   const durationMs = Math.round(observer.now());
   const metrics = runMetricsOf(observer);
-  const own = observer.nodeValues.figures(namedMetrics(observer.plan));
+  const own = observer.nodeValues.figures([
+    ...namedMetrics(observer.plan),
+    ...worstNodeMetrics(observer.plan),
+  ]);
   const redeployments = observer.redeployments();
   return withoutUndefined({
     durationMs,

@@ -53,8 +53,8 @@ function Header({ variants }: StudyResults): ComponentChild {
 }
 
 function Report({ results, summary }: ReportProps): ComponentChild {
-  const { question, verdict, headline, sentence, warnings, runs } = summary;
-  const answer = sentence.replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
+  const { question, verdict, headline, failure, sentence, warnings, runs } = summary;
+  const answer = `${failure} ${sentence}`.trim().replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const figures = figuresOf(results, summary);
   const views = figures.map((figure) => h(FigureView, figure));
   // Only the completion curves are tall enough to stand beside the facts alone. An overview stands above them.

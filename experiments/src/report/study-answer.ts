@@ -23,7 +23,7 @@ export function studyAnswer(
   const isComparable = summary.overview === undefined;
   return {
     ...{ question, verdict, headline, scenario },
-    sentence: `${sentence} ${summary.changes}`.trim(),
+    sentence: [summary.failure, sentence, summary.changes].filter(Boolean).join(' '),
     warnings: [...summary.warnings],
     expectations: [...summary.expectations],
     command: results.command,

@@ -6,11 +6,13 @@ import {
   runMetricNames,
   type ScenarioPlan,
 } from '@skep/contract';
+import { worstNodeMetrics } from '../named-metrics.ts';
 import { instanceWarnings } from '../observe/instances.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
 import { describeChanges } from './changes.ts';
+import { describeStudyFailure } from './first-failure.ts';
 import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
@@ -39,12 +41,15 @@ export function analyse(results: StudyResults): StudySummary {
   const comparisons = judgeVariants(results);
   const overview = overviewOf(results, variants);
   const measure = overview?.rows.map(({ metric }) => metric) ?? baseline.plan.measure;
-  const keyMetrics = chooseMetrics({ ...baseline.plan, measure }, measuredMetrics(variants));
+  const measured = measuredMetrics(variants);
+  const chosen = chooseMetrics({ ...baseline.plan, measure }, measured);
+  const keyMetrics = overview ? chosen : withWorstNodes(chosen, baseline.plan, measured);
   // No single metric answers the question of a study with an overview.
   const answer = overview ? countOutcomes(comparisons) : answerOf(results, variants, keyMetrics);
   return {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
+    failure: describeStudyFailure(results),
     sentence: [answer, ...(overview ? [] : groupSentences(variants))].join(' '),
     changes: describeChanges(results.variants.flatMap(conclusiveRuns)),
     runs,
@@ -111,6 +116,20 @@ function chooseMetrics(
   if (chosen.length > 0) return chosen;
   const recorded = measured.filter(isOwnMetric).slice(0, 3);
   return [...recorded, ...measured.filter((name) => name === 'healingTime')];
+}
+
+/** A median would hide a node that breaks a bound. It stays only if `expect.variants` compares it. */
+function withWorstNodes(
+  metrics: readonly RunMetricName[],
+  plan: ScenarioPlan,
+  measured: readonly RunMetricName[],
+): RunMetricName[] {
+  const shown = metrics.flatMap((metric) => {
+    const worst = worstNodeMetrics(plan, metric).filter((name) => measured.includes(name));
+    const isCompared = plan.expect.variants?.some((each) => each.metric === metric);
+    return worst.length === 0 || isCompared ? [metric, ...worst] : worst;
+  });
+  return [...new Set(shown)];
 }
 
 function verdictOf(

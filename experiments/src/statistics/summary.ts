@@ -10,6 +10,8 @@ export interface StudySummary {
   readonly verdict: Verdict;
   /** The verdict with its reason: "All 30 runs passed." */
   readonly headline: string;
+  /** The first broken rule of the first failed run. Empty if no run failed. */
+  readonly failure: string;
   /** The answer to the question, in numbers. */
   readonly sentence: string;
   /** What happened to the cluster: "In each run, 3 peers left." Empty if no node died, was replaced or left. */

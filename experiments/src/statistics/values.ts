@@ -6,6 +6,7 @@ import {
   type RunRecord,
   runMetricNames,
 } from '@skep/contract';
+import { withoutExtreme } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 
 const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
@@ -91,8 +92,9 @@ export function lackOf(variant: VariantResults, metric: RunMetricName) {
     worst && `${coverageOf(worst.run, metric)}${isAlike ? '' : ' in the worst run'}`,
     measured < runs.length && !(worst && isAlike) && `${measured} of ${runs.length} runs had a value`,
   ];
+  const names = [metric, withoutExtreme(metric)];
   const isExplained =
-    variant.plan.expect.metrics?.some((each) => each.metric === metric && each.missing === 'ignore') ||
+    variant.plan.expect.metrics?.some((each) => names.includes(each.metric) && each.missing === 'ignore') ||
     gaps.every(({ withValue, nodes, skipped = 0 }) => withValue + skipped === nodes);
   const note = notes.filter(Boolean).join(', ') || undefined;
   return { note, isComparable: measured === runs.length && isExplained };

@@ -1,5 +1,6 @@
 import { boundSchemas, metricNamed, type RunMetricName, type ScenarioPlan } from '@skep/contract';
 import { h } from 'preact';
+import { withoutExtreme } from '../../named-metrics.ts';
 import { formatSigned, formatValue } from '../../statistics/format.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
 import { conclusiveRuns, metricOf, valuesOf } from '../../statistics/values.ts';
@@ -102,8 +103,9 @@ export function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): numbe
     healingTime: expect.healed?.withinMs,
     lastOverBound: expect.lastFinisher?.timesBound,
   };
+  const names = [metric, withoutExtreme(metric)];
   const bounds = (expect.metrics ?? [])
-    .flatMap((entry) => (entry.metric === metric ? [entry.atLeast, entry.atMost] : []))
+    .flatMap((entry) => (names.includes(entry.metric) ? [entry.atLeast, entry.atMost] : []))
     .map((bound) => boundSchemas[metricNamed(metric).unit].optional().parse(bound));
   return [builtIn[metric], ...bounds].filter((limit) => limit !== undefined);
 }
