@@ -4,18 +4,21 @@ import {
   assertionWarnings,
   coverageOf,
   describeChanges,
-  formatEstimate,
+  describeFirstFailure,
   instanceWarnings,
 } from '@skep/experiments';
-import { countOf, formatBytes, formatDuration, printable } from '../terminal/format.ts';
+import { countOf, formatBytes, formatDuration, printable, wrapParts } from '../terminal/format.ts';
+import { Footnotes } from './footnotes.ts';
 
 export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
 
 export function summaryLines(record: RunRecord): string[] {
   const { scenario, seed, runner, verdict, problem, cause } = record;
   const changes = describeChanges([record]);
+  const failure = printable(describeFirstFailure(record));
   return [
     `${scenario}  ${runner}, seed ${seed}`,
+    ...(failure === '' ? [] : wrapParts(failure.split(' '))),
     ...record.downloads.flatMap(downloadLines),
     ...groupLines(record),
     ...(changes === '' ? [] : [`  nodes         ${changes}`]),
@@ -53,17 +56,26 @@ function downloadLines(download: DownloadSummary): string[] {
 }
 
 function groupLines(record: RunRecord): string[] {
-  const { groups = [], metrics, coverage } = record;
-  return groups.flatMap(({ name }) => {
-    const figures = Object.keys({ ...metrics, ...coverage }).flatMap((metric) => {
+  const { groups = [], metrics, coverage, expectations } = record;
+  const notes = new Footnotes();
+  const all = Object.keys({ ...metrics, ...coverage });
+  // A metric with a bound shows its worst node instead of its median.
+  const hidden = expectations
+    .map(({ expectation }) => expectation)
+    .filter((metric) => all.includes(`${metric}.max`) || all.includes(`${metric}.min`));
+  const indent = ' '.repeat(16);
+  const lines = groups.flatMap(({ name }) => {
+    const figures = all.flatMap((metric) => {
       const { group, figure } = parseGroupMetric(metric) ?? {};
-      if (group !== name) return [];
+      if (group !== name || hidden.includes(metric)) return [];
       const { label, unit } = groupFigure(figure!);
       const value = { value: metrics[metric] ?? Number.NaN, note: coverageOf(record, metric) };
-      return `${label.charAt(0).toLowerCase()}${label.slice(1)} ${formatEstimate(value, unit)}`;
+      return `${label.charAt(0).toLowerCase()}${label.slice(1)} ${notes.format(value, unit)}`;
     });
-    return figures.length === 0 ? [] : `  group         ${name}: ${figures.join(', ')}`;
+    const parts = figures.map((figure, index) => (index < figures.length - 1 ? `${figure},` : figure));
+    return figures.length === 0 ? [] : wrapParts([`  group         ${name}:`, ...parts], indent);
   });
+  return [...lines, ...notes.lines.map((line) => indent + line)];
 }
 
 function healingLines({ healing }: RunRecord): string[] {

@@ -62,6 +62,37 @@ export function formatTable(header: readonly string[], rows: readonly (readonly 
   );
 }
 
+const MAX_COLUMNS = 120;
+
+/** Continues a wide table below itself. Each part repeats the first `keys` columns. */
+export function formatWideTable(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  keys = 1,
+): string[] {
+  for (let end = header.length; ; end--) {
+    const lines = formatTable(
+      header.slice(0, end),
+      rows.map((row) => row.slice(0, end)),
+    );
+    if (end > keys + 1 && lines.some((line) => line.length > MAX_COLUMNS)) continue;
+    if (end === header.length) return lines;
+    const rest = (row: readonly string[]) => row.toSpliced(keys, end - keys);
+    return [...lines, '', ...formatWideTable(rest(header), rows.map(rest), keys)];
+  }
+}
+
+/** Joins `parts` with spaces. A part that does not fit begins a new line with `indent`. */
+export function wrapParts([first = '', ...parts]: readonly string[], indent = ''): string[] {
+  const lines = [first];
+  for (const part of parts) {
+    const longer = `${lines.at(-1)} ${part}`;
+    if (longer.length > MAX_COLUMNS) lines.push(indent + part);
+    else lines[lines.length - 1] = longer;
+  }
+  return lines;
+}
+
 /** `1 peer`, `2 peers`. */
 export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;

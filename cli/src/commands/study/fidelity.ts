@@ -29,7 +29,7 @@ import {
 import { type Assignment, assign, studyName } from '../../study/assignment.ts';
 import { saving } from '../../study/conclusion.ts';
 import { performStudy } from '../../study/run-study.ts';
-import { formatTable } from '../../terminal/format.ts';
+import { formatWideTable } from '../../terminal/format.ts';
 import { save } from './report.ts';
 
 interface FidelityFlags extends RunnerFlags {
@@ -132,7 +132,7 @@ function sideBySide(folders: readonly StudyFolder[], variant: string, flags: Fid
 }
 
 function tableLines({ headings, rows }: Table): string[] {
-  return formatTable(
+  return formatWideTable(
     headings,
     rows.map(({ name, cells }) => [
       name,
