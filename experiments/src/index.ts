@@ -35,6 +35,7 @@ export {
   inconclusiveRecord,
   type StudyResults,
 } from './study/results.ts';
+export { type RunSize, runSizeOf } from './study/run-size.ts';
 export {
   describeMistake,
   fieldName,
@@ -46,4 +47,3 @@ export {
 export { shellCommand } from './study/shell-command.ts';
 export { toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';
-export { type Workload, workloadOf } from './study/workload.ts';

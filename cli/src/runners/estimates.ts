@@ -1,6 +1,6 @@
 /** Predicts the cost of one run on each runner. docs/reference/study.md has the measurements behind it. */
 
-import type { Workload } from '@skep/experiments';
+import type { RunSize } from '@skep/experiments';
 import type { RegionFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { usageError } from '../failure.ts';
@@ -23,7 +23,7 @@ const AWS_OVERHEAD_MS = 240_000;
 /** Time to start and to delete pods whose image is already on the Kubernetes nodes. */
 const KUBERNETES_OVERHEAD_MS = 20_000;
 
-export function estimateInSim({ nodes, peers, durationMs, transferBytes }: Workload): RunEstimate {
+export function estimateInSim({ nodes, peers, durationMs, transferBytes }: RunSize): RunEstimate {
   const connections = transferBytes === 0 ? 0 : peers * Math.min(peers, CONNECTIONS_PER_PEER);
   const timeMs =
     simMs.base +
@@ -33,7 +33,7 @@ export function estimateInSim({ nodes, peers, durationMs, transferBytes }: Workl
   return { timeMs: Math.round(timeMs), memoryBytes: (230 + 2.5 * nodes) * MiB, scratchBytes: 0 };
 }
 
-export function estimateLocally({ nodes, peers, durationMs, contentBytes }: Workload): RunEstimate {
+export function estimateLocally({ nodes, peers, durationMs, contentBytes }: RunSize): RunEstimate {
   return {
     timeMs: localMs.base + localMs.perNode * nodes + durationMs,
     memoryBytes: (200 + 80 * nodes) * MiB,
@@ -41,18 +41,18 @@ export function estimateLocally({ nodes, peers, durationMs, contentBytes }: Work
   };
 }
 
-export function estimateOnKubernetes(workload: Workload): RunEstimate {
-  return { ...estimateOnAws(workload), timeMs: KUBERNETES_OVERHEAD_MS + workload.durationMs };
+export function estimateOnKubernetes(size: RunSize): RunEstimate {
+  return { ...estimateOnAws(size), timeMs: KUBERNETES_OVERHEAD_MS + size.durationMs };
 }
 
-export function estimateOnAws({ durationMs }: Workload): RunEstimate {
+export function estimateOnAws({ durationMs }: RunSize): RunEstimate {
   return { timeMs: AWS_OVERHEAD_MS + durationMs, memoryBytes: 150 * MiB, scratchBytes: 0 };
 }
 
 /** US dollars for the deployment, the run's nodes and their traffic. Rejects with `CliError` without a price. */
 export async function priceOnAws(
   context: Context,
-  { plan, peers, contentBytes }: Workload,
+  { plan, peers, contentBytes }: RunSize,
   timeMs: number,
   flags: RegionFlags,
 ): Promise<number> {

@@ -1,5 +1,5 @@
 import type { Abilities, NodeView, RunRecord, ScenarioPlan } from '@skep/contract';
-import type { PlannedRun, Workload } from '@skep/experiments';
+import type { PlannedRun, RunSize } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/node';
 import type { AwsFlags, RegionFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
@@ -47,9 +47,9 @@ export interface Runner {
   /** Runs a scenario for `skep run`. */
   run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
   /** Predicts the cost of one run, for --dry-run and the progress display. */
-  estimate(workload: Workload): RunEstimate;
+  estimate(size: RunSize): RunEstimate;
   /** US dollars for a run that takes `timeMs`. Absent if runs are free. */
-  price?(context: Context, workload: Workload, timeMs: number, flags: RegionFlags): Promise<number>;
+  price?(context: Context, size: RunSize, timeMs: number, flags: RegionFlags): Promise<number>;
   /** The simulator's preset for this runner. If set, `skep run` rehearses each variant with it first. */
   readonly fleet?: SimRequest['fleet'];
   /** Creates workers for a series of runs. Rejects with `CliError` if the runner cannot have that many. */

@@ -7,9 +7,9 @@ import {
   matchesVariant,
   type PlannedRun,
   type PlannedVariant,
+  runSizeOf,
   type StudyPlan,
   shellCommand,
-  workloadOf,
 } from '@skep/experiments';
 import { readBundle, StudyFolder } from '@skep/experiments/node';
 import { absolutePath } from '../arguments.ts';
@@ -85,7 +85,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
   requireCompatible(flags, runner, isSingle);
   const estimates = new Map<PlannedVariant, RunEstimate>();
   for (const variant of study.variants.filter(({ name }) => isPicked(name))) {
-    estimates.set(variant, runner.estimate(workloadOf(variant.plan)));
+    estimates.set(variant, runner.estimate(runSizeOf(variant.plan)));
   }
   const name = isSingle ? bundleName({ scenario: study.name, seed, runner: runner.name }) : studyName(study);
   const isNamed = isStudy && given.out === undefined;

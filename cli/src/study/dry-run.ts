@@ -1,6 +1,6 @@
 /** Prints what `skep run` would do, and what that would cost. */
 
-import { workloadOf } from '@skep/experiments';
+import { runSizeOf } from '@skep/experiments';
 import type { Context } from '../context.ts';
 import { CliError } from '../failure.ts';
 import { countOf, formatBytes, formatDuration, formatTable, printable } from '../terminal/format.ts';
@@ -32,20 +32,20 @@ async function planOf(context: Context, assignment: Assignment) {
   let priceProblem: string | undefined;
   const variants = await Promise.all(
     [...Map.groupBy(todo, ({ variant }) => variant)].map(async ([variant, { length }]) => {
-      const workload = workloadOf(variant.plan);
+      const size = runSizeOf(variant.plan);
       const estimate = estimates.get(variant)!;
       const price = async (timeMs: number) =>
-        (await runner.price?.(context, workload, timeMs, flags).catch((error) => {
+        (await runner.price?.(context, size, timeMs, flags).catch((error) => {
           if (flags.dryRun || !(error instanceof CliError)) throw error;
           priceProblem = `unknown. ${error.message}`;
         })) ?? 0;
       const perRun = {
         ...estimate,
-        resultBytes: workload.resultBytes,
+        resultBytes: size.resultBytes,
         dollars: await price(estimate.timeMs),
-        dollarsAtLimit: await price(estimate.timeMs - workload.durationMs + variant.plan.limitMs),
+        dollarsAtLimit: await price(estimate.timeMs - size.durationMs + variant.plan.limitMs),
       };
-      return { name: variant.name, runs: length, nodes: workload.nodes, perRun };
+      return { name: variant.name, runs: length, nodes: size.nodes, perRun };
     }),
   );
   type Figure = keyof (typeof variants)[number]['perRun'];

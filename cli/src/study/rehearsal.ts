@@ -1,7 +1,7 @@
 /** Simulates runs at a real runner's speeds, so that the user learns of a likely failure before paying for it. */
 import { type RunRecord, runnerLimits, type Verdict } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { type PlannedRun, workloadOf } from '@skep/experiments';
+import { type PlannedRun, runSizeOf } from '@skep/experiments';
 import { type SimRequest, SimWorker } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import { builtFile } from '../programs.ts';
@@ -32,7 +32,7 @@ export async function rehearse(
     const plan = { ...variant.plan, cluster: { ...variant.plan.cluster, placement: undefined } };
     if (runnerLimits(plan, 'sim').length > 0) throw new Error('The simulator cannot run this scenario.');
     const timeoutMs = deadlineMs - clock.now();
-    if (estimateInSim(workloadOf(plan)).timeMs > timeoutMs)
+    if (estimateInSim(runSizeOf(plan)).timeMs > timeoutMs)
       throw new Error(`The rehearsal would take more than ${BUDGET_MS / 1_000} s.`);
     const limits = { clock, signal: interrupts.signal, timeoutMs, awaited: () => 'the simulator' };
     return within(limits, (signal) => worker.run({ plan, seed, fleet }, silent, signal));

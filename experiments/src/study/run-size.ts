@@ -10,7 +10,7 @@ import {
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 
-export interface Workload {
+export interface RunSize {
   readonly plan: ScenarioPlan;
   /** Includes the peers that the timeline adds. */
   readonly peers: number;
@@ -32,7 +32,7 @@ const UNLIMITED_BYTES_PER_MS = 100_000;
 const bundleBytes = { report: 30_000, perNode: 800, perSample: 110, perTorrentSample: 230 };
 
 /** Assumes that the run meets its expectations, and that each `when` holds at once. */
-export function workloadOf(plan: ScenarioPlan): Workload {
+export function runSizeOf(plan: ScenarioPlan): RunSize {
   const { cluster, content, timeline } = plan;
   const peers = cluster.peers + peersAdded(timeline);
   const nodes = cluster.bootstrap + cluster.index + peers;
