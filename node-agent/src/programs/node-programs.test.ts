@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
@@ -49,6 +49,22 @@ it('stops the whole process tree', async () => {
   const living = livingProcesses(await vi.waitUntil(program.output, patient));
   expect(await program.stop(20_000)).toEqual({ code: null, signal: 'SIGTERM' });
   await expect.poll(living, patient).toEqual([]);
+});
+
+it.runIf(process.platform === 'linux')('freezes the process group before it searches /proc', async () => {
+  // The guard's search ends with awk. This one prints the state of the program at that moment.
+  const awk =
+    '#!/bin/sh\ncat >/dev/null; read -r pid <"$0.pid"; cut -d " " -f 3 "/proc/$pid/stat" >>"$0.states"';
+  const folder = mkdtempSync(join(directory, 'bin-'));
+  writeFileSync(join(folder, 'awk'), awk, { mode: 0o755 });
+  vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const program = await nodePrograms.start(shell('exec sleep 99'));
+  writeFileSync(join(folder, 'awk.pid'), `${program.group}\n`);
+  await program.pause();
+  process.kill(program.group, 'SIGKILL');
+  await program.exited;
+  expect(readFileSync(join(folder, 'awk.states'), 'utf8')).toMatch(/^T$/m);
 });
 
 it('stops a shell before its child, so that it cannot start its next command', async () => {

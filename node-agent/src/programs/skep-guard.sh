@@ -45,8 +45,24 @@ send() {
   for name in "$@"; do [ -z "$pids" ] || kill -s "$name" $pids 2>/dev/null; done
 }
 
+# A search can take seconds on a busy computer, so a pause or a crash first freezes the processes that are known.
+# Another process may have got the ID of one that has ended, so check the mark.
+freeze_known() {
+  [ -z "$group" ] || kill -STOP "-$group"
+  for pid in $pids; do
+    grep -q "^Max resident set  *$mark " "/proc/$pid/limits" && kill -s STOP "$pid"
+  done
+} 2>/dev/null
+
+# Frozen processes cannot fork, so the last search has found them all.
+resume() {
+  for pid in $pids; do kill -s CONT "$pid"; done 2>/dev/null
+  knows_living_process || send
+}
+
 # The processes may be forking, so repeat the search until it finds the same ones.
 freeze() {
+  freeze_known
   before=none
   while send STOP; [ "$pids" != "$before" ]; do before=$pids; done
 }
@@ -58,13 +74,14 @@ while read -r signal; do
   case $signal in
     0) knows_living_process || send ;;
     STOP) freeze ;;
+    CONT) resume ;;
     # A paused process handles SIGTERM only after it resumes.
     TERM) send TERM CONT ;;
-    *) send "$signal" ;;
   esac
   echo "$pids"
 done
 
 # SIGSTOP comes first, so that no process can react to the death of another.
+freeze_known
 tries=0
 while send STOP KILL; [ -n "$pids" ] && [ $((tries += 1)) -lt 200 ]; do :; done
