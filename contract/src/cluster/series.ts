@@ -5,6 +5,8 @@ const matcherPattern = new RegExp(
   `\\s*(?!__name__\\b)([a-zA-Z_]\\w*)\\s*(=~|!~|!=|=)\\s*(${quotedText})\\s*(?:,\\s*|$)`,
   'gy',
 );
+const selectorPattern =
+  /^\s*([a-zA-Z_:][\w:]*)\s*(?:\{(.*)\}\s*)?(?:\bor\s+vector\(\s*(-?\d+(?:\.\d+)?)\s*\)\s*)?$/s;
 const labelPattern = /(\w+|"[^"]*")\s*=\s*"((?:\\.|[^"\\])*)"/g;
 const escapes: Record<string, string> = { n: '\n', r: '\r', t: '\t', '\\': '\\', '"': '"', "'": "'" };
 
@@ -24,11 +26,21 @@ function matchersIn(list: string) {
   });
 }
 
-/** `matches` takes the text between the braces of a sample. Throws an error for the user if `text` is no selector. */
-export function parseSelector(text: string): { name: string; matches(labels: string): boolean } {
-  const [, name, list = ''] = /^\s*([a-zA-Z_:][\w:]*)\s*(?:\{(.*)\}\s*)?$/s.exec(text) ?? [];
+interface Selector {
+  readonly name: string;
+  /** The value if no sample matches, from `or vector(0)`. */
+  readonly defaultValue: number | undefined;
+  /** Takes the text between the braces of a sample. */
+  matches(labels: string): boolean;
+}
+
+/** Throws an error for the user if `text` is no selector. */
+export function parseSelector(text: string): Selector {
+  const [, name, list = '', fallback] = selectorPattern.exec(text) ?? [];
   if (!name)
-    throw new Error('Write one series, such as up or errors_total{code=~"5.."}. Skep sums its samples.');
+    throw new Error(
+      'Write one series, such as up or errors_total{code=~"5.."}. Skep sums its samples. For a default value, add `or vector(0)`.',
+    );
   const tests = matchersIn(list).map(({ label, operator, value }) => {
     // Compile the value alone first, or `a)|(b` would escape the anchors.
     const pattern = operator.endsWith('~') && new RegExp(`^(?:${new RegExp(value, 'u').source})$`, 'su');
@@ -38,5 +50,6 @@ export function parseSelector(text: string): { name: string; matches(labels: str
       return (pattern ? pattern.test(actual) : actual === value) !== operator.startsWith('!');
     };
   });
-  return { name, matches: (labels) => tests.every((test) => test(labels)) };
+  const defaultValue = fallback === undefined ? undefined : Number(fallback);
+  return { name, defaultValue, matches: (labels) => tests.every((test) => test(labels)) };
 }

@@ -3,9 +3,9 @@ import { expect, it } from 'vitest';
 import { ProgramOutput, sumOfSeries } from './output.ts';
 import { userCommand } from './user-command.ts';
 
-function read(...chunks: string[]) {
+function open(now = () => 0) {
   const seen = { lines: [] as string[], events: [] as string[], problems: [] as string[] };
-  const output = new ProgramOutput({ now: () => 0 } as Clock, {
+  const output = new ProgramOutput({ now } as Clock, {
     onPrinted: () => undefined,
     onMetrics: () => undefined,
     onObservation: () => true,
@@ -13,7 +13,13 @@ function read(...chunks: string[]) {
     onEvent: (message) => seen.events.push(message),
     onProblem: (problem) => seen.problems.push(problem),
   });
-  for (const chunk of chunks) output.take(new TextEncoder().encode(chunk), 'stdout');
+  const print = (chunk: string) => output.take(new TextEncoder().encode(chunk), 'stdout');
+  return { seen, output, print };
+}
+
+function read(...chunks: string[]) {
+  const { seen, output, print } = open();
+  for (const chunk of chunks) print(chunk);
   output.flush();
   return { ...seen, metrics: Object.fromEntries(output.metrics) };
 }
@@ -40,6 +46,10 @@ it.each(
     ['{"metric": {"lost": 3}}', 'Use only the fields'],
     ['{"metrics":{"a":true}}', 'must be a number'],
     ['{"metrics":{"a":1},"at":5}', 'only the fields'],
+    ['{"event":"lost","key":1,"metrics":{"a":1}}', 'only the fields'],
+    ["{'event': 'lost', 'metrics': {'a': 1}}", 'not valid JSON'],
+    ['{"metrics":{"a":1}}{"metrics":{"a":', 'not valid JSON'],
+    ['{"metrics":{}}\n'.repeat(100_001), 'objects per second'],
     ['{"observe":{"a":-1}}', 'from 0 to'],
     ['{"metrics":{"a-b":1}}', 'letters, digits and underscores'],
     ['{"metrics":3}', 'Write metrics as'],
@@ -50,6 +60,33 @@ it.each(
   ].map(([text, advice]) => ({ text: text!, advice: advice! })),
 )('reports one problem: $advice', ({ text, advice }) => {
   expect(read(text).problems).toEqual([expect.stringContaining(advice)]);
+});
+
+it('reads several objects on one line', () => {
+  const foreign = '{"level":"info","metrics":3}';
+  expect(read(`{"metrics":{"a":1}}{"event":"}{\\""} ${foreign}{"metrics":{"b":2}}\n{a}{b}\n`)).toEqual({
+    lines: [` ${foreign}`, '{a}{b}'],
+    events: ['}{"'],
+    problems: [],
+    metrics: { a: 1, b: 2 },
+  });
+});
+
+it('accepts 2,000 observations per second', () => {
+  let nowMs = 0;
+  const { seen, print } = open(() => nowMs);
+  for (; nowMs < 60_000; nowMs += 1_000) print('{"observe": {"delayMs": 12.345678901234}}\n'.repeat(2_000));
+  expect(seen.problems).toEqual([]);
+});
+
+it.each([
+  [2, /^up\npanic: no lease\nmain/],
+  [5_000, /^panic: no lease\n…\n(main.step\(\)\n?){15}$/],
+])('keeps the first line of a panic with %i frames', (frames, end) => {
+  const { output, print } = open();
+  const printed = `up\npanic: no lease\n${'main.step()\n'.repeat(frames)}`;
+  print(printed);
+  expect(output.endOfLog(printed)).toMatch(end);
 });
 
 it('does not buffer a line without end', () => {
@@ -72,6 +109,9 @@ hits_created 32`;
 
 it.each([
   ['hits{}', 31],
+  ['hits or vector(0)', 31],
+  ['hits{code="404"} or vector(0)', 0],
+  ['error or vector(-1.5)', -1.5],
   ['hits{code="500"}', 2],
   [" hits { code = '500' , } ", 2],
   ['hits{code!="200"}', 30],

@@ -8,16 +8,21 @@ import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { TokenBucket } from '@skep/p2p-core/timing';
 
-/** All output goes to the node's log, so these limits protect the disk and the other nodes. */
+/** For the lines that go to the node's log. It protects the disk and the other nodes. */
 const outputLimit = { perSecond: 100 * 1_024, burst: 8 * 2 ** 20 };
 /** The log adds about this many bytes to each line. */
 const LINE_OVERHEAD = 95;
+/** For the objects with metrics, observations and events. They are not logged, but cost the agent time. */
+const recordLimit = { perSecond: 10_000, burst: 100_000 };
 /** One report can carry a whole burst of events. So they never delay the event that reports a failure. */
 const eventLimit = { perSecond: 5, burst: 80 };
 const MAX_LINE_LENGTH = 16_384;
 const MAX_EVENT_LENGTH = 300;
 const MAX_OBSERVATION = Math.floor(Number.MAX_SAFE_INTEGER / OBSERVATION_SCALE);
 const fields = ['metrics', 'observe', 'event'];
+const logEnd = { lines: 15, characters: 1_400 };
+/** Go, Rust and Java name the reason for a crash first, and then print a stack of any length. */
+const panicStart = /^(panic: |fatal error: |thread .* panicked|Exception in thread )/;
 
 export interface OutputListener {
   /** Receives every line, including those with metrics and events. */
@@ -39,17 +44,20 @@ export class ProgramOutput {
   readonly #clock: Clock;
   readonly #listener: OutputListener;
   readonly #bytes: TokenBucket;
+  readonly #records: TokenBucket;
   readonly #events: TokenBucket;
   readonly #streams = {
     stdout: { decoder: new TextDecoder(), rest: '' },
     stderr: { decoder: new TextDecoder(), rest: '' },
   };
   #hasProblem = false;
+  #panicLine: string | undefined;
 
   constructor(clock: Clock, listener: OutputListener) {
     this.#clock = clock;
     this.#listener = listener;
     this.#bytes = new TokenBucket(outputLimit, clock.now());
+    this.#records = new TokenBucket(recordLimit, clock.now());
     this.#events = new TokenBucket(eventLimit, clock.now());
   }
 
@@ -68,35 +76,47 @@ export class ProgramOutput {
     for (const stream of Object.values(this.#streams)) if (stream.rest !== '') this.#read(stream.rest);
   }
 
+  /** The last lines of `printed`. If they lack the first line of a panic, that line comes before them. */
+  endOfLog(printed: string): string {
+    const end = printed.trimEnd().slice(-logEnd.characters).split('\n').slice(-logEnd.lines).join('\n');
+    if (this.#panicLine === undefined || end.includes(this.#panicLine)) return end;
+    const head = `${this.#panicLine}\n…\n`;
+    return head + end.slice(head.length - logEnd.characters);
+  }
+
   #read(line: string): void {
     if (this.#hasProblem) return;
     this.#listener.onPrinted(line);
-    const problem = this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now())
-      ? this.#interpret(line)
-      : `printed more than ${outputLimit.perSecond / 1_024} KiB per second. Lower its log level`;
+    let problem: string | undefined;
+    for (const part of partsOf(line)) problem ??= this.#interpret(part);
     if (problem === undefined) return;
     this.#hasProblem = true;
     this.#listener.onProblem(problem);
   }
 
+  /** Returns the problem, if the program logs too much. */
+  #log(line: string): string | undefined {
+    if (!this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now()))
+      return `printed more than ${outputLimit.perSecond / 1_024} KiB per second. Lower its log level`;
+    if (panicStart.test(line)) this.#panicLine = line.slice(0, MAX_EVENT_LENGTH).trimEnd();
+    this.#listener.onLine(line);
+    return undefined;
+  }
+
   /** Returns the line's problem, if it has one. */
   #interpret(line: string): string | undefined {
-    // A line can be meant as metrics and still be invalid, such as a printed Python dictionary. If it went to the log,
-    // its values would be lost without a message.
-    const isMeant = /^\s*\{\s*["']?((metrics|observe)\b|(metric|observ)\w*["']?\s*:\s*\{)/i.test(line);
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
     const record = line.trimStart().startsWith('{') ? jsonOf(line) : undefined;
     const keys = Object.keys(record ?? {});
-    // A logging library may print a field named `event` or `metrics` beside its own fields. Such a line is a log line.
+    // A logging library may print a field named `event` beside its own fields. Such a line is a log line.
     if (keys.length === 0 || !keys.every((key) => fields.includes(key))) {
-      if (isMeant)
-        return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
-      this.#listener.onLine(line);
-      return undefined;
+      if (!isMeantAsValues(line, record)) return this.#log(line);
+      return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
     }
+    if (!this.#records.trySpend(1, this.#clock.now()))
+      return `printed more than ${recordLimit.perSecond} JSON objects per second. Print only a sample of the values`;
     const { metrics = {}, observe = {}, event } = record as Record<string, unknown>;
-    if (![metrics, observe].every((each) => each instanceof Object && !Array.isArray(each)))
-      return junk('Write metrics as {"metrics":{"delayMs":12}}');
+    if (![metrics, observe].every(isDictionary)) return junk('Write metrics as {"metrics":{"delayMs":12}}');
     const [values, observations] = [Object.entries(metrics as object), Object.entries(observe as object)];
     if (![...values, ...observations].every(([name]) => OwnMetricName.safeParse(name).success))
       return junk(
@@ -128,19 +148,48 @@ export class ProgramOutput {
   }
 }
 
+/** Threads can print several JSON objects before the first line break. Any other line stays whole. */
+function partsOf(line: string): string[] {
+  if (!line.trimStart().startsWith('{') || !/\}\s*\{/.test(line)) return [line];
+  const parts: string[] = [];
+  let depth = 0;
+  let from = 0;
+  for (const { 0: token, index } of line.matchAll(/"(?:\\.|[^"\\])*"?|[{}]/g)) {
+    if (token === '{') depth += 1;
+    if (token === '}') depth -= 1;
+    if (token !== '}' || depth !== 0) continue;
+    parts.push(line.slice(from, index + 1));
+    from = index + 1;
+  }
+  const isOnlyJson = line.slice(from).trim() === '' && parts.every((part) => jsonOf(part) !== undefined);
+  return isOnlyJson ? parts : [line];
+}
+
+/**
+ * A line can be meant as metrics and still be invalid, such as a printed Python dictionary. If it went to the log, its
+ * values would be lost without a message. `record` is the line's JSON value, if it has one.
+ */
+function isMeantAsValues(line: string, record: unknown): boolean {
+  if (/^\s*\{\s*["']?((metrics|observe)\b|(metric|observ)\w*["']?\s*:\s*\{)/i.test(line)) return true;
+  if (record === undefined) return /^\s*\{.*["'](metrics|observe)["']\s*:\s*\{/.test(line);
+  const { metrics, observe } = record as Record<string, unknown>;
+  return [metrics, observe].some(isDictionary);
+}
+
+const isDictionary = (value: unknown) => value instanceof Object && !Array.isArray(value);
+
 /**
  * The sum of the samples that match a selector such as `name{label="value"}`, in Prometheus' text format.
- * Undefined if there are none. See https://prometheus.io/docs/instrumenting/exposition_formats/.
+ * Without any, the selector's default. See https://prometheus.io/docs/instrumenting/exposition_formats/.
  */
 export function sumOfSeries(text: string, series: string): number | undefined {
-  const { name, matches } = parseSelector(series);
+  const { name, defaultValue, matches } = parseSelector(series);
   const sample = new RegExp(
     `^[ \\t]*${name}(?:[ \\t]*\\{((?:"(?:\\\\.|[^"\\\\])*"|[^"}])*)\\}|[ \\t])[ \\t]*(\\S+)`,
     'gm',
   );
-  const values = [...text.matchAll(sample)]
-    .filter(([, labels = '']) => matches(labels))
-    .map(([, , value]) => Number(value))
-    .filter(Number.isFinite);
+  const samples = [...text.matchAll(sample)].filter(([, labels = '']) => matches(labels));
+  if (samples.length === 0) return defaultValue;
+  const values = samples.map(([, , value]) => Number(value)).filter(Number.isFinite);
   return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value);
 }
