@@ -106,7 +106,7 @@ export const programFields = {
     .optional()
     .describe('Groups of programs. This group first starts when all their nodes are ready.'),
   ready: Readiness.optional().describe(
-    'When the program counts as ready. By default, when it has run for one second.',
+    'When the program counts as ready. By default, when it has run for one second or exited with 0.',
   ),
   scrape: HttpTarget.optional().describe(
     "The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.",
@@ -133,6 +133,8 @@ const ProgramFault = z.object({
   kind: z.enum(['crash', 'stop', 'pause', 'restart']),
   /** Missing for a fault without a duration. The program comes back or resumes when this becomes false. */
   isActive: z.boolean().optional(),
+  /** The shortest time for which the fault lasts once it has taken effect. Missing if it was cancelled. */
+  forMs: z.number().optional(),
   losesDisk: z.boolean(),
 });
 export type ProgramFault = z.infer<typeof ProgramFault>;

@@ -36,11 +36,8 @@ const outageAfter: Partial<Record<StoryEvent['kind'], Outage | 'none'>> = {
   ...{ 'program-stopped': 'down', 'program-failed': 'down', 'node-dead': 'down', 'node-removed': 'gone' },
   ...{ 'program-started': 'starting', 'program-ready': 'none', 'program-exited': 'finished' },
 } as const;
-const outageOfFault: Record<string, Outage> = {
-  pause: 'paused',
-  partition: 'cut off',
-  degrade: 'slowed down',
-};
+const outageOfFault: Record<string, Outage> = { partition: 'cut off', degrade: 'slowed down' };
+const endsPause = ['program-resumed', 'program-stopped', 'program-failed', 'node-dead', 'node-removed'];
 
 /** `events` must be in order of time. */
 export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
@@ -63,6 +60,12 @@ export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
     if (last.untilMs === Infinity && [label, 'gone'].includes(last.label)) continue;
     last.untilMs = Math.min(last.untilMs, atMs);
     if (label !== 'none') row.outages.push({ label, fromMs: atMs, untilMs: Infinity });
+  }
+  for (const { slot = '', kind, atMs } of events) {
+    const outages = rows.get(slot)?.outages ?? [];
+    const last = outages.at(-1);
+    if (kind === 'program-paused') outages.push({ label: 'paused', fromMs: atMs, untilMs: Infinity });
+    if (last?.label === 'paused' && endsPause.includes(kind)) last.untilMs = Math.min(last.untilMs, atMs);
   }
   for (const { kind, slots, fromMs, untilMs } of faults)
     for (const slot of outageOfFault[kind] ? slots : [])

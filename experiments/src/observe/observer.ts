@@ -82,6 +82,8 @@ export class Observer {
   readonly nodeValues: NodeValues;
   /** The first program or assertion that failed. */
   failure: ExpectationOutcome | undefined;
+  /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */
+  readonly unusualExits = new Map<number, Set<string>>();
   /** The `sometimes` and `reachable` assertions, by their message. */
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly #parts: ObserverParts;
@@ -205,6 +207,11 @@ export class Observer {
     if (kind === 'metric-crossed') this.nodeValues.trackCrossing({ ...data, slot, atMs });
     if (kind === 'program-failed')
       this.failure ??= failedOutcome({ kind: 'program', ...data }, { atMs, slot });
+    if (kind === 'program-stopped' && data.exitCode !== undefined) {
+      const slots = this.unusualExits.get(data.exitCode) ?? new Set();
+      slots.add(slot);
+      this.unusualExits.set(data.exitCode, slots);
+    }
     if (kind === 'assertion-failed')
       this.failure ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)

@@ -201,7 +201,8 @@ describe('readiness', () => {
 
 describe('an exit', () => {
   it.each([
-    [0, 0, 'failed (exit): ended with exit code 0 before it was ready'],
+    [0, 0, 'program-ready 1'],
+    [0, 2, 'failed (exit): ended with exit code 2 before it was ready'],
     [1_000, 2, 'failed (exit): ended with exit code 2'],
     [1_000, 0, 'program-exited'],
   ])('after %i ms with the code %i gives %s, and no new start', (afterMs, code, line) => {
@@ -209,6 +210,25 @@ describe('an exit', () => {
     world.exit(code);
     expect(world.run(600_000).news()).toContain(`${afterMs} ${line}`);
     expect(world.life.start).toBe(1);
+  });
+
+  it.each([{ tcp: 9 }, { http: ':80/' }])('with 0 is a failure of a server that is ready by %o', (sign) => {
+    const world = readyWorld({ ready: { ...sign, withinMs: 1_000 } });
+    world.exit(0);
+    expect(world.news()[0]).toMatch(/failed \(exit\): ended with exit code 0, but .* must keep running/);
+  });
+
+  it.each([
+    [{ code: null, signal: 'SIGSEGV' }, 'failed (exit): ended with SIGSEGV while Skep was stopping it'],
+    [{ code: 134, signal: null }, 'failed (exit): ended with SIGABRT while Skep was stopping it'],
+    [{ code: 2, signal: null }, 'program-stopped SIGTERM 2'],
+    [{ code: 143, signal: null }, 'program-stopped SIGTERM'],
+    [{ code: null, signal: 'SIGTERM' }, 'program-stopped SIGTERM'],
+  ])('with %o during a stop gives %s', (exit, line) => {
+    const world = readyWorld();
+    world.inject({ kind: 'stop' });
+    world.tell({ kind: 'exited', exit });
+    expect(world.run(0).news()).toEqual(['1000 stop within 10000', `1000 ${line}`]);
   });
 
   it('is followed by starts with growing delays, until a start becomes ready', () => {
@@ -247,13 +267,40 @@ describe('a fault', () => {
     const world = readyWorld();
     world.inject({ kind: 'stop' });
     world.wait(tookMs);
-    world.exit(1);
+    world.exit(0);
     expect(world.life.hasValues).toBe(true);
     expect(world.run(0).news()).toEqual([
       '1000 stop within 10000',
       `${1_000 + tookMs} program-stopped ${signal}`,
     ]);
     expect([world.life.state, world.life.hasValues]).toEqual(['stopped', false]);
+  });
+
+  it.each([
+    ['crash', '5000 program-stopped SIGKILL', '8000 program-started 2'],
+    ['pause', '5000 program-paused', '8000 program-resumed'],
+  ] as const)('lasts its whole time if the %s takes effect late', (kind, begin, end) => {
+    const world = readyWorld();
+    const id = world.inject({ kind, isActive: true, forMs: 3_000 });
+    world.wait(4_000);
+    world.end(id);
+    expect(world.run(9_000).news()).toEqual(expect.arrayContaining([begin, end]));
+  });
+
+  it('ends at once if it is cancelled', () => {
+    const world = readyWorld();
+    const id = world.inject({ kind: 'pause', isActive: true, forMs: 3_000 });
+    world.run(500);
+    world.faults = world.faults.map(({ forMs: _, ...cancelled }) => cancelled);
+    world.end(id);
+    expect(world.run(0).life.state).toBe('ready');
+  });
+
+  it('lets values count as soon as the resume begins', () => {
+    const world = readyWorld();
+    const pause = world.inject({ kind: 'pause', isActive: true });
+    world.run(2_000).end(pause);
+    expect([world.task?.kind, world.life.hasValues]).toEqual(['resume', true]);
   });
 
   it('that kills a paused program also ends the pause', () => {
@@ -274,10 +321,16 @@ describe('a fault', () => {
 });
 
 it('stays safe and then settles, with faults, exits and output in any order', () => {
+  const forMs = fc.constantFrom(undefined, 500);
   const fault = fc.oneof(
-    fc.record({ kind: fc.constant('pause'), isActive: fc.boolean() }),
+    fc.record({ kind: fc.constant('pause'), isActive: fc.boolean(), forMs }),
     fc.record({ kind: fc.constant('restart'), losesDisk: fc.boolean() }),
-    fc.record({ kind: fc.constantFrom('crash', 'stop'), isActive: fc.boolean(), losesDisk: fc.boolean() }),
+    fc.record({
+      kind: fc.constantFrom('crash', 'stop'),
+      isActive: fc.boolean(),
+      forMs,
+      losesDisk: fc.boolean(),
+    }),
     fc.record({ kind: fc.constantFrom('crash', 'stop') }),
   ) as fc.Arbitrary<NewFault>;
   const news = fc.constantFrom<StartNews>(
@@ -331,7 +384,7 @@ it('stays safe and then settles, with faults, exits and output in any order', ()
 /** Ends all faults. Each must then have been applied once, and only a fault without an end may keep the program down. */
 function expectToSettle(world: World): void {
   for (const { id } of world.faults) world.end(id);
-  const { state, appliedFaults } = world.run(0).life.status();
+  const { state, appliedFaults } = world.run(500).life.status();
   expect(appliedFaults).toEqual(world.faults.map(({ id }) => id));
   expect(world.emptiedDisks).toBe(world.faults.filter(({ losesDisk }) => losesDisk).length);
   if (world.holdingDown().length > 0) expect(state).toBe('stopped');

@@ -13,11 +13,13 @@
  *
  * A fault first waits for its turn. Then its tasks run, and then it counts as applied. A crash, stop or pause also
  * *holds* the program: it keeps the program down or paused until the command says that the fault has ended.
+ * A fault can take effect late, so it also holds the program until its whole duration has passed since then.
  */
 import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
 import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { type Backoff, backoffMs } from '@skep/p2p-core/timing';
+import { endingOf, endOfStop } from './exits.ts';
 import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
 import type { ProgramExit } from './programs.ts';
 
@@ -60,7 +62,12 @@ interface Work {
   readonly fault?: ProgramFault | undefined;
   /** Set if the task stops a running program. From this time on, Skep has had to use SIGKILL. */
   readonly killAtMs?: number | undefined;
+  /** How that program ended. */
+  exit?: ProgramExit;
 }
+
+/** `sinceMs` is the time at which the fault took effect. */
+type HoldingFault = ProgramFault & { readonly sinceMs?: number };
 
 export interface LifeOptions {
   /** The number of the first start. */
@@ -75,7 +82,7 @@ export class ProgramLife {
   #work: Work | undefined;
   readonly #faults = {
     waiting: [] as ProgramFault[],
-    holding: [] as ProgramFault[],
+    holding: [] as HoldingFault[],
     applied: [] as string[],
   };
   /** `failures` counts the failed starts since the program was last ready. */
@@ -101,10 +108,11 @@ export class ProgramLife {
   /** When the machine needs the input `timer`. Infinity if it waits only for other inputs. */
   get wakeAtMs(): number {
     const phase = this.#phase;
-    if (phase.name === 'running')
-      return this.state === 'paused' ? Infinity : phase.sinceMs + phase.nextCheckMs;
-    const mayStart = this.#work === undefined && this.#faults.holding.length === 0 && !this.#closing;
-    return phase.name === 'down' && mayStart ? phase.startAtMs : Infinity;
+    if (phase.name === 'running' && this.state !== 'paused') return phase.sinceMs + phase.nextCheckMs;
+    if (this.#work !== undefined || this.#closing !== undefined) return Infinity;
+    const { holding } = this.#faults;
+    if (holding.length > 0) return Math.min(...holding.map((fault) => this.#endOf(fault)));
+    return phase.name === 'down' ? phase.startAtMs : Infinity;
   }
 
   get state(): ProgramState {
@@ -125,7 +133,9 @@ export class ProgramLife {
   /** Whether the last values of the program still count. They do not while a fault has paused or stopped it. */
   get hasValues(): boolean {
     const isStillEnding = this.#work?.killAtMs !== undefined;
-    if (this.#phase.name === 'running') return this.state !== 'paused';
+    // The program runs and prints again before the guard has confirmed the resume.
+    const isResuming = this.#work?.task.kind === 'resume';
+    if (this.#phase.name === 'running') return this.state !== 'paused' || isResuming;
     return isStillEnding || this.state === 'exited' || this.state === 'failed';
   }
 
@@ -146,11 +156,12 @@ export class ProgramLife {
       this.#command = input.command;
     } else if (input.kind === 'task-done') this.#finishTask(nowMs, outputs);
     else if (input.kind === 'close') this.#closing ??= { graceMs: input.graceMs, isDone: false };
-    else if (input.kind !== 'timer' && input.start === this.start && this.#phase.name === 'running')
-      this.#receiveNews(nowMs, this.#phase, input, outputs);
+    else if (input.kind === 'timer' || input.start !== this.start) return;
+    else if (this.#phase.name === 'running') this.#receiveNews(nowMs, this.#phase, input, outputs);
+    else if (input.kind === 'exited' && this.#work !== undefined) this.#work.exit = input.exit;
   }
 
-  /** Only a running program has news. Once Skep has begun to stop it, its exit is no failure. */
+  /** Once Skep has begun to stop a program, only its exit matters. See `endOfStop`. */
   #receiveNews(nowMs: number, running: Running, news: StartNews, outputs: LifeOutput[]): void {
     if (news.kind === 'printed-ready') running.hasPrintedReady = true;
     else if (news.kind === 'checked') this.#finishCheck(nowMs, running, news.missing, outputs);
@@ -158,17 +169,22 @@ export class ProgramLife {
     else this.#fail(nowMs, news.failure, outputs);
   }
 
-  #exit(nowMs: number, running: Running, { code, signal }: ProgramExit, outputs: LifeOutput[]): void {
-    // A short job can print its ready text and end before the next check.
-    if (code === 0 && running.hasPrintedReady) this.#becomeReady(running, outputs);
-    if (code === 0 && running.state === 'ready') {
+  #exit(nowMs: number, running: Running, exit: ProgramExit, outputs: LifeOutput[]): void {
+    const { ready } = this.#command!;
+    const isServer = ready?.tcp !== undefined || ready?.http !== undefined;
+    const hasSucceeded = exit.code === 0 && !isServer;
+    // A short job can end before the next check.
+    if (hasSucceeded && (ready === undefined || running.hasPrintedReady)) this.#becomeReady(running, outputs);
+    if (hasSucceeded && running.state === 'ready') {
       this.#phase = { name: 'down', state: 'exited', startAtMs: Infinity, needsStop: false };
       outputs.push({ kind: 'event', event: { kind: 'program-exited', data: {} } });
       return;
     }
-    const ending = signal ?? `exit code ${code}`;
-    const when = running.state === 'ready' ? '' : ' before it was ready';
-    this.#fail(nowMs, { cause: 'exit', problem: `ended with ${ending}${when}`, ending }, outputs);
+    const ending = endingOf(exit);
+    let problem = `ended with ${ending}`;
+    if (running.state !== 'ready') problem += ' before it was ready';
+    else if (exit.code === 0) problem += ', but a program that is ready by a port must keep running';
+    this.#fail(nowMs, { cause: 'exit', problem, ending }, outputs);
   }
 
   #fail(nowMs: number, failure: Failure, outputs: LifeOutput[]): void {
@@ -183,7 +199,7 @@ export class ProgramLife {
 
   #checkIfDue(nowMs: number, outputs: LifeOutput[]): void {
     const running = this.#phase;
-    if (running.name !== 'running' || nowMs < this.wakeAtMs) return;
+    if (running.name !== 'running' || this.state === 'paused' || nowMs < this.wakeAtMs) return;
     running.nextCheckMs = Infinity;
     const readyText = this.#command!.ready?.log;
     if (running.state === 'ready') outputs.push({ kind: 'scrape' });
@@ -265,11 +281,17 @@ export class ProgramLife {
 
   /** Resumes or starts the program, unless a fault still holds it. */
   #recover(nowMs: number, phase: Running | Down, outputs: LifeOutput[]): void {
-    const active = new Set(this.#command!.faults.filter(({ isActive }) => isActive).map(({ id }) => id));
-    this.#faults.holding = this.#faults.holding.filter((fault) => isPermanent(fault) || active.has(fault.id));
+    this.#faults.holding = this.#faults.holding.filter((fault) => nowMs < this.#endOf(fault));
     if (this.#faults.holding.length > 0) return;
     if (this.state === 'paused') this.#begin({ task: { kind: 'resume' } }, outputs);
     if (phase.name === 'down' && nowMs >= phase.startAtMs) this.#launch(nowMs, outputs);
+  }
+
+  /** When a fault stops holding the program. Infinity until the command says that it has ended. */
+  #endOf(fault: HoldingFault): number {
+    const latest = this.#command!.faults.find(({ id }) => id === fault.id);
+    if (isPermanent(fault) || latest?.isActive) return Infinity;
+    return (fault.sinceMs ?? 0) + (latest?.forMs ?? 0);
   }
 
   #launch(nowMs: number, outputs: LifeOutput[]): void {
@@ -292,17 +314,17 @@ export class ProgramLife {
   }
 
   #finishTask(nowMs: number, outputs: LifeOutput[]): void {
-    const { task, fault, killAtMs } = this.#work!;
+    const { task, fault, killAtMs, exit } = this.#work!;
     this.#work = undefined;
     if (task.kind === 'fetch-files')
       this.#phase = { name: 'down', state: 'starting', startAtMs: nowMs, needsStop: false };
     // The program may have ended by itself during the task.
-    if (this.#phase.name === 'running') this.#updateRunning(nowMs, this.#phase, task);
+    if (this.#phase.name === 'running') this.#updateRunning(nowMs, this.#phase, task, outputs);
     if (task.kind === 'stop' && fault !== undefined) outputs.push({ kind: 'drop-values', start: this.start });
-    if (killAtMs !== undefined) {
-      const signal = nowMs < killAtMs ? 'SIGTERM' : 'SIGKILL';
-      outputs.push({ kind: 'event', event: { kind: 'program-stopped', data: { signal } } });
-    }
+    if (killAtMs !== undefined) outputs.push(endOfStop(nowMs < killAtMs ? 'SIGTERM' : 'SIGKILL', exit));
+    this.#faults.holding = this.#faults.holding.map((each) =>
+      each === fault ? { ...each, sinceMs: nowMs } : each,
+    );
     // A task that went wrong makes the agent close, and its fault must not count as applied.
     if (fault === undefined || this.#closing !== undefined) return;
     if (task.kind === 'stop' && fault.losesDisk)
@@ -310,12 +332,15 @@ export class ProgramLife {
     else this.#faults.applied = [...this.#faults.applied, fault.id].slice(-MAX_FAULTS);
   }
 
-  #updateRunning(nowMs: number, running: Running, finished: Task): void {
+  #updateRunning(nowMs: number, running: Running, finished: Task, outputs: LifeOutput[]): void {
     if (finished.kind === 'launch') {
       running.sinceMs = nowMs;
       running.nextCheckMs = this.#command!.ready === undefined ? DEFAULT_READY_MS : 0;
-    } else if (finished.kind === 'pause') running.pausedAtMs ??= nowMs;
-    else if (finished.kind === 'resume') {
+    } else if (finished.kind === 'pause' && running.pausedAtMs === undefined) {
+      running.pausedAtMs = nowMs;
+      outputs.push({ kind: 'event', event: { kind: 'program-paused', data: {} } });
+    } else if (finished.kind === 'resume') {
+      outputs.push({ kind: 'event', event: { kind: 'program-resumed', data: {} } });
       running.sinceMs += nowMs - running.pausedAtMs!;
       running.pausedAtMs = undefined;
     }

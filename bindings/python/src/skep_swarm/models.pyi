@@ -18,7 +18,7 @@ class Address(TypedDict):
 
 class ClusterFileGroupsReady(TypedDict):
     """
-    When the program counts as ready. By default, when it has run for one second.
+    When the program counts as ready. By default, when it has run for one second or exited with 0.
     """
 
     tcp: NotRequired[int]
@@ -158,7 +158,7 @@ ClusterSpecGroupsAfterItem: TypeAlias = str
 
 class ClusterSpecGroupsReady(TypedDict):
     """
-    When the program counts as ready. By default, when it has run for one second.
+    When the program counts as ready. By default, when it has run for one second or exited with 0.
     """
 
     tcp: NotRequired[int]
@@ -788,7 +788,7 @@ class ClusterFileGroups(TypedDict):
     """
     ready: NotRequired[ClusterFileGroupsReady]
     """
-    When the program counts as ready. By default, when it has run for one second.
+    When the program counts as ready. By default, when it has run for one second or exited with 0.
     """
     scrape: NotRequired[str]
     """
@@ -1031,7 +1031,7 @@ class ClusterSpecGroups(TypedDict):
     """
     ready: NotRequired[ClusterSpecGroupsReady]
     """
-    When the program counts as ready. By default, when it has run for one second.
+    When the program counts as ready. By default, when it has run for one second or exited with 0.
     """
     scrape: NotRequired[str]
     """
