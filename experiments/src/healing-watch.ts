@@ -42,6 +42,11 @@ export class HealingWatch {
     }
   }
 
+  /** Records that a fault has lasted until this time. */
+  extendUntil(atMs: number): void {
+    this.#lastEndMs = Math.max(this.#lastEndMs ?? 0, atMs);
+  }
+
   observe(view: ClusterView, nowMs: number): void {
     for (const { slot, state } of view.nodes) if (state === 'serving') this.#hasServed.add(slot);
     if (this.unhealthyReason(view) !== undefined) this.#healthySinceMs = undefined;

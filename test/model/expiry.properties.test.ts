@@ -140,8 +140,8 @@ function skep(given: Case) {
       };
     });
     nodeValues.observe(views as unknown as NodeView[], nowMs);
-    const faults = nowMs < fault.atMs ? [] : [{ ...fault, nodes: ['store-1'] }];
-    expectation!.sample!(sampleOf({ nodeValues, downloads: [], faults } as unknown as Sources, nowMs));
+    const faultSpans = nowMs < fault.atMs ? [] : [{ ...fault, nodes: ['store-1'] }];
+    expectation!.sample!(sampleOf({ nodeValues, downloads: [], faultSpans } as unknown as Sources, nowMs));
   }
   const healing = { lastEndMs: faultEndMs, settleMs: 6_000 };
   return outcomeOf(expectation!, {

@@ -217,7 +217,7 @@ function skep(given: Case) {
     if (atMs % 1_000 === 0) {
       nodeValues.observe(views as unknown as NodeView[], atMs + lagMs);
       expectation!.sample!(
-        sampleOf({ nodeValues, downloads: [], faults: [] } as unknown as Sources, atMs + lagMs),
+        sampleOf({ nodeValues, downloads: [], faultSpans: [] } as unknown as Sources, atMs + lagMs),
       );
     }
     atMs += TICK_MS;

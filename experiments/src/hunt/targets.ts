@@ -68,7 +68,7 @@ export function candidatesOf(plan: ScenarioPlan, selector: NodeSelector): string
 
 /** The time from a fault's start until its nodes can begin to recover. A program may ignore SIGTERM. */
 export function lengthOf(fault: Pick<Fault, 'kind'> & { forMs?: number | undefined }): number {
-  return Math.max(faultDurationMs(fault), fault.kind === 'stop' ? PROGRAM_STOP_MS : 0);
+  return faultDurationMs(fault) + (fault.kind === 'stop' ? PROGRAM_STOP_MS : 0);
 }
 
 function entryLength(plan: ScenarioPlan, { fault, churn, upgrade }: TimelineEntry): number {

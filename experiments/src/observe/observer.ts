@@ -59,6 +59,9 @@ interface ObserverParts {
 /** A sample that is late by more than this counts as missing. */
 const MAX_SAMPLE_DELAY_MS = 15_000;
 
+/** The faults after which a program starts or resumes. */
+const holdingFaults = ['crash', 'stop', 'pause', 'restart', 'upgrade'];
+
 /** The `problem` of a run whose collector threw `error`. */
 export function collectorProblem(error: unknown): string {
   return `The results could not be stored: ${messageOf(error)}`;
@@ -92,6 +95,8 @@ export class Observer {
   readonly zeroWallMs: number;
   /** The events of the control API and the ring. `atMs` is the time at which an event happened. */
   readonly #events: StoryEvent[] = [];
+  /** See `faultSpans`. */
+  readonly #lengthsMs = new Map<FaultRecord, number>();
   #view: ClusterView;
   readonly #polls = new SerialQueue();
   #sampledAtMs = 0;
@@ -112,6 +117,11 @@ export class Observer {
 
   get view(): ClusterView {
     return this.#view;
+  }
+
+  /** The faults, until their programs really came back. That is later than planned if a fault took effect late. */
+  get faultSpans(): FaultRecord[] {
+    return this.faults.map((each) => ({ ...each, forMs: this.#lengthsMs.get(each) ?? each.forMs }));
   }
 
   /** Milliseconds since the cluster became ready. */
@@ -205,6 +215,7 @@ export class Observer {
 
   #takeProgramEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
     if (kind === 'metric-crossed') this.nodeValues.trackCrossing({ ...data, slot, atMs });
+    if (kind === 'program-started' || kind === 'program-resumed') this.#trackReturn(slot, atMs);
     if (kind === 'program-failed')
       this.failure ??= failedOutcome({ kind: 'program', ...data }, { atMs, slot });
     if (kind === 'program-stopped' && data.exitCode !== undefined) {
@@ -216,6 +227,15 @@ export class Observer {
       this.failure ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);
+  }
+
+  #trackReturn(slot: string, atMs: number): void {
+    const fault = this.faults.findLast(
+      ({ kind, nodes, ...each }) => holdingFaults.includes(kind) && nodes.includes(slot) && each.atMs <= atMs,
+    );
+    if (fault === undefined || fault.forMs === 0) return;
+    this.#lengthsMs.set(fault, Math.max(this.#lengthsMs.get(fault) ?? fault.forMs, atMs - fault.atMs));
+    this.healing.extendUntil(atMs);
   }
 
   /** The events of the control API and the ring since the cluster became ready. */

@@ -22,7 +22,7 @@ export interface Sources {
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
   readonly nodeValues: NodeValues;
-  readonly faults: Sample['faults'];
+  readonly faultSpans: Sample['faults'];
 }
 
 /** The nodes and files of a run, for selectors. */
@@ -85,7 +85,7 @@ export function sampleOf(sources: Sources, atMs: number): Sample {
   return {
     atMs,
     crossings,
-    faults: sources.faults,
+    faults: sources.faultSpans,
     readingsOf: (plan) => readingsOf(plan as Condition, sources, atMs),
   };
 }
