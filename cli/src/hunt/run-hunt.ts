@@ -10,6 +10,7 @@ import {
   Hunt,
   type HuntPlan,
   type HuntPort,
+  huntIssues,
   scenarioWith,
   singleFaults,
   Targets,
@@ -72,6 +73,9 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   if (study.runs.length > 1)
     throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
   const { text, plan } = study.hunt;
+  // A scenario with only a workload has not been checked for a hunt yet.
+  const [issue] = huntIssues(plan);
+  if (issue !== undefined) throw usageError(`${file}: ${issue.path.join('.')}: ${issue.message}`);
   const planOf = (faults: Trial['faults']): StudyPlan => {
     const planned = planStudy(scenarioWith(text, plan, faults), options);
     const { directory, packs } = study.variants[0]!.plan;

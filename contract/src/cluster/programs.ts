@@ -6,6 +6,7 @@ import { Address, Sha256, SlotName } from './identity.ts';
 import { nodeKinds } from './kinds.ts';
 import { parseSelector } from './series.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
+import { WorkloadCounts, WorkloadState } from './workload.ts';
 
 /** How long a program may take to end after SIGTERM. */
 export const PROGRAM_STOP_MS = nodeKinds.program.stopMs;
@@ -159,6 +160,8 @@ export const RunProgram = z.object({
   nodes: z.array(z.object({ name: SlotName, group: z.string(), address: Address.shape.host })),
   /** The recent faults of this machine, oldest first. */
   faults: z.array(ProgramFault),
+  /** Set if this node runs the commands of a workload. */
+  workload: WorkloadState.optional(),
 });
 export type RunProgram = z.infer<typeof RunProgram>;
 
@@ -180,6 +183,7 @@ export const ProgramStatus = z
       .number()
       .optional()
       .describe('Time since the program last printed metrics or was scraped.'),
+    workload: WorkloadCounts.optional().describe('The operations that this node has finished.'),
     observedAgeMs: z.number().optional().describe('Time since it last printed an observation.'),
     observed: z
       .record(

@@ -12,7 +12,7 @@ import {
 import { clusterKindOf, isTorrentPeer } from '../cluster/kinds.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
-import { isOwnMetric, metricNamed, parseGroupMetric } from '../study/metrics.ts';
+import { isOwnMetric, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import { growthProblems, samplingProblems, waitProblems, windowProblems } from './expectation-checks.ts';
@@ -42,6 +42,7 @@ import {
   type UpgradePlan,
   withPlannedPeers,
 } from './timeline.ts';
+import { workloadProblems } from './workload.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
 export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
@@ -67,6 +68,7 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...expectationProblems(plan),
     ...metricProblems(plan, isClusterRefused),
     ...waitProblems(plan),
+    ...workloadProblems(plan),
     ...contentProblems(plan),
     ...Object.keys(plan.network?.links?.bySlot ?? {}).flatMap((slot) =>
       below(['network', 'links', 'bySlot'], selectorProblems(plan, slot, slot)),
@@ -98,6 +100,7 @@ function expectationProblems({
   limitMs,
   forMs,
   waitFor,
+  workload,
   hunt,
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
@@ -126,7 +129,9 @@ function expectationProblems({
     problem(['expect', 'lastFinisher'], 'this expectation needs limited link rates: set network.links');
   }
   const waits =
-    waitFor ?? expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
+    workload ??
+    waitFor ??
+    expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
   if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits && !hunt)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
@@ -136,6 +141,10 @@ function expectationProblems({
 function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradiction[] {
   const { cluster, measure = [], expect, timeline } = plan;
   const metricProblem = (path: Contradiction['path'], metric: string) => {
+    if (Object.hasOwn(workloadMetrics, metric))
+      return plan.workload
+        ? []
+        : { path, message: 'this is a figure of a workload: add one, or use another metric' };
     const group = parseGroupMetric(metric)?.group;
     const groups = proposedGroups(cluster);
     if (group !== undefined && !groupNames(cluster).includes(group)) {

@@ -12,6 +12,7 @@ import { Measure, VariantExpectations } from './answers.ts';
 import { MetricExpectation, TimeMs } from './conditions.ts';
 import { ContentName, TimelineEntry } from './timeline.ts';
 import { studyFields } from './vary.ts';
+import { WorkloadPlan } from './workload.ts';
 
 const Share = z.number().min(0).max(1);
 
@@ -108,15 +109,20 @@ const SimulationPlan = z.strictObject({
 export const huntFaultKinds = ['crash', 'stop', 'pause', 'partition', 'one-way', 'partial', 'loss'] as const;
 export type HuntFaultKind = (typeof huntFaultKinds)[number];
 
-const HuntSettings = z.strictObject({
+export const HuntSettings = z.strictObject({
   nodes: z
     .union([z.string(), z.array(z.string()).min(1)], {
       error: 'Name a group, a role, a node or a list of these.',
     })
-    .describe('The nodes that get faults: a group, a role, a node or a list of these.'),
-  recoveryMs: TimeMs.min(1_000).describe(
-    'Time after the last fault at which the expectations without `always` or `never` are judged.',
-  ),
+    .optional()
+    .describe(
+      'The nodes that get faults: a group, a role, a node or a list of these. By default, those of the workload.',
+    ),
+  recoveryMs: TimeMs.min(1_000)
+    .optional()
+    .describe(
+      'Time after the last fault at which the expectations without `always` or `never` are judged. By default, that of the workload.',
+    ),
   faults: z
     .array(z.enum(huntFaultKinds))
     .min(1)
@@ -185,8 +191,11 @@ export const ScenarioForm = z.strictObject({
     .max(1_000)
     .default([])
     .describe('Actions. Each entry has a trigger (`at`, `every` or `when`) and exactly one action.'),
+  workload: WorkloadPlan.optional().describe(
+    'Two commands with which Skep adds unique values to a program and reads them back. Skep judges the results.',
+  ),
   expect: Expectations.prefault({}).describe(
-    'Expectations that the run must meet to pass. Required unless the timeline has a script.',
+    'Expectations that the run must meet to pass. Required unless the scenario has a program or a script.',
   ),
   hunt: HuntSettings.optional().describe(
     'Settings for `skep hunt`. With them, `skep run` performs the first run of the hunt, which adds no faults.',

@@ -15,6 +15,28 @@ function metric(label: string, unit: MetricUnit, better: Metric['better'], descr
   return { label, unit, better, description };
 }
 
+/** The figures of a run that has a workload. */
+export const workloadMetrics = {
+  acknowledged: metric('Acknowledged', 'count', 'higher', 'Adds of the workload that succeeded.'),
+  lost: metric('Lost', 'count', 'lower', 'Acknowledged values that no final read has.'),
+  stale: metric(
+    'Stale reads',
+    'count',
+    'lower',
+    'Reads that lack a value which was acknowledged before they began.',
+  ),
+  longestOutage: metric('Longest outage', 'ms', 'lower', 'Longest time in which no add was acknowledged.'),
+  addMedian: metric(
+    'Median add',
+    'ms',
+    'lower',
+    'Median time of an acknowledged add, with the start of its command.',
+  ),
+  addP95: metric('95th percentile add', 'ms', 'lower', 'Time within which 95 % of those adds ended.'),
+  addP99: metric('99th percentile add', 'ms', 'lower', 'Time within which 99 % of those adds ended.'),
+} as const;
+export type WorkloadMetricName = keyof typeof workloadMetrics;
+
 /** Metrics that have a value at each sample, for the whole cluster or for some of its nodes. */
 export const sampledMetrics = {
   progress: metric('Progress', 'share', 'higher', 'Share of their files that the leeches have, on average.'),
@@ -236,6 +258,7 @@ export const runMetrics = {
   ),
   elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
   ...attackMetrics,
+  ...workloadMetrics,
 } as const;
 
 /** `GROUP.NAME` for a metric that the group's program or strategy records. `.max` and the like may follow. */

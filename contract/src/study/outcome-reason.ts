@@ -56,6 +56,7 @@ const Reason = z
       slots,
       atMs,
     }),
+    reason('workload', { problem: z.string(), message: z.string() }),
     reason('program', programFailure),
     reason('assertion', { message: z.string(), place: z.string(), slot: SlotName, atMs }),
     reason('invariant', { invariant: z.string(), detail: z.string() }),

@@ -12,6 +12,7 @@ import type {
   Seed,
   SelfTestResult,
   TorrentSettings,
+  WorkloadState,
 } from '@skep/contract';
 import type { SlotPlace } from '../ports/launcher.ts';
 import type { Actor, LeaseHolder } from './actor.ts';
@@ -32,6 +33,7 @@ export interface AboutRow {
   readonly nextFault?: number;
   /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
   readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
+  readonly workload?: WorkloadState;
   /** Infohashes that searches hide. Missing before the first block. */
   readonly blocked?: readonly string[];
 }

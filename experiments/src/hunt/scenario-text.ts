@@ -66,7 +66,8 @@ export function scenarioWith(text: string, plan: HuntPlan, faults: readonly Time
     expectAt(endMs, 'serving', allNodes(plan).length);
   }
   const waitsMs = [downloads, healed, ...metrics].map((each) => quietMs + (each?.withinMs ?? 0));
-  const limitMs = Math.max(endMs, ...waitsMs) + SLACK_MS;
+  const workloadEndMs = endMs + 2 * (plan.workload?.recoveryMs ?? 0);
+  const limitMs = Math.max(workloadEndMs, ...waitsMs) + SLACK_MS;
   document.set('for', seconds(endMs));
   if (limitMs > plan.limitMs) document.set('limit', seconds(limitMs));
   document.set('failFast', true);

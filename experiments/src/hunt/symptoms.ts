@@ -25,6 +25,10 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
     return { key: `assertion ${reason.message}`, text: `the assertion ${detail}` };
   if (reason.kind === 'invariant')
     return { key: `invariant ${reason.invariant}`, text: `an invariant was violated: ${detail}` };
+  if (reason.kind === 'workload') {
+    const text = reason.message.replace(/^[A-Z]/, (letter) => letter.toLowerCase()).replace(/\.$/, '');
+    return { key: `${expectation} ${reason.problem}`, text };
+  }
   if (reason.kind === 'program') {
     const crash = crashReason.exec(reason.message)?.[0];
     // The same crash can have other addresses and numbers in each run.

@@ -6,6 +6,8 @@ import {
   type Fault,
   faultDurationMs,
   firstTimeMs,
+  HuntSettings,
+  hasSeparateClients,
   isProcessFault,
   isTorrentPeer,
   memberOf,
@@ -22,7 +24,20 @@ import {
   wordOf,
 } from '@skep/contract';
 
-export type HuntPlan = ScenarioPlan & { readonly hunt: NonNullable<ScenarioPlan['hunt']> };
+export type HuntPlan = ScenarioPlan & {
+  readonly hunt: NonNullable<ScenarioPlan['hunt']> & { nodes: string | string[]; recoveryMs: number };
+};
+
+/** Fills in the settings that a hunt takes from the workload. Undefined if the scenario does not say enough for a hunt. */
+export function huntPlanOf(plan: ScenarioPlan): HuntPlan | undefined {
+  const { workload, hunt = HuntSettings.parse({}) } = plan;
+  const {
+    nodes = hasSeparateClients(plan) ? undefined : workload?.nodes,
+    recoveryMs = workload?.recoveryMs,
+  } = hunt;
+  if (nodes === undefined || recoveryMs === undefined) return undefined;
+  return { ...plan, hunt: { ...hunt, nodes, recoveryMs } };
+}
 
 /** A fault that a hunt has generated. */
 export interface TimedFault {
@@ -151,8 +166,7 @@ export class Targets {
 }
 
 /** The mistakes that keep a hunt from running a scenario. */
-export function huntIssues(plan: ScenarioPlan): ScenarioIssue[] {
-  if (plan.hunt === undefined) return [];
+export function huntIssues(plan: HuntPlan): ScenarioIssue[] {
   const issues: ScenarioIssue[] = [];
   const add = (path: ScenarioIssue['path'], message: string) => issues.push({ path, message });
   for (const word of [plan.hunt.nodes].flat()) {

@@ -10,6 +10,7 @@ import {
   type RunSample,
   studyFiles,
 } from '@skep/contract';
+import { HISTORY_FILE } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Collector } from '../observe/observer.ts';
 import { renderReport } from '../report/page.ts';
@@ -85,6 +86,10 @@ export class BundleWriter {
       onEvent: (event) => this.event(event),
       onSample: (sample) => this.sample(sample),
       onLog: (slot, text) => this.log(slot, text),
+      onHistory: (history) => {
+        const lines = history.map((entry) => `${JSON.stringify(entry)}\n`);
+        this.#attempt(() => this.#write(HISTORY_FILE, lines.join('')));
+      },
       onInterrupt: (record) => {
         this.#interrupted = record;
       },

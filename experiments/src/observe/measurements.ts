@@ -1,6 +1,13 @@
 /** Turns the observations of a run into the figures of its record. */
 
-import { clusterKindOf, hasGroupWith, memberOf, type RunMetricName, type RunRecord } from '@skep/contract';
+import {
+  clusterKindOf,
+  hasGroupWith,
+  memberOf,
+  type RunMetricName,
+  type RunRecord,
+  type WorkloadMetricName,
+} from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
 import { namedMetrics, worstNodeMetrics } from '../named-metrics.ts';
 import { mean, quantile } from '../statistics/bootstrap.ts';
@@ -132,5 +139,5 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     elections: observer.events.filter(({ kind, slot }) => kind === 'lease-granted' && slot).length,
     ...observer.attacks.metrics(),
     ...observer.groups.metrics(),
-  } satisfies Record<RunMetricName, number | undefined>);
+  } satisfies Record<Exclude<RunMetricName, WorkloadMetricName>, number | undefined>);
 }

@@ -19,6 +19,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/events/story';
+import type { HistoryEntry } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
@@ -45,6 +46,8 @@ export interface Collector {
   onSample(sample: RunSample): void;
   /** Receives the next lines of a node's log, as `formatLogLine` writes them. */
   onLog?(slot: string, text: string): void;
+  /** Receives the whole history of a workload, when the run ends. */
+  onHistory?(history: readonly HistoryEntry[]): void;
   /** Receives what an interrupted run has measured so far. */
   onInterrupt?(record: RunRecord): void;
 }
@@ -182,6 +185,7 @@ export class Observer {
   /** Passes on the journal's new events. Returns false if the control API did not answer. */
   readEvents(): Promise<boolean> {
     return this.#parts.subject.readEvents((entry) => {
+      if (entry.kind === 'workload-history') return;
       const {
         sequence: _sequence,
         cluster: _cluster,

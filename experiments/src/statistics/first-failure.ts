@@ -21,6 +21,9 @@ export function describeFirstFailure({ verdict, expectations, violations, faults
   const hasTime = Number.isFinite(atMs);
   const places = [slot && ` on ${slot}`, hasTime && ` at ${time(atMs)}`];
   const place = places.filter((words) => words && !finding.includes(words)).join('');
+  // The sentence of a workload already has its nodes, its times and its fault.
+  if (expectations.some((each) => each.detail === detail && each.reason?.kind === 'workload'))
+    return `${expectation} failed: ${finding}.`;
   const fault = hasTime ? faults.findLast((each) => each.atMs <= atMs) : undefined;
   const before = fault ? ` The last fault before it: ${describeFault(fault)}.` : '';
   return `${expectation} failed${place}: ${finding}.${before}`;

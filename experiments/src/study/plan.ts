@@ -9,12 +9,13 @@ import {
   studyFields,
   type Variant,
   type VaryParameters,
+  withIdleClients,
   withProgramDefaults,
 } from '@skep/contract';
 import { stringify } from 'yaml';
 import * as z from 'zod';
 import { scenarioWith } from '../hunt/scenario-text.ts';
-import { type HuntPlan, huntIssues } from '../hunt/targets.ts';
+import { type HuntPlan, huntIssues, huntPlanOf } from '../hunt/targets.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { shellCommand } from './shell-command.ts';
 import { type Choice, settingsOf, variantsOf, withSetting } from './variants.ts';
@@ -61,16 +62,18 @@ export interface StudyPlan {
   readonly variants: readonly PlannedVariant[];
   /** The first repeat of every variant comes first, so an interrupted study already compares them all. */
   readonly runs: readonly PlannedRun[];
-  /** The scenario as it was written, if it has `hunt`. The variants then have the hunt's run without faults. */
-  readonly hunt?: { readonly text: string; readonly plan: HuntPlan };
+  /** The scenario as it was written, if a hunt can run it. With `hunt`, the variants have the hunt's run without faults. */
+  readonly hunt?: { readonly text: string; readonly plan: HuntPlan; readonly isWritten: boolean };
 }
 
 /** Plans a study. A plain scenario gives one run. Throws `ScenarioError` with the mistakes of all variants. */
 export function planStudy(text: string, options: StudyOptions): StudyPlan {
   const study = planAsWritten(text, options);
-  const plan = study.variants[0]!.plan as HuntPlan;
-  if (plan.hunt === undefined) return study;
-  return { ...planAsWritten(scenarioWith(text, plan, []), options), hunt: { text, plan } };
+  const written = study.variants[0]!.plan;
+  const plan = huntPlanOf(written);
+  if (plan === undefined) return study;
+  if (written.hunt === undefined) return { ...study, hunt: { text, plan, isWritten: false } };
+  return { ...planAsWritten(scenarioWith(text, plan, []), options), hunt: { text, plan, isWritten: true } };
 }
 
 function planAsWritten(text: string, options: StudyOptions): StudyPlan {
@@ -91,7 +94,7 @@ function planAsWritten(text: string, options: StudyOptions): StudyPlan {
   }
   const check = (plan: ScenarioPlan, variant: string) => [
     ...unknownVariants(plan, choices),
-    ...huntIssues(plan),
+    ...(plan.hunt ? huntIssues(huntPlanOf(plan)!) : []),
     ...(options.check?.(plan, variant) ?? []),
   ];
   const ofRunner = settingsOf(fields.data.byRunner?.[options.runner] ?? {}, ['byRunner', options.runner]);
@@ -175,7 +178,7 @@ function checkVariant(source: ScenarioSource, choice: Choice, { check }: StudyOp
       issues.push({ path: setting.path, message: error.message });
     }
   }
-  const { data: plan, error } = Scenario.safeParse(withPeers(value));
+  const { data: plan, error } = Scenario.safeParse(withPeers(withIdleClients(value)));
   issues.push(...(error ? scenarioIssues(error) : (check?.(plan, choice.name || plan.name) ?? [])));
   return { name: choice.name, value, plan, mistakes: issues.map((issue) => locate(source, issue, choice)) };
 }

@@ -93,6 +93,7 @@ function describeReason(name: string, reason: Reason): string {
     }
     case 'unknown':
       return describeUnknown(reason);
+    case 'workload':
     case 'program':
       return reason.message;
     case 'assertion':

@@ -48,7 +48,7 @@ export function guardedPrograms(shell: Shell): Programs {
       const guard = new Guard(await spawned(shell.run('skep-guard.sh', mark)));
       try {
         const child = await spawned(shell.run('start.sh', mark, spec));
-        child.stdin.end();
+        if (!spec.hasInput) child.stdin.end();
         guard.watch(shell.isLocal ? child.pid! : '');
         const program = supervise(child, guard, spec);
         // In another container, the program starts a moment later. Wait for it, or an early signal would miss it.
@@ -139,6 +139,7 @@ function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: Pr
   return {
     group: child.pid!,
     exited,
+    write: (text) => void child.stdin.write(text),
     output: () => tail.toString(),
     pause: () => guard.send('STOP'),
     resume: () => guard.send('CONT'),

@@ -19,6 +19,8 @@ export interface ProgramSpec {
   readonly startIn?: string | undefined;
   /** If the command exits with 0, the program lives on while any of its processes does. @default false */
   readonly mayDetach?: boolean;
+  /** Keeps stdin open for `Program.write`. @default false */
+  readonly hasInput?: boolean;
   /** Receives each chunk of stdout and stderr. */
   readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
   /** The program inherits only PATH from the agent. */
@@ -33,6 +35,8 @@ export interface Program {
   readonly exited: Promise<ProgramExit>;
   /** The last `MAX_OUTPUT_BYTES` of stdout and stderr, in order of arrival. */
   output(): string;
+  /** Sends text to stdin. Needs `hasInput`. */
+  write(text: string): void;
   /** Freezes all its processes. Like `resume`, returns whether it had any. */
   pause(): Promise<boolean>;
   resume(): Promise<boolean>;

@@ -413,6 +413,16 @@ class Placement(TypedDict):
 ProgramStatusAppliedFault: TypeAlias = str
 
 
+class ProgramStatusWorkload(TypedDict):
+    """
+    The operations that this node has finished.
+    """
+
+    acknowledged: int
+    unknown: int
+    reads: int
+
+
 class ProgramStatus(TypedDict):
     state: Literal[
         'starting', 'ready', 'paused', 'restarting', 'stopped', 'exited', 'failed'
@@ -435,6 +445,10 @@ class ProgramStatus(TypedDict):
     metricsAgeMs: NotRequired[float]
     """
     Time since the program last printed metrics or was scraped.
+    """
+    workload: NotRequired[ProgramStatusWorkload]
+    """
+    The operations that this node has finished.
     """
     observedAgeMs: NotRequired[float]
     """
@@ -479,13 +493,19 @@ class ReasonReason7Range(TypedDict):
 
 
 class ReasonReason9(TypedDict):
+    kind: Literal['workload']
+    problem: str
+    message: str
+
+
+class ReasonReason10(TypedDict):
     kind: Literal['program']
     message: str
     cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
     ending: NotRequired[str]
 
 
-class ReasonReason11(TypedDict):
+class ReasonReason12(TypedDict):
     kind: Literal['invariant']
     invariant: str
     detail: str
@@ -1362,7 +1382,7 @@ class ReasonReason8(TypedDict):
     atMs: NotRequired[float]
 
 
-class ReasonReason10(TypedDict):
+class ReasonReason11(TypedDict):
     kind: Literal['assertion']
     message: str
     place: str
@@ -1383,6 +1403,7 @@ Reason: TypeAlias = (
     | ReasonReason9
     | ReasonReason10
     | ReasonReason11
+    | ReasonReason12
 )
 
 

@@ -10,6 +10,7 @@ import { parseSeed } from './run.ts';
 const HELP = `
 The scenario names the nodes that get faults, and the time that they have to recover:
   hunt: { nodes: store, recovery: 20s }
+A scenario with a workload needs no such line.
 The hunt runs it without faults, then with single faults, and then with random timelines. It shrinks a failing
 timeline, repeats it, and writes it to a scenario file beside yours. \`skep new program\` writes an example.
 --runs and --for limit only the search. Shrinking takes up to about 10 more minutes, and then the reruns follow.
@@ -19,7 +20,7 @@ Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is 
 export function huntCommand(perform: Perform): Command {
   return withRunnerOptions(new Command('hunt'), 'workers')
     .description('Search for the faults that break a scenario, and shrink them to a short timeline')
-    .argument('<scenario>', 'YAML file with the field hunt', absolutePath)
+    .argument('<scenario>', 'YAML file with a workload or the field hunt', absolutePath)
     .option(
       '--runs <n>',
       `max runs of the search (default without --for: ${DEFAULT_RUNS})`,

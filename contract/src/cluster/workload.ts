@@ -1,0 +1,37 @@
+/** The workload: unique values that nodes add to a program and read back. See docs/reference/workload.md. */
+import * as z from 'zod';
+
+const ShellCommand = z
+  .string({ error: 'Write one shell command.' })
+  .regex(/\S/, 'Write a shell command.')
+  .max(4_096);
+
+/** The fields that a scenario and the nodes share. */
+export const workloadFields = {
+  nodes: z
+    .string({ error: 'Name one group.' })
+    .max(30)
+    .describe('The group whose nodes run the two commands.'),
+  add: ShellCommand.describe(
+    'Adds the value in `$SKEP_VALUE`. It must exit with 0 only if the program has acknowledged it.',
+  ),
+  read: ShellCommand.describe(
+    'Prints all values, in any format. It must exit with 0 only if it has succeeded.',
+  ),
+  rate: z.number().min(0.1).max(1_000).default(15).describe('Adds per second, for the whole group.'),
+};
+
+export const WorkloadState = z
+  .strictObject({
+    ...workloadFields,
+    keepsOrder: z.boolean().describe('Whether the history keeps the order of the values in each read.'),
+    timeoutMs: z.int().min(1).describe('A node kills a command after this time.'),
+    phase: z
+      .enum(['calm', 'faults', 'final', 'done'])
+      .describe('During `faults`, a node keeps only a few operations open. In `final`, it only reads.'),
+  })
+  .meta({ id: 'WorkloadState' });
+export type WorkloadState = z.infer<typeof WorkloadState>;
+
+export const WorkloadCounts = z.object({ acknowledged: z.int(), unknown: z.int(), reads: z.int() });
+export type WorkloadCounts = z.infer<typeof WorkloadCounts>;

@@ -1,0 +1,74 @@
+/** The field `workload` of a scenario, and its checks. */
+import * as z from 'zod';
+import { programGroups } from '../cluster/groups.ts';
+import { workloadFields } from '../cluster/workload.ts';
+import { TimeMs } from './conditions.ts';
+import { below, broken, type Contradiction } from './contradiction.ts';
+import type { ScenarioPlan } from './scenario.ts';
+
+export const WorkloadPlan = z.strictObject({
+  ...workloadFields,
+  promises: z
+    .array(z.enum(['durable', 'linearizable', 'ordered']), {
+      error: 'Write a list, such as [durable, ordered].',
+    })
+    .default(['durable'])
+    .describe('The checks besides `recovers` and `converges`. By default, `[durable]`.'),
+  recoveryMs: TimeMs.min(2_000)
+    .default(20_000)
+    .describe('How long the adds go on after the last fault. The final reads may take as long again.'),
+});
+export type WorkloadPlan = z.infer<typeof WorkloadPlan>;
+
+/** The program of a group that only runs the workload. */
+const IDLE_COMMAND = 'sleep 999999999';
+/** Each operation starts a process and adds to the journal, so one node cannot do more. */
+const MAX_RATE_PER_NODE = 50;
+
+/** Gives the workload's group a program if it has none. The input is not checked yet. */
+export function withIdleClients(scenario: unknown): unknown {
+  const Shape = z.looseObject({
+    workload: z.looseObject({ nodes: z.string() }),
+    cluster: z.looseObject({ groups: z.record(z.string(), z.looseObject({})) }),
+  });
+  const { data } = Shape.safeParse(scenario);
+  const group = data?.cluster.groups[data.workload.nodes];
+  if (data === undefined || group === undefined || 'command' in group || 'image' in group) return scenario;
+  data.cluster.groups[data.workload.nodes] = { ...group, command: IDLE_COMMAND };
+  return data;
+}
+
+/** Whether the workload's nodes are only clients. Their program then just sleeps. */
+export function hasSeparateClients({ workload, cluster }: ScenarioPlan): boolean {
+  return /^sleep \w+$/.test(String(cluster.groups?.[workload?.nodes ?? '']?.command));
+}
+
+export function workloadProblems(plan: ScenarioPlan): Contradiction[] {
+  const { workload, cluster, hunt, limitMs } = plan;
+  const ofHunt = broken(
+    [
+      !!hunt && hunt.nodes === undefined && (!workload || hasSeparateClients(plan)),
+      '',
+      'name the nodes that get faults, as in nodes: GROUP',
+    ],
+    [
+      !!hunt && hunt.recoveryMs === undefined && !workload,
+      '',
+      'add the time to recover, as in recovery: 20s',
+    ],
+  );
+  if (workload === undefined) return below(['hunt'], ofHunt);
+  const groups = programGroups(cluster);
+  const count = groups.find(({ name }) => name === workload.nodes)?.count ?? 0;
+  const choices = groups.map(({ name }) => name).join(', ') || 'a group of cluster.groups';
+  const found = broken(
+    [count === 0, 'nodes', `there is no group of programs with this name and with nodes: use ${choices}`],
+    [
+      count > 0 && workload.rate > count * MAX_RATE_PER_NODE,
+      'rate',
+      `a node can do ${MAX_RATE_PER_NODE} adds per second: lower this, or use more nodes`,
+    ],
+    [2 * workload.recoveryMs >= limitMs, 'recovery', 'the run may need twice this time: increase limit'],
+  );
+  return [...below(['hunt'], ofHunt), ...below(['workload'], found)];
+}

@@ -1,0 +1,106 @@
+/** The history of a workload, and the values in it. This file has no schemas, so that agents load it quickly. */
+
+/** In a bundle: one `HistoryEntry` per line. */
+export const HISTORY_FILE = 'history.ndjson';
+
+interface Timing {
+  /** The true time of the start and the end may differ from these by up to `clockErrorMs`. */
+  readonly beganMs: number;
+  readonly endedMs: number;
+  readonly clockErrorMs: number;
+}
+
+interface Result extends Timing {
+  /** Null if Skep has killed the command. */
+  readonly code: number | null;
+  /** The start of its standard output and standard error. */
+  readonly output: string;
+}
+
+export interface AddEntry extends Result {
+  readonly kind: 'add';
+  readonly value: string;
+}
+
+/** A read has only its difference from the node's previous successful read. Otherwise a history would grow too fast. */
+export interface ReadEntry extends Result {
+  readonly kind: 'read';
+  /** Values, and ranges such as `A..B`. With the promise `ordered`, the added ones are in the order of the output. */
+  readonly added?: readonly string[];
+  readonly removed?: readonly string[];
+  /** With `ordered`: the first value that appeared twice. */
+  readonly repeated?: string;
+  /** With `ordered`: the first value that has changed its place, or that is new but stands before an old one. */
+  readonly moved?: string;
+}
+
+/** The node has ended all its adds. Its earlier entries are complete. */
+export interface StopEntry extends Timing {
+  readonly kind: 'stop';
+}
+
+/** An entry as a node reports it. Its times are Unix times by the control API's clock. */
+export type NodeEntry = AddEntry | ReadEntry | StopEntry;
+
+/** An entry of a run. Its times count from the start of the timeline. */
+export type HistoryEntry = NodeEntry & {
+  readonly slot: string;
+  /** An acknowledged value that no final read has, or a read that lacks a value which was acknowledged before it. */
+  readonly mark?: 'lost' | 'stale';
+};
+
+const NODE_DIGITS = 4;
+const COUNT_DIGITS = 7;
+
+/** All values of a run have the same length, so none is part of another. `prefix` has letters and digits. */
+export function makeValue(prefix: string, nodeIndex: number, count: number): string {
+  return prefix + String(nodeIndex).padStart(NODE_DIGITS, '0') + String(count).padStart(COUNT_DIGITS, '0');
+}
+
+/** The values in a text, in their order. */
+export function valuesInText(prefix: string, text: string): string[] {
+  return text.match(new RegExp(`${prefix}\\d{${NODE_DIGITS + COUNT_DIGITS}}`, 'g')) ?? [];
+}
+
+function nextValue(value: string): string {
+  const count = Number(value.slice(-COUNT_DIGITS)) + 1;
+  return value.slice(0, -COUNT_DIGITS) + String(count).padStart(COUNT_DIGITS, '0');
+}
+
+/** Replaces each series of consecutive values by `FIRST..LAST`. */
+export function toRanges(values: readonly string[]): string[] {
+  const ranges: { first: string; last: string }[] = [];
+  for (const value of values) {
+    const range = ranges.at(-1);
+    if (range !== undefined && nextValue(range.last) === value) range.last = value;
+    else ranges.push({ first: value, last: value });
+  }
+  return ranges.map(({ first, last }) => (first === last ? first : `${first}..${last}`));
+}
+
+export function fromRanges(ranges: readonly string[] = []): string[] {
+  return ranges.flatMap((range) => {
+    const [first, last = first] = range.split('..') as [string, string?];
+    const values = [first];
+    while (values.at(-1)! < last) values.push(nextValue(values.at(-1)!));
+    return values;
+  });
+}
+
+/** The fields of a `ReadEntry` that lead from the `previous` read to the `output` of the next one. */
+export function differenceOf(previous: ReadonlySet<string>, output: readonly string[], keepsOrder: boolean) {
+  const current = new Set(output);
+  const added = [...current].filter((value) => !previous.has(value));
+  const removed = [...previous].filter((value) => !current.has(value));
+  const fields: { -readonly [Key in 'added' | 'removed' | 'repeated' | 'moved']?: ReadEntry[Key] } = {};
+  if (added.length > 0) fields.added = toRanges(keepsOrder ? added : added.toSorted());
+  if (removed.length > 0) fields.removed = toRanges(removed.toSorted());
+  if (!keepsOrder) return fields;
+  const unique = [...current];
+  const repeated = output.find((value, at) => value !== unique[at]);
+  if (repeated !== undefined) fields.repeated = repeated;
+  const kept = [...previous].filter((value) => current.has(value));
+  const moved = unique.find((value, at) => at < kept.length && value !== kept[at]);
+  if (moved !== undefined) fields.moved = moved;
+  return fields;
+}

@@ -1,0 +1,272 @@
+/** Applies the checks of a workload, and describes each result in one sentence with its evidence. */
+import { type ExpectationOutcome, type Fault, faultDurationMs, type WorkloadPlan } from '@skep/contract';
+import {
+  type Add,
+  acknowledgedIn,
+  addsIn,
+  finalReads,
+  findAnomaly,
+  findDisorder,
+  type History,
+  type Read,
+  staleReads,
+} from './checks.ts';
+
+/** A history, and the facts of the run that the checks need besides it. */
+export interface Evidence {
+  readonly plan: WorkloadPlan;
+  readonly history: History;
+  /** The nodes of the workload that must answer a final read, and those that are down or have left. */
+  readonly running: readonly string[];
+  readonly skipped: readonly string[];
+  /** All nodes that are down or have left, also those of other groups. */
+  readonly absent: ReadonlyMap<string, 'is down' | 'has left'>;
+  readonly faults: readonly { readonly atMs: number; readonly fault: Fault }[];
+  readonly hasSeparateClients: boolean;
+}
+
+/** A failure: its kind, one sentence, and the operations whose output the user should see. */
+interface Problem {
+  readonly problem: string;
+  readonly sentence: string;
+  readonly shown?: readonly (Add | Read | undefined)[];
+  readonly atMs: number;
+  readonly slot?: string;
+}
+
+type Finals = ReturnType<typeof finalReads>;
+/** A text is a pass. Undefined means that the check lacks the reads that it needs. */
+type Check = (evidence: Evidence, finals: Finals) => Problem | string | undefined;
+
+const time = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
+const countOf = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
+const readBy = ({ slot, beganMs }: Read) => `the read of ${slot} at ${time(beganMs)}`;
+const capitalised = (text: string) => text[0]!.toUpperCase() + text.slice(1);
+
+/** A line with the end and the output of an operation. The output is the user's, so it may not control the terminal. */
+export function describeOperation(
+  { kind, slot, beganMs, code, output }: Add | Read,
+  withTime = true,
+): string {
+  const ending = code === null ? 'got no answer' : `exited with ${code}`;
+  const printed = output === '' ? 'nothing' : JSON.stringify(output).replace(/\p{C}/gu, '?');
+  return `${kind} on ${slot}${withTime ? ` at ${time(beganMs)}` : ''} ${ending}, and printed ${printed}`;
+}
+
+const faultPhrases: Record<string, string> = {
+  partition: 'cut off',
+  pause: 'paused',
+  degrade: 'on a bad network',
+  crash: 'down',
+  stop: 'down',
+};
+
+/** For example ", while it was cut off". It names only a fault that hit this node during the operation. */
+function during({ slot, beganMs, endedMs }: Add | Read, { faults }: Evidence): string {
+  const hit = faults.find(
+    ({ atMs, fault }) =>
+      fault.kind in faultPhrases &&
+      fault.nodes.includes(slot) &&
+      atMs < endedMs &&
+      beganMs < atMs + faultDurationMs(fault),
+  );
+  return hit === undefined ? '' : `, while it was ${faultPhrases[hit.fault.kind]}`;
+}
+
+/** For example "store-1 acknowledged 7 values between 4.1 s and 5.3 s, while it was cut off". */
+function describeAdds(adds: readonly Add[], evidence: Evidence): string {
+  const [first, last] = [adds[0]!, adds.at(-1)!];
+  const slots = [...new Set(adds.map(({ slot }) => slot))].sort();
+  const [from, until] = [time(first.endedMs), time(last.endedMs)];
+  const when = from === until ? `at ${from}` : `between ${from} and ${until}`;
+  const [phrase, ...others] = new Set(adds.map((add) => during(add, evidence)));
+  const fault = slots.length === 1 && others.length === 0 ? phrase : '';
+  return `${slots.join(', ')} acknowledged ${countOf(adds.length, 'value')} ${when}${fault}`;
+}
+
+/** Says which of the nodes behind these adds could no longer pass their values on. */
+function describeFates(adds: readonly Add[], { absent, faults }: Evidence): string {
+  const fates = [...Map.groupBy(adds, ({ slot }) => slot)].flatMap(([slot, [first]]) => {
+    const loss = faults.find(
+      ({ atMs, fault }) =>
+        'disk' in fault && fault.disk === 'lose' && fault.nodes.includes(slot) && atMs > first!.beganMs,
+    );
+    const fate = absent.get(slot) ?? (loss && `lost its disk at ${time(loss.atMs)}`);
+    return fate === undefined ? [] : ` ${slot} ${fate}.`;
+  });
+  return fates.join('');
+}
+
+const recovers: Check = ({ plan, history, running }, { stoppedAtMs, unanswered }) => {
+  const acknowledged = acknowledgedIn(history);
+  const fromMs = stoppedAtMs - plan.recoveryMs / 2;
+  const lastMs = acknowledged.at(-1)!.endedMs;
+  if (running.length === 0)
+    return {
+      problem: 'no-node',
+      sentence: 'All nodes are down or have left, so none can be read.',
+      atMs: stoppedAtMs,
+    };
+  if (lastMs < fromMs) {
+    const sentence = `No add was acknowledged after ${time(lastMs)}, although Skep tried until ${time(stoppedAtMs)}.`;
+    const later = addsIn(history).filter(({ beganMs }) => beganMs > fromMs);
+    return {
+      problem: 'no-add',
+      sentence,
+      shown: [later.find(({ code }) => code !== null) ?? later[0]],
+      atMs: stoppedAtMs,
+    };
+  }
+  const [slot] = unanswered;
+  if (slot === undefined)
+    return `adds succeed at the end, and ${countOf(running.length, 'node')} answered a final read`;
+  const tries = history.filter(
+    (each): each is Read => each.kind === 'read' && each.slot === slot && each.code !== 0,
+  );
+  const sentence = `${unanswered.join(', ')} answered no read after the adds had ended at ${time(stoppedAtMs)}.`;
+  return { problem: 'no-read', sentence, shown: [tries.at(-1)], atMs: stoppedAtMs, slot };
+};
+
+const converges: Check = ({ hasSeparateClients }, { finals, unanswered }) => {
+  const all = new Set(finals.flatMap(({ values }) => [...values]));
+  const [fewest] = finals.toSorted((one, other) => one.values.size - other.values.size);
+  if (fewest === undefined) return undefined;
+  const { read, values } = fewest;
+  const missing = [...all.difference(values)];
+  if (missing.length > 0) {
+    const holder = finals.find((each) => each.values.has(missing[0]!))!.read.slot;
+    const lack = `${read.slot} lacks ${countOf(missing.length, 'value')} that other nodes have`;
+    const sentence = `At the end, ${lack}. For example, ${holder} has ${missing[0]}.`;
+    return { problem: 'diverged', sentence, shown: [read], atMs: read.beganMs, slot: read.slot };
+  }
+  if (unanswered.length > 0) return undefined;
+  const note = hasSeparateClients ? ' (this compares clients, and not replicas)' : '';
+  return `${countOf(finals.length, 'node')} read the same ${countOf(all.size, 'value')}${note}`;
+};
+
+const durable: Check = (evidence, { finals, unanswered, lost }) => {
+  const acknowledged = acknowledgedIn(evidence.history);
+  if (finals.length === 0) return undefined;
+  // A node that has not answered may still have the values.
+  if (lost.length > 0 && unanswered.length === 0) {
+    const verdict = lost.length === 1 ? 'No node has it.' : 'No node has them.';
+    const sentence = `${describeAdds(lost, evidence)}. ${verdict}${describeFates(lost, evidence)}`;
+    const { endedMs: atMs, slot } = lost.at(-1)!;
+    return { problem: 'lost', sentence, shown: [lost[0], finals[0]!.read], atMs, slot };
+  }
+  for (const { read, values } of finals) {
+    const missing = acknowledged.filter(({ value }) => !values.has(value));
+    if (missing.length === 0) continue;
+    const sentence = `${describeAdds(missing, evidence)}. ${read.slot} lacks ${missing.length === 1 ? 'it' : 'them'} at the end.`;
+    return { problem: 'missing', sentence, shown: [missing[0], read], atMs: read.beganMs, slot: read.slot };
+  }
+  return unanswered.length > 0
+    ? undefined
+    : `the final reads have all ${acknowledged.length} acknowledged values`;
+};
+
+const linearizable: Check = (evidence) => {
+  const { history } = evidence;
+  const stale = staleReads(history).sort((one, other) => one.read.beganMs - other.read.beganMs);
+  const [first] = stale;
+  // A stale read is the easiest anomaly to understand, so it comes first.
+  const found = first
+    ? ({ kind: 'stale', read: first.read, other: first.add, value: first.add.value } as const)
+    : findAnomaly(history);
+  if (found === undefined) return `${countSuccesses(history)} fit into one order`;
+  const { read, other, value } = found;
+  const subject = capitalised(readBy(read));
+  let sentence: string;
+  if (found.kind === 'stale') {
+    const earlier = `${other!.slot} had ${other!.kind === 'add' ? 'acknowledged' : 'read'} at ${time(other!.endedMs)}`;
+    const more = stale.length > 1 ? ` ${stale.length} reads were stale in total.` : '';
+    const fault = during(read, evidence);
+    sentence = `${subject}${fault}${fault && ','} lacks ${value}, which ${earlier}.${more}`;
+  } else if (found.kind === 'fork') {
+    sentence = `${subject} has ${value} but not ${found.otherValue}, and ${readBy(found.other)} has only the latter.`;
+  } else if (found.kind === 'overtaken') {
+    sentence = `${subject} has ${found.other.value}, but lacks ${value}, which was acknowledged before that add began.`;
+  } else sentence = `${subject} has ${value}, which no node had begun to add.`;
+  return { problem: found.kind, sentence, shown: [other, read], atMs: read.beganMs, slot: read.slot };
+};
+
+const ordered: Check = ({ history }) => {
+  const found = findDisorder(history);
+  if (found === undefined) return 'all reads have the same order, and no value twice';
+  const { read, value } = found;
+  const claim =
+    found.kind === 'different'
+      ? `has ${value} at position ${found.position}, where ${readBy(found.other)} has ${found.otherValue}`
+      : `has ${value} ${found.kind === 'repeated' ? 'twice' : 'before a value that came earlier in its previous read'}`;
+  const sentence = `${capitalised(readBy(read))} ${claim}.`;
+  return { problem: found.kind, sentence, shown: [read], atMs: read.beganMs, slot: read.slot };
+};
+
+function countSuccesses(history: History): string {
+  const reads = history.filter((each) => each.kind === 'read' && each.code === 0);
+  return `${countOf(acknowledgedIn(history).length, 'add')} and ${countOf(reads.length, 'read')}`;
+}
+
+const checks = { recovers, converges, durable, linearizable, ordered };
+
+/** Whether more final reads could not improve the verdict. */
+export function isSettled(evidence: Evidence): boolean {
+  const finals = finalReads(evidence.history, evidence.running);
+  const awaited = evidence.plan.promises.includes('durable') ? [converges, durable] : [converges];
+  return (
+    evidence.running.length === 0 || awaited.every((check) => typeof check(evidence, finals) === 'string')
+  );
+}
+
+/** The outcomes of `recovers`, `converges` and each promise. The history must have an acknowledged add. */
+export function judgeWorkload(evidence: Evidence): ExpectationOutcome[] {
+  const finals = finalReads(evidence.history, evidence.running);
+  const skipped = evidence.skipped.map((slot) => `${slot}, which ${evidence.absent.get(slot)}`);
+  return [...new Set(['recovers', 'converges', ...evidence.plan.promises] as const)].map((expectation) => {
+    const result = checks[expectation](evidence, finals);
+    if (result === undefined)
+      return { expectation, outcome: 'not-judged', detail: 'a final read is missing' };
+    if (typeof result === 'string') {
+      const usesFinalReads = expectation !== 'linearizable' && expectation !== 'ordered';
+      const note = usesFinalReads && skipped.length > 0 ? ` (skipped ${skipped.join('; ')})` : '';
+      return { expectation, outcome: 'passed', detail: result + note };
+    }
+    const { problem, sentence, shown = [], atMs, slot } = result;
+    const lines = shown.flatMap((each) => (each ? describeOperation(each) : []));
+    const reason = { kind: 'workload', problem, message: sentence } as const;
+    return {
+      expectation,
+      outcome: 'failed',
+      detail: [sentence, ...lines].join('\n'),
+      reason,
+      violation: { atMs, slot },
+    };
+  });
+}
+
+/** Says why the test cannot start, or returns undefined if every node has read one acknowledged value. */
+export function startProblem(
+  { add, read }: WorkloadPlan,
+  history: History,
+  views: ReadonlyMap<string, ReadonlySet<string> | undefined>,
+): string | undefined {
+  const lastOf = (kind: 'add' | 'read', slot?: string) => {
+    const all = history.filter(
+      (each): each is Add | Read => each.kind === kind && (slot ?? each.slot) === each.slot,
+    );
+    const last = all.findLast(({ code }) => code !== null) ?? all.at(-1);
+    return last === undefined ? 'It has never ended.' : `The last ${describeOperation(last, false)}`;
+  };
+  const acknowledged = acknowledgedIn(history);
+  if (acknowledged.length === 0) return `no add was acknowledged.\nThe command is: ${add}\n${lastOf('add')}`;
+  const readers = ({ value }: Add) => [...views.keys()].filter((slot) => views.get(slot)?.has(value));
+  const [most] = acknowledged.map(readers).sort((one, other) => other.length - one.length);
+  const slot = [...views.keys()].find((each) => !most!.includes(each));
+  if (slot === undefined) return undefined;
+  const advice =
+    most!.length === 0
+      ? 'Check that add stores $SKEP_VALUE and fails after an error, and that read prints the values as plain text.'
+      : 'If replicas refuse reads, let read ask the primary.';
+  const first = describeOperation(acknowledged[0]!, false);
+  return `${slot} read no value that all nodes have. ${advice}\nThe command is: ${read}\n${lastOf('read', slot)}\nThe first ${first}`;
+}

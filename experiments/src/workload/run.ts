@@ -1,0 +1,228 @@
+/**
+ * Leads a workload through a run, and collects its history from the journal. The phases are:
+ * 1. Before the timeline, all nodes must read one acknowledged value.
+ * 2. The nodes add and read during the timeline, and for the time of `recovery` after it.
+ * 3. They end their adds, and read until the final checks hold or that time has passed again.
+ */
+import {
+  type ClusterView,
+  type ExpectationOutcome,
+  type Fault,
+  faultDurationMs,
+  hasSeparateClients,
+  prefixOf,
+  type RunRecord,
+  type ScenarioPlan,
+  type WorkloadMetricName,
+  type WorkloadPlan,
+  type WorkloadState,
+} from '@skep/contract';
+import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
+import type { Clock } from '@skep/p2p-core/host';
+import { withoutUndefined } from '../downloads.ts';
+import type { Observer } from '../observe/observer.ts';
+import { isProgramBusy } from '../selectors.ts';
+import { quantile } from '../statistics/bootstrap.ts';
+import { InconclusiveRun, type Subject } from '../subject.ts';
+import { faultEndBefore } from '../verdicts/expiry.ts';
+import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from './checks.ts';
+import { type Evidence, isSettled, judgeWorkload, startProblem } from './findings.ts';
+
+const START_MS = 60_000;
+const POLL_MS = 250;
+/** An operation may stay open for this much longer than the longest fault, because a late answer can be the wrong one. */
+const PATIENCE_MS = 30_000;
+/** Extra time for the last entries of the nodes to arrive. */
+const DELIVERY_MS = 30_000;
+
+export interface WorkloadParts {
+  /** It must have its own position in the journal. */
+  readonly subject: Subject;
+  readonly clock: Clock;
+  /** Rejects when the run is interrupted. */
+  sleep(ms: number): Promise<void>;
+}
+
+export class WorkloadRun {
+  readonly #scenario: ScenarioPlan;
+  readonly #plan: WorkloadPlan;
+  readonly #parts: WorkloadParts;
+  /** The entries of each node are in their order. Their times are Unix times until `begin`. */
+  #history: HistoryEntry[] = [];
+  /** The last, incomplete line of each node. */
+  readonly #rests = new Map<string, string>();
+  readonly #faults: Evidence['faults'][number][] = [];
+  #phase: WorkloadState['phase'] = 'calm';
+  #observer: Observer | undefined;
+  /** Since when the timeline and the faults are over and the programs are ready, and since when the nodes only read. */
+  #recoveringSinceMs: number | undefined;
+  #finalSinceMs = Infinity;
+  /** Since when all nodes are known to have ended their adds. */
+  #completeSinceMs = Infinity;
+  #outcomes: ExpectationOutcome[] | undefined;
+  #lost: readonly HistoryEntry[] | undefined;
+
+  constructor(scenario: ScenarioPlan, plan: WorkloadPlan, parts: WorkloadParts) {
+    this.#scenario = scenario;
+    this.#plan = plan;
+    this.#parts = parts;
+  }
+
+  /** Starts the commands, and waits until they are known to work. Throws `InconclusiveRun` if they do not. */
+  async prove(view: ClusterView): Promise<void> {
+    const { clock, sleep } = this.#parts;
+    const slots = view.nodes.filter(({ group }) => group === this.#plan.nodes).map(({ slot }) => slot);
+    const giveUpAtMs = clock.now() + START_MS;
+    await this.#enter('calm');
+    for (;;) {
+      await sleep(POLL_MS);
+      await this.#collect();
+      const reads = lastReads(this.#history);
+      const views = new Map(slots.map((slot) => [slot, reads.get(slot)?.values]));
+      const problem = startProblem(this.#plan, this.#history, views);
+      if (problem === undefined) return this.#enter('faults');
+      if (clock.now() > giveUpAtMs)
+        throw new InconclusiveRun(`The test is broken: in ${START_MS / 1_000} s without faults, ${problem}`);
+    }
+  }
+
+  /** Call this when the timeline starts. */
+  begin(observer: Observer): void {
+    this.#observer = observer;
+    this.#history = this.#history.map((entry) => this.#inRunTime(entry));
+  }
+
+  trackFault(fault: Fault): void {
+    this.#faults.push({ atMs: this.#observer!.now(), fault });
+  }
+
+  /** Call this after each sample. Throws `InconclusiveRun` if the history has a gap. */
+  async advance(isTimelineDone: boolean): Promise<void> {
+    if (this.#outcomes !== undefined) return;
+    const observer = this.#observer!;
+    const { recoveryMs } = this.#plan;
+    await this.#collect();
+    const nowMs = observer.now();
+    const areFaultsOver = isTimelineDone && nowMs >= faultEndBefore(observer.faults, Infinity);
+    if (this.#phase === 'faults' && areFaultsOver) await this.#enter('calm');
+    if (this.#phase === 'calm') {
+      // A program shows a short fault only in a later report, so wait until the audit has seen each fault.
+      const areReady = observer.audit.doubt === undefined && !observer.view.nodes.some(isProgramBusy);
+      if (areReady) this.#recoveringSinceMs ??= nowMs;
+      if (nowMs < Math.max((this.#recoveringSinceMs ?? Infinity) + recoveryMs, this.#scenario.forMs)) return;
+      this.#finalSinceMs = nowMs;
+      await this.#enter('final');
+    }
+    if (this.#phase === 'final') await this.#finishIfDue(nowMs);
+  }
+
+  get isDone(): boolean {
+    return this.#outcomes !== undefined;
+  }
+
+  outcomes(): ExpectationOutcome[] {
+    const detail = 'the run ended before the final reads: increase limit';
+    return this.#outcomes ?? [{ expectation: 'workload', outcome: 'not-judged', detail }];
+  }
+
+  /** The history for the bundle. It is empty if the timeline has not started. */
+  markedHistory(): HistoryEntry[] {
+    if (this.#observer === undefined) return [];
+    const stale = new Set<HistoryEntry>(staleReads(this.#history).map(({ read }) => read));
+    const lost = new Set(this.#lost);
+    return this.#history.map((entry) => {
+      if (lost.has(entry)) return { ...entry, mark: 'lost' };
+      return stale.has(entry) ? { ...entry, mark: 'stale' } : entry;
+    });
+  }
+
+  /** The figures of the workload, from the start of the timeline. A run that ended early has none. */
+  metrics(): RunRecord['metrics'] {
+    if (this.#outcomes === undefined) return {};
+    const acknowledged = acknowledgedIn(this.#history).filter(({ endedMs }) => endedMs >= 0);
+    const ends = [
+      0,
+      ...acknowledged.map(({ endedMs }) => endedMs),
+      finalReads(this.#history, []).stoppedAtMs,
+    ];
+    const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
+    const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
+    return withoutUndefined({
+      acknowledged: acknowledged.length,
+      lost: this.#lost?.length,
+      stale: staleReads(this.#history).length,
+      longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
+      addMedian: timeAt(0.5),
+      addP95: timeAt(0.95),
+      addP99: timeAt(0.99),
+    } satisfies Record<WorkloadMetricName, number | undefined>);
+  }
+
+  async #finishIfDue(nowMs: number): Promise<void> {
+    const evidence = this.#evidence();
+    const stopped = new Set(this.#history.filter(({ kind }) => kind === 'stop').map(({ slot }) => slot));
+    const writers = new Set([...evidence.running, ...addsIn(this.#history).map(({ slot }) => slot)]);
+    const incomplete = [...writers.difference(stopped)];
+    if (incomplete.length > 0) {
+      if (nowMs < this.#finalSinceMs + DELIVERY_MS) return;
+      throw new InconclusiveRun(
+        `The history of ${incomplete.join(', ')} has a gap. Check the log and repeat the run.`,
+      );
+    }
+    this.#completeSinceMs = Math.min(this.#completeSinceMs, nowMs);
+    if (nowMs < this.#completeSinceMs + this.#plan.recoveryMs && !isSettled(evidence)) return;
+    const { lost, finals, unanswered } = finalReads(this.#history, evidence.running);
+    if (finals.length > 0 && unanswered.length === 0) this.#lost = lost;
+    this.#outcomes = judgeWorkload(evidence);
+    await this.#enter('done');
+  }
+
+  #evidence(): Evidence {
+    const { view, audit } = this.#observer!;
+    const absent = new Map<string, 'is down' | 'has left'>();
+    for (const { slot, program } of view.nodes) if (program?.state === 'stopped') absent.set(slot, 'is down');
+    for (const slot of audit.departed) absent.set(slot, 'has left');
+    const all = new Set([...view.nodes.map(({ slot }) => slot), ...absent.keys()]);
+    const own = [...all].filter((slot) => prefixOf(slot) === this.#plan.nodes);
+    return {
+      plan: this.#plan,
+      history: this.#history,
+      running: own.filter((slot) => !absent.has(slot)),
+      skipped: own.filter((slot) => absent.has(slot)),
+      absent,
+      faults: this.#faults,
+      hasSeparateClients: hasSeparateClients(this.#scenario),
+    };
+  }
+
+  async #enter(phase: WorkloadState['phase']): Promise<void> {
+    const { nodes, add, read, rate, promises, recoveryMs } = this.#plan;
+    const durations = this.#scenario.timeline.map(({ fault }) => (fault ? faultDurationMs(fault) : 0));
+    const timeoutMs = Math.round(Math.max(0, ...durations) + Math.max(PATIENCE_MS, recoveryMs));
+    const keepsOrder = promises.includes('ordered');
+    this.#phase = phase;
+    await this.#parts.subject.setWorkload({ nodes, add, read, rate, keepsOrder, timeoutMs, phase });
+  }
+
+  async #collect(): Promise<void> {
+    await this.#parts.subject.readEvents((event) => {
+      // Once the timeline has started, the observer turns this into a failure.
+      if (event.kind === 'program-failed' && !this.#observer) throw new InconclusiveRun(event.data.message);
+      if (event.kind === 'events-lost')
+        throw new InconclusiveRun(
+          `${event.slot} lost ${event.data.count} events, so the history may have a gap.`,
+        );
+      if (event.kind !== 'workload-history') return;
+      const { slot } = event;
+      const lines = `${this.#rests.get(slot) ?? ''}${event.data.text}`.split('\n');
+      this.#rests.set(slot, lines.pop()!);
+      for (const line of lines)
+        this.#history.push(this.#inRunTime({ slot, ...(JSON.parse(line) as NodeEntry) }));
+    });
+  }
+
+  #inRunTime(entry: HistoryEntry): HistoryEntry {
+    const zeroMs = this.#observer?.zeroWallMs ?? 0;
+    return { ...entry, beganMs: entry.beganMs - zeroMs, endedMs: entry.endedMs - zeroMs };
+  }
+}

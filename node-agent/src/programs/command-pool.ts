@@ -1,0 +1,124 @@
+/**
+ * Runs many short shell commands beside a program. Starting a program takes a guard, and in an image a proxy too, which
+ * would cost more than most commands. So each command runs in a shell that stays, and that runs one at a time.
+ */
+import type { Program, ProgramSpec, Programs } from './programs.ts';
+
+export interface CommandResult {
+  /** Null if the command was killed. */
+  readonly code: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Ends the output of a command on both streams, together with its exit code. */
+const END = 'skep-command-ended-';
+const endPattern = new RegExp(`${END}(\\d+)\\n`);
+/** A command that prints more than this on one stream is killed. */
+const MAX_OUTPUT_CHARACTERS = 2 ** 27;
+
+/** Reads the name of a variable that holds a command, and a value. */
+const SHELL = `while read -r name SKEP_VALUE; do
+  export SKEP_VALUE
+  eval "sh -c \\"\\$$name\\"" </dev/null
+  code=$?
+  echo "${END}$code"
+  echo "${END}$code" >&2
+done`;
+
+/** The output of one command on one stream. */
+class Capture {
+  text = '';
+  code: number | undefined;
+  #tail = '';
+  readonly #decoder = new TextDecoder();
+
+  take(chunk: Uint8Array): void {
+    if (this.code !== undefined) return;
+    const text = this.#decoder.decode(chunk, { stream: true });
+    // Searching all the text after each chunk would be slow for a long read.
+    const recent = this.#tail + text;
+    const end = endPattern.exec(recent);
+    this.#tail = recent.slice(-2 * END.length);
+    this.text += text;
+    if (end === null) return;
+    this.code = Number(end[1]);
+    this.text = this.text.slice(0, this.text.length - recent.length + end.index);
+  }
+}
+
+interface Shell {
+  readonly program: Program;
+  /** Its variables, as text. */
+  readonly env: string;
+  onOutput?: ProgramSpec['onOutput'];
+  onExit?: () => void;
+}
+
+export class CommandPool {
+  readonly #programs: Programs;
+  readonly #specOf: (script: string) => ProgramSpec;
+  readonly #idle = new Set<Shell>();
+
+  /** `specOf` gives a script the current variables and folders of the program. */
+  constructor(programs: Programs, specOf: (script: string) => ProgramSpec) {
+    this.#programs = programs;
+    this.#specOf = specOf;
+  }
+
+  /**
+   * Runs the command in the variable `name`, with `value` in `SKEP_VALUE`. Calls `onStart` just before. If `signal`
+   * aborts, it kills the command with all its processes. Rejects if no shell can start.
+   */
+  async run(name: string, value: string, signal: AbortSignal, onStart: () => void): Promise<CommandResult> {
+    const shell = await this.#take();
+    const streams = { stdout: new Capture(), stderr: new Capture() };
+    const { promise: isComplete, resolve } = Promise.withResolvers<boolean>();
+    const giveUp = () => resolve(false);
+    shell.onExit = giveUp;
+    shell.onOutput = (chunk, stream) => {
+      streams[stream].take(chunk);
+      if (streams[stream].text.length > MAX_OUTPUT_CHARACTERS) giveUp();
+      if (streams.stdout.code !== undefined && streams.stderr.code !== undefined) resolve(true);
+    };
+    signal.addEventListener('abort', giveUp);
+    onStart();
+    if (signal.aborted) giveUp();
+    else shell.program.write(`${name} ${value}\n`);
+    const hasEnded = await isComplete;
+    signal.removeEventListener('abort', giveUp);
+    if (hasEnded) this.#idle.add(shell);
+    else await shell.program.stop();
+    return {
+      code: hasEnded ? streams.stdout.code! : null,
+      stdout: streams.stdout.text,
+      stderr: streams.stderr.text,
+    };
+  }
+
+  /** Ends the shells that run no command. */
+  async clear(): Promise<void> {
+    const idle = [...this.#idle];
+    this.#idle.clear();
+    await Promise.all(idle.map(({ program }) => program.stop()));
+  }
+
+  async #take(): Promise<Shell> {
+    const spec = this.#specOf(SHELL);
+    const env = JSON.stringify(spec.env);
+    for (const idle of this.#idle) {
+      this.#idle.delete(idle);
+      if (idle.env === env) return idle;
+      // The program has started again or has been upgraded, or its group has changed.
+      void idle.program.stop();
+    }
+    const onOutput: ProgramSpec['onOutput'] = (chunk, stream) => shell?.onOutput?.(chunk, stream);
+    let shell: Shell | undefined;
+    shell = { env, program: await this.#programs.start({ ...spec, hasInput: true, onOutput }) };
+    void shell.program.exited.then(() => {
+      this.#idle.delete(shell);
+      shell.onExit?.();
+    });
+    return shell;
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * This node's part of a workload. It runs the user's two commands beside the program, and sends each result to the
+ * journal. The run judges the history, in experiments/src/workload.
+ */
+import type { RunProgram, WorkloadCounts, WorkloadState } from '@skep/contract';
+import { differenceOf, makeValue, type NodeEntry, valuesInText } from '@skep/contract/study/history';
+import { messageOf } from '@skep/contract/unknown-values';
+import { toHex } from '@skep/p2p-core/bytes';
+import { sleep } from '@skep/p2p-core/timing';
+import type { MachineContext } from '../services/service.ts';
+import { ClockOffset } from './clock-offset.ts';
+import { CommandPool, type CommandResult } from './command-pool.ts';
+import type { ProgramSpec } from './programs.ts';
+
+type Kind = 'add' | 'read';
+
+/** A node starts no operation while this many of its kind are open. */
+const maxOpen = { add: 4, read: 2 };
+/** Outside of faults, a node starts one more after this time anyway. The open ones may never get an answer. */
+const OVERDUE_MS = 1_000;
+const ADDS_PER_READ = 3;
+const FINAL_READ_MS = 500;
+const FLUSH_MS = 500;
+const CLOCK_CHECK_MS = 5_000;
+const FIRST_CLOCK_CHECKS = 5;
+const OUTPUT_CHARACTERS = 120;
+/** The longest text that an event can have. */
+const EVENT_CHARACTERS = 2_000;
+
+interface Operation {
+  readonly kind: Kind;
+  readonly sinceMs: number;
+  readonly kill: AbortController;
+  finished?: Promise<void>;
+}
+
+export class Workload {
+  readonly counts: WorkloadCounts = { acknowledged: 0, unknown: 0, reads: 0 };
+  readonly #context: MachineContext;
+  readonly #pool: CommandPool;
+  /** Differs between runs. Otherwise data that an earlier run has left behind could hide a loss. */
+  readonly #prefix: string;
+  readonly #offset = new ClockOffset();
+  readonly #open = new Set<Operation>();
+  readonly #closing = new AbortController();
+  readonly #running: Promise<unknown>;
+  #command: RunProgram;
+  #lastRead: ReadonlySet<string> = new Set();
+  #valuesUsed = 0;
+  /** Lines of the history that are not in an event yet. */
+  #unsent = '';
+
+  /** Starts at once. `specOf` gives a script the variables and the folders of the program. */
+  constructor(context: MachineContext, command: RunProgram, specOf: (script: string) => ProgramSpec) {
+    const { host, config, groupPrograms } = context;
+    this.#context = context;
+    this.#command = command;
+    const hash = host.compute.hash('sha256', new TextEncoder().encode(config.clusterUid));
+    this.#prefix = `v${toHex(hash).slice(0, 6)}`;
+    this.#pool = new CommandPool(groupPrograms!, (script) => {
+      const spec = specOf(script);
+      return { ...spec, env: { ...spec.env, SKEP_ADD: this.#state.add, SKEP_READ: this.#state.read } };
+    });
+    this.#running = Promise.all([this.#run(), this.#keepClock(), this.#keepFlushing()]);
+  }
+
+  update(command: RunProgram): void {
+    this.#command = command;
+    if (this.#state.phase === 'done') this.#closing.abort();
+  }
+
+  /** Kills the open operations. Resolves when their results are in the outbox. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#running;
+  }
+
+  get #state(): WorkloadState {
+    return this.#command.workload!;
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#offset.isKnown) {
+      if (!(await this.#sleep(FLUSH_MS / 10))) return;
+    }
+    const isAdding = () => this.#state.phase !== 'final';
+    const addEveryMs = () => {
+      const { nodes, group } = this.#command;
+      return (1_000 * Math.max(1, nodes.filter((node) => node.group === group).length)) / this.#state.rate;
+    };
+    await Promise.all([
+      this.#repeat('add', addEveryMs, isAdding),
+      this.#repeat('read', () => ADDS_PER_READ * addEveryMs(), isAdding),
+    ]);
+    await this.#killOpen();
+    const nowMs = this.#context.host.clock.now();
+    this.#record({ kind: 'stop', ...this.#timing(nowMs, nowMs) });
+    await this.#repeat(
+      'read',
+      () => FINAL_READ_MS,
+      () => true,
+    );
+    await this.#killOpen();
+    await this.#pool.clear();
+    this.#flush();
+  }
+
+  async #repeat(kind: Kind, intervalMs: () => number, goesOn: () => boolean): Promise<void> {
+    const { clock, random } = this.#context.host;
+    // The intervals vary, so that the nodes do not act in step.
+    const nextMs = () => clock.now() + intervalMs() * (0.5 + random.float());
+    let dueMs = clock.now();
+    // Short sleeps let a node with a low rate notice the next phase in time.
+    while ((await this.#sleep(Math.min(FLUSH_MS, dueMs - clock.now()))) && goesOn()) {
+      if (clock.now() < dueMs) continue;
+      dueMs = nextMs();
+      if (!this.#hasRoom(kind)) continue;
+      const operation: Operation = { kind, sinceMs: clock.now(), kill: new AbortController() };
+      this.#open.add(operation);
+      operation.finished = this.#perform(operation).finally(() => this.#open.delete(operation));
+    }
+  }
+
+  #hasRoom(kind: Kind): boolean {
+    const open = [...this.#open].filter((each) => each.kind === kind);
+    if (open.length < maxOpen[kind]) return true;
+    return (
+      this.#state.phase !== 'faults' && this.#context.host.clock.now() - open.at(-1)!.sinceMs > OVERDUE_MS
+    );
+  }
+
+  async #perform({ kind, sinceMs, kill }: Operation): Promise<void> {
+    const { clock } = this.#context.host;
+    if (kind === 'add') this.#valuesUsed += 1;
+    const value = kind === 'add' ? makeValue(this.#prefix, this.#command.index, this.#valuesUsed) : '';
+    const timeout = clock.setTimer(this.#state.timeoutMs, () => kill.abort());
+    let beganMs = sinceMs;
+    const { code, stdout, stderr } = await this.#pool
+      .run(`SKEP_${kind.toUpperCase()}`, value, kill.signal, () => {
+        beganMs = clock.now();
+      })
+      .catch((error): CommandResult => ({ code: null, stdout: '', stderr: messageOf(error) }));
+    timeout.cancel();
+    const output = `${stdout.slice(0, OUTPUT_CHARACTERS)}${stderr.slice(0, OUTPUT_CHARACTERS)}`.trim();
+    const result = { ...this.#timing(beganMs, clock.now()), code, output };
+    if (kind === 'add') {
+      this.counts[code === 0 ? 'acknowledged' : 'unknown'] += 1;
+      this.#record({ kind, value, ...result });
+    } else if (code === 0) {
+      const values = valuesInText(this.#prefix, stdout);
+      this.counts.reads += 1;
+      this.#record({ kind, ...result, ...differenceOf(this.#lastRead, values, this.#state.keepsOrder) });
+      this.#lastRead = new Set(values);
+    } else this.#record({ kind, ...result });
+  }
+
+  async #killOpen(): Promise<void> {
+    const open = [...this.#open];
+    for (const { kill } of open) kill.abort();
+    await Promise.all(open.map(({ finished }) => finished));
+  }
+
+  #timing(beganMs: number, endedMs: number) {
+    const offset = this.#offset;
+    const clockErrorMs = Math.ceil(Math.max(offset.errorAt(beganMs), offset.errorAt(endedMs)));
+    return { beganMs: offset.convert(beganMs), endedMs: offset.convert(endedMs), clockErrorMs };
+  }
+
+  async #keepClock(): Promise<void> {
+    const { clock } = this.#context.host;
+    let checks = 0;
+    do {
+      const sentMs = clock.now();
+      const request = { timeoutMs: CLOCK_CHECK_MS, signal: this.#closing.signal };
+      const answer = await this.#context
+        .client()
+        .health(request)
+        .catch(() => undefined);
+      if (answer === undefined) continue;
+      this.#offset.measure(sentMs, clock.now(), answer.wallTimeMs);
+      checks += 1;
+    } while (await this.#sleep(checks < FIRST_CLOCK_CHECKS ? FLUSH_MS : CLOCK_CHECK_MS));
+  }
+
+  #record(entry: NodeEntry): void {
+    // With only ASCII, an event can end anywhere in the text.
+    const escaped = (letter: string) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`;
+    this.#unsent += `${JSON.stringify(entry).replace(/[^ -~]/g, escaped)}\n`;
+  }
+
+  async #keepFlushing(): Promise<void> {
+    while (await this.#sleep(FLUSH_MS)) this.#flush();
+  }
+
+  #flush(): void {
+    for (let at = 0; at < this.#unsent.length; at += EVENT_CHARACTERS)
+      this.#context.emit({
+        kind: 'workload-history',
+        data: { text: this.#unsent.slice(at, at + EVENT_CHARACTERS) },
+      });
+    this.#unsent = '';
+  }
+
+  /** Returns false if the workload closes meanwhile. */
+  async #sleep(ms: number): Promise<boolean> {
+    const { signal } = this.#closing;
+    await sleep(this.#context.host.clock, Math.max(1, ms), signal).catch(() => undefined);
+    return !signal.aborted;
+  }
+}

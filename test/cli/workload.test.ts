@@ -1,0 +1,79 @@
+/** Each check of the workload must find its planted bug on real processes, and pass the correct store. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCli } from 'skep/testing';
+import { afterAll, describe, expect, it } from 'vitest';
+import { runStore, type StoreOptions } from './planted-store.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'skep-workload-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const test = (options: StoreOptions) =>
+  runStore(
+    (args) => runCli([...args, '--runner', 'process'], mkdtempSync(join(directory, 'state-'))),
+    options,
+  );
+
+// The runs mostly wait, so the test of a broken command overlaps with the others.
+describe.concurrent('a workload', { timeout: 300_000 }, () => {
+  it('is a broken test if no add succeeds, and shows the command', async () => {
+    const { code, said } = await test({ workload: { add: 'echo no such option >&2; exit 3', rate: 1 } });
+    expect(said).toMatch(
+      /The test is broken.*The command is: echo no.*exited with 3, and printed "no such option"/s,
+    );
+    expect(code).toBe(9);
+  });
+
+  describe('on a store', { concurrent: false }, () => {
+    it('passes the correct one, while nodes join and leave', async () => {
+      const timeline = [
+        { at: '1s', fault: { kind: 'pause', nodes: 'store-2', for: '3s' } },
+        { at: '1s', join: { group: 'store' } },
+        { at: '5s', leave: 'store-2' },
+      ];
+      const { code, said, record, history } = await test({ timeline });
+      expect(code, said).toBe(0);
+      expect(said).toMatch(/converges +2 nodes read the same \d+ values \(skipped store-2, which has left\)/);
+      expect(record.metrics).toMatchObject({ lost: 0, stale: 0 });
+      // The pause has not touched the commands, and Skep has waited for their answers.
+      const slow = history.filter((each) => each.kind === 'add' && each.endedMs - each.beganMs > 1_000);
+      expect(slow).toContainEqual(expect.objectContaining({ slot: 'store-2', code: 0 }));
+    });
+
+    it('finds lost values through separate clients', async () => {
+      const groups = { client: { files: ['ask.sh'] } };
+      const workload = {
+        nodes: 'client',
+        add: 'bash ask.sh store-1 $SKEP_VALUE',
+        read: 'bash ask.sh store-1',
+      };
+      const { failed, said, record, history } = await test({ bug: 'amnesia', groups, workload });
+      expect(failed, said).toEqual(['durable', 'linearizable', 'ordered']);
+      expect(said).toMatch(
+        /client-1 acknowledged \d+ values between .* No node has them\.\n +\| add on client-1 .* printed "ok"/,
+      );
+      expect(said).toContain('this compares clients, and not replicas');
+      expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
+    });
+
+    it.each([
+      ['frozen', [], ['converges'], /store-2 lacks \d+ values that other nodes have/],
+      ['twice', ['durable', 'ordered'], ['ordered'], /has v\w+ twice/],
+      ['deadlock', [], ['recovers'], /No add was acknowledged after/],
+      ['refuses', [], ['recovers'], /exited with 1, and printed "no answer"/],
+    ])('finds the bug %s', async (bug, promises, expected, message) => {
+      const { failed, said } = await test({ bug, workload: { promises } });
+      expect(failed, said).toEqual(expected);
+      expect(said).toMatch(message);
+    });
+
+    it('finds stale reads on a node that is cut off', async () => {
+      const timeline = [{ at: '1s', fault: { kind: 'partition', nodes: 'store-2', for: '5s' } }];
+      const { failed, said } = await test({ bug: 'stale', timeline });
+      expect(failed, said).toEqual(['linearizable']);
+      expect(said).toMatch(
+        /The read of store-2 at .*, while it was cut off, lacks v\w+, which store-\d had acknowledged/,
+      );
+    });
+  });
+});
