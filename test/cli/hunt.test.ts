@@ -70,7 +70,9 @@ it.concurrent('says what it tried if it finds nothing', async () => {
     '1',
   );
   expect(code, stdout).toBe(0);
-  expect(stdout).toContain('No finding in 4 runs: 1 without faults, 3 with one fault');
+  expect(stdout).toContain(
+    'No finding in 4 runs: 1 without faults, 2 with a series of short faults, 1 with a long fault',
+  );
   expect(globSync(at('runs/sturdy*'))).toEqual([]);
 });
 

@@ -33,6 +33,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     options:
       '[--members N] [--fault kill|silence|leader|transfer] [--seeds N] [--no-anchors] [--json] | --curve [--hours N]',
   },
+  hunt: {
+    description:
+      'time until `skep hunt` finds the known failures of the examples, and how often they fail again',
+    options: '[EXAMPLE...] [--seeds N] [--minutes N]',
+  },
   network: {
     description: 'rates, delay, loss and NAT of kernel shaping, measured from inside the nodes',
     options: '[--image IMAGE]',

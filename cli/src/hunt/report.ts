@@ -5,11 +5,12 @@ import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { assertionWarnings, shellCommand } from '@skep/experiments';
 import {
   type Finding,
-  faultsInWords,
+  faultsIn,
   type Hunt,
   scenarioWith,
   symptomsOf,
   type TrialResult,
+  timelineInWords,
 } from '@skep/experiments/hunt';
 import { problemOf, type TestCase, writeJunit } from '../junit.ts';
 import { placeOptions } from '../runners/choice.ts';
@@ -50,22 +51,26 @@ export class HuntReport {
   /** Writes a finding beside the user's file, because its commands start in that folder. Never replaces another file. */
   save(finding: Finding, note: (line: string) => void): void {
     const { file, text } = this.#source;
+    const { reruns } = finding;
+    if (reruns && reruns.failed <= reruns.of / 2)
+      note(
+        `It failed in only ${reruns.failed} of ${countOf(reruns.of, 'rerun')}. The hunt keeps it, and goes on.`,
+      );
     for (let number = 1; !this.#files.has(finding); number++) {
       const path = `${file.replace(/\.(ya?ml|json)$/, '')}.found-${number}.yaml`;
       if (existsSync(path)) continue;
       this.#files.set(finding, path);
-      note(printable(`Found a failure: ${finding.symptom.text}. Shrinking it.`));
+      note(printable(`Found a failure: ${finding.symptom.text}. Repeating and shrinking it.`));
     }
     const path = this.#files.get(finding)!;
     const header = `# ${this.#sentence(finding)}\n# ${this.#command(basename(path))}\n`;
-    saving(() =>
-      writeFileSync(path, header + scenarioWith(text, this.#hunt.targets.plan, finding.run.faults)),
-    );
+    saving(() => writeFileSync(path, header + scenarioWith(text, this.#hunt.targets.plan, finding.run)));
   }
 
   /** `isComplete` is false if an interrupt or an error has ended the hunt. */
   print(output: Output, isComplete: boolean): void {
-    const { findings, results, broken, targets } = this.#hunt;
+    const { findings, results, dismissed, targets } = this.#hunt;
+    const broken = results.filter(({ phase, record }) => phase === 'baseline' && record.verdict !== 'passed');
     const { name } = targets.plan;
     const verdict = isComplete || findings.length > 0 ? this.verdict : 'inconclusive';
     const unfinished = results.filter(
@@ -73,15 +78,16 @@ export class HuntReport {
     );
     const found = findings.map((finding) => {
       const file = this.#files.get(finding)!;
-      const { foundInRun, alarms, reruns, run } = finding;
+      const { foundInRun, alarms, reruns, needsNoFault, run } = finding;
       const command = this.#command(relative('', file));
-      const { bundle, wasOverloaded, faults } = run;
-      const timeline = faults.map(({ atMs, fault }) => ({ atMs, fault }));
+      const { bundle, wasOverloaded } = run;
+      const timeline = run.timeline.map(({ id: _, ...entry }) => entry);
       return {
         summary: this.#sentence(finding),
         foundInRun,
         alarms,
         reruns,
+        needsNoFault,
         timeline,
         file,
         command,
@@ -91,6 +97,10 @@ export class HuntReport {
     });
     const problems = [
       ...broken.slice(0, 1).map((result) => ({ result, text: this.#whyBroken(result) })),
+      ...dismissed.map((result) => ({
+        result,
+        text: `Run ${result.number} is inconclusive. It failed on an overloaded computer, but not when it ran alone.`,
+      })),
       ...unfinished.slice(0, 1).map((result) => ({
         result,
         text: `${countOf(unfinished.length, 'run')} could not be completed. Run ${result.number}: ${result.record.problem}`,
@@ -135,9 +145,12 @@ export class HuntReport {
     if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
   }
 
-  #sentence({ run, symptom, reruns }: Finding): string {
+  #sentence({ run, symptom, reruns, needsNoFault }: Finding): string {
     const count = reruns ? `${reruns.failed} of ${countOf(reruns.of, 'rerun')}` : 'not confirmed';
-    return printable(`After ${faultsInWords(run.faults, this.#hunt.targets)}, ${symptom.text} (${count}).`);
+    const cause = needsNoFault
+      ? `This failure needs no fault. In a run of ${run.forMs! / 1_000} s without faults`
+      : `After ${timelineInWords(run.timeline, this.#hunt.targets)}`;
+    return printable(`${cause}, ${symptom.text} (${count}).`);
   }
 
   #command(file: string): string {
@@ -146,28 +159,24 @@ export class HuntReport {
     return shellCommand(['skep', 'run', file, '--runner', runner, ...options]);
   }
 
-  #whyBroken({ record, faults, phase }: TrialResult): string {
-    const { targets } = this.#hunt;
-    const reason = symptomsOf(record, targets)[0]?.text ?? record.problem!;
-    if (phase === 'baseline' && record.verdict === 'inconclusive')
-      return `The run without faults could not be completed, so the hunt did not start.\n  ${reason}`;
-    if (phase === 'baseline')
-      return `The test is broken, because it does not pass without faults. Correct it with \`skep run\`.\n  ${reason}`;
-    return (
-      `The test is broken: after ${faultsInWords(faults, targets)}, ${reason}.\n` +
-      '  That program gets no faults, so this is no finding. Make it survive the faults of the other nodes.'
-    );
+  #whyBroken({ record }: TrialResult): string {
+    const reason = symptomsOf(record, this.#hunt.targets)[0]?.text ?? record.problem!;
+    return record.verdict === 'inconclusive'
+      ? `The run without faults could not be completed, so the hunt did not start.\n  ${reason}`
+      : `The test is broken, because it does not pass without faults. Correct it with \`skep run\`.\n  ${reason}`;
   }
 
   #tried(): string[] {
     const { findings, results } = this.#hunt;
     const count = (phase: string) => results.filter((each) => each.phase === phase).length;
     const kinds = Map.groupBy(
-      results.flatMap(({ record, faults }) => (record.verdict === 'inconclusive' ? [] : faults)),
+      results.flatMap(({ record, timeline }) =>
+        record.verdict === 'inconclusive' ? [] : faultsIn(timeline),
+      ),
       ({ fault }) => fault.kind,
     );
     const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
-    const runs = `1 without faults, ${count('single')} with one fault and ${count('random')} with random timelines`;
+    const runs = `1 without faults, ${count('series')} with a series of short faults, ${count('long')} with a long fault and ${count('random')} with random timelines`;
     const outcome = findings.length > 0 ? countOf(findings.length, 'finding') : 'No finding';
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']

@@ -2,20 +2,22 @@
 
 import { setMaxListeners } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { availableParallelism, cpus } from 'node:os';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import type { RunSample } from '@skep/contract';
 import { inconclusiveRecord, planStudy, type StudyPlan } from '@skep/experiments';
 import {
-  faultsInWords,
   Hunt,
   type HuntPlan,
   type HuntPort,
   huntIssues,
+  longFaults,
+  Roles,
   scenarioWith,
-  singleFaults,
   Targets,
   type Trial,
   type TrialResult,
+  timelineInWords,
 } from '@skep/experiments/hunt';
 import { BundleWriter, numbered } from '@skep/experiments/node';
 import { version } from '@skep/p2p-core/version';
@@ -33,6 +35,7 @@ import { saving } from '../study/conclusion.ts';
 import { hasOtherCode } from '../study/resume.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatDuration, printable } from '../terminal/format.ts';
+import { isOverload, jobsFor, MAX_JOBS, watchLoad } from './load.ts';
 import { HuntReport } from './report.ts';
 
 export interface HuntFlags extends RunnerFlags {
@@ -49,8 +52,7 @@ export interface HuntFlags extends RunnerFlags {
 export const DEFAULT_RUNS = 30;
 /** All runs use the default seed of `skep run`, so that a finding's file fails again without `--seed`. */
 const RUN_SEED = '1';
-/** A computer whose cores are busy for more than this share of a run may have delayed the programs. */
-const MAX_BUSY_SHARE = 0.85;
+const searchPhases = ['baseline', 'series', 'long', 'random'];
 
 /** Returns the exit status. Rejects with `CliError` or `Interrupted`, after it has reported its findings. */
 export async function runHunt(context: Context, file: string, given: HuntFlags): Promise<number> {
@@ -59,10 +61,11 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   const runner = chosenRunner('workers', flags);
   const { isSimulated = false } = runner;
   const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;
-  const {
-    runs = forMs === Infinity ? DEFAULT_RUNS : Infinity,
-    jobs = isSimulated ? availableParallelism() : 1,
-  } = flags;
+  const { runs = forMs === Infinity ? DEFAULT_RUNS : Infinity } = flags;
+  const isLocal = runner.clientPlace !== undefined;
+  /** Without --jobs, the load of the runs on this computer decides. */
+  const adaptsJobs = isLocal && flags.jobs === undefined;
+  let jobs = flags.jobs ?? (isSimulated ? availableParallelism() : 1);
   const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version };
   const study = await loadStudy(context, file, {
     ...options,
@@ -76,13 +79,16 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   // A scenario with only a workload has not been checked for a hunt yet.
   const [issue] = huntIssues(plan);
   if (issue !== undefined) throw usageError(`${file}: ${issue.path.join('.')}: ${issue.message}`);
-  const planOf = (faults: Trial['faults']): StudyPlan => {
-    const planned = planStudy(scenarioWith(text, plan, faults), options);
+  const planOf = (trial: Pick<Trial, 'timeline' | 'forMs'>): StudyPlan => {
+    const planned = planStudy(scenarioWith(text, plan, trial), options);
     const { directory, packs } = study.variants[0]!.plan;
     Object.assign(planned.variants[0]!.plan, directory && { directory }, packs && { packs });
     return planned;
   };
-  requireFaults(plan, (faults) => runnerIssues(runner, planOf(faults).variants[0]!.plan, flags)[0]?.message);
+  requireFaults(
+    plan,
+    (timeline) => runnerIssues(runner, planOf({ timeline }).variants[0]!.plan, flags)[0]?.message,
+  );
   const original = readFileSync(file, 'utf8');
   await runSetup(context, file, plan.setup);
   await packFiles(file, study.variants, runner.name);
@@ -93,9 +99,11 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   const note = (line: string) => board.print(line);
   const startedAtMs = now();
   const running = new Map<Trial, number>();
+  /** The runs that have had another run beside them. */
+  const shared = new WeakSet<Trial>();
   const unused = new Set<string>();
   const labelOf = ({ phase, number }: Trial) =>
-    `${{ shrink: 'shrink', confirm: 'rerun' }[phase as string] ?? 'run'} ${number}`;
+    `${searchPhases.includes(phase) ? 'run' : phase.replace('confirm', 'rerun')} ${number}`;
   const timeLeft = () => {
     const [done, tookMs] = [hunt.results.length, now() - startedAtMs];
     const leftMs = Math.min(forMs - tookMs, done < 2 ? Infinity : (tookMs / done) * (runs - done));
@@ -113,7 +121,7 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
         detail: isSearching ? timeLeft() : 'shrinking and confirming a failure',
       },
       ...[...running].map(([trial, atMs]) => {
-        const detail = `at ${Math.round(atMs / 1_000)} s: ${faultsInWords(trial.faults, hunt.targets)}`;
+        const detail = `at ${Math.round(atMs / 1_000)} s: ${timelineInWords(trial.timeline, hunt.targets)}`;
         return { label: labelOf(trial), fraction: undefined, detail };
       }),
     ]);
@@ -121,20 +129,32 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
 
   const run = async (trial: Trial, cancel: AbortSignal): Promise<TrialResult> => {
     const signal = AbortSignal.any([interrupts.signal, cancel]);
-    const planned = planOf(trial.faults);
+    const planned = planOf(trial);
     const { plan: each, scenario } = planned.variants[0]!;
     const name = labelOf(trial).replace(' ', '-');
     const bundle = new BundleWriter(join(folder, name), scenario);
     const onProgress = ({ phase, atMs = 0 }: { phase?: string; atMs?: number }) => {
       running.set(trial, phase === 'starting' ? 0 : atMs);
+      load();
       show();
     };
-    const busyShare = watchProcessors();
+    const load = watchLoad();
+    const jobsAtStart = jobs;
+    const roles = new Roles();
+    running.set(trial, 0);
+    if (running.size > 1) for (const other of running.keys()) shared.add(other);
     const worker = idle.pop()!;
     try {
       if (bundle.failure !== undefined)
         throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure);
-      const listener = { ...bundle.collector, onProgress };
+      const listener = {
+        ...bundle.collector,
+        onProgress,
+        onSample(sample: RunSample) {
+          bundle.sample(sample);
+          roles.add(sample);
+        },
+      };
       const runOptions = { seed: RUN_SEED, scenario, flags, listener, note, bundle: bundle.draft };
       const record = await worker
         .run({ ...context, interrupts: { ...interrupts, signal } }, each, runOptions)
@@ -143,25 +163,36 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
           if (trial.phase === 'baseline') throw error;
           return inconclusiveRecord(planned, planned.runs[0]!, error.message);
         });
-      if (record.verdict === 'passed') return { ...trial, record };
-      const wasOverloaded = runner.clientPlace !== undefined && busyShare() > MAX_BUSY_SHARE;
+      const wasOverloaded = isLocal && isOverload(load());
+      if (adaptsJobs && trial.phase === 'baseline') jobs = jobsFor(load());
+      // The runs that share an overload end at about the same time, and must lower the number only once.
+      else if (adaptsJobs && wasOverloaded) jobs = Math.min(jobs, Math.max(1, jobsAtStart - 1));
+      const result = { ...trial, record, roles, wasOverloaded, wasShared: shared.has(trial) };
+      if (record.verdict === 'passed') return result;
       const { path, record: saved } = bundle.finish(hasOtherCode(planned) ? { ...record, file } : record);
       if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure!);
       unused.add(path);
-      return { ...trial, record: saved, bundle: path, wasOverloaded };
+      return { ...result, record: saved, bundle: path };
     } finally {
       bundle.discard();
       running.delete(trial);
       idle.push(worker);
     }
   };
+  let notedJobs = jobs;
   const port: HuntPort = {
     ...{ run, now },
+    jobs: () => jobs,
     onResult(result) {
       unused.delete(result.bundle!);
-      const left = result.phase === 'single' || result.phase === 'random' ? timeLeft() : '';
-      const faults = faultsInWords(result.faults, hunt.targets) + (left && ` (${left})`);
-      note(printable(`  ${labelOf(result).padEnd(10)} ${result.record.verdict.padEnd(7)} ${faults}`));
+      const { phase, timeline, record, wasOverloaded } = result;
+      const left = searchPhases.includes(phase) ? timeLeft() : '';
+      const words = timelineInWords(timeline, hunt.targets) + (left && ` (${left})`);
+      note(printable(`  ${labelOf(result).padEnd(10)} ${record.verdict.padEnd(7)} ${words}`));
+      if (record.problem) note(printable(`             ${record.problem.split('\n')[0]}`));
+      if (wasOverloaded) note('             This computer was overloaded during that run.');
+      if (jobs !== notedJobs) note(`Running ${jobs} at a time. --jobs sets another number.`);
+      notedJobs = jobs;
     },
     onFinding: (finding) => report.save(finding, note),
   };
@@ -169,14 +200,13 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
     seed,
     runs,
     forMs,
-    jobs,
     keepsGoing: flags.keepGoing === true,
     isRepeatable: isSimulated,
   });
   const report = new HuntReport(hunt, { file, text: original, flags, runner: runner.name });
 
   setMaxListeners(0, interrupts.signal);
-  const workers = await runner.workers(context, { flags, note }, jobs);
+  const workers = await runner.workers(context, { flags, note }, adaptsJobs ? MAX_JOBS : jobs);
   const idle: RunWorker[] = [...workers];
   let isComplete = false;
   try {
@@ -195,23 +225,23 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
 }
 
 /** Throws `CliError` before the first run if the nodes or the runner do not allow the hunt's faults. */
-function requireFaults(plan: HuntPlan, refusalOf: (faults: Trial['faults']) => string | undefined): void {
+function requireFaults(plan: HuntPlan, refusalOf: (timeline: Trial['timeline']) => string | undefined): void {
   const targets = new Targets(plan);
   for (const kind of plan.hunt.faults ?? [undefined]) {
     const ofKind = new Targets({
       ...plan,
       hunt: { ...plan.hunt, loseDisks: undefined, faults: kind && [kind] },
     });
-    if (singleFaults(ofKind, '1').length === 0)
+    if (longFaults(ofKind, '1').length === 0)
       throw usageError(
         `No ${kind ?? 'generated'} fault fits these nodes and this timeline. Change hunt.nodes or hunt.faults.`,
       );
   }
-  for (const faults of singleFaults(targets, '1')) {
-    const refusal = refusalOf(faults);
+  for (const each of longFaults(targets, '1')) {
+    const refusal = refusalOf([each]);
     if (refusal !== undefined)
       throw usageError(
-        `This runner cannot inject a ${faults[0]!.fault.kind} fault. ${refusal} Or list the other kinds in hunt.faults.`,
+        `This runner cannot inject a ${each.fault.kind} fault. ${refusal} Or list the other kinds in hunt.faults.`,
       );
   }
 }
@@ -220,18 +250,4 @@ function requireFaults(plan: HuntPlan, refusalOf: (faults: Trial['faults']) => s
 function newFolder(path: string, number = 1): string {
   const folder = numbered(path, number);
   return mkdirSync(folder, { recursive: true }) === undefined ? newFolder(path, number + 1) : folder;
-}
-
-/** Returns a function that gives the share of the time since now for which the cores were busy. */
-function watchProcessors(): () => number {
-  const read = () => {
-    const all = cpus().map(({ times }) => times);
-    const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
-    return { idle: sum(all.map(({ idle }) => idle)), total: sum(all.flatMap(Object.values)) };
-  };
-  const start = read();
-  return () => {
-    const end = read();
-    return 1 - (end.idle - start.idle) / (end.total - start.total);
-  };
 }

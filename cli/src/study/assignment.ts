@@ -2,7 +2,14 @@
 import { existsSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
-import { bundleFiles, bundleName, type StudyManifest, studyFiles, type VaryParameters } from '@skep/contract';
+import {
+  bundleFiles,
+  bundleName,
+  hasOnlyPrograms,
+  type StudyManifest,
+  studyFiles,
+  type VaryParameters,
+} from '@skep/contract';
 import {
   matchesVariant,
   type PlannedRun,
@@ -82,7 +89,8 @@ export async function assign(context: Context, source: string, given: RunFlags):
 
   const picked = study.runs.filter(({ variant }) => isPicked(variant.name));
   const isSingle = study.runs.length === 1 && !isStudy && shard === undefined;
-  requireCompatible(flags, runner, isSingle);
+  const arePrograms = study.variants.every(({ plan }) => hasOnlyPrograms(plan.cluster));
+  requireCompatible(flags, runner, isSingle, arePrograms);
   const estimates = new Map<PlannedVariant, RunEstimate>();
   for (const variant of study.variants.filter(({ name }) => isPicked(name))) {
     estimates.set(variant, runner.estimate(runSizeOf(variant.plan)));
@@ -128,6 +136,7 @@ function requireCompatible(
   { trace, keep, fresh, shard, jobs = 1, stack, region, profile, ...flags }: RunFlags,
   runner: RunnerFor<'run'>,
   isSingle: boolean,
+  arePrograms: boolean,
 ): void {
   if ((stack ?? region ?? profile) !== undefined && !runner.usesStack) {
     throw usageError('--stack, --region and --profile require --runner aws.');
@@ -152,7 +161,9 @@ function requireCompatible(
     throw usageError(
       `--keep needs a single run. Run the study first, then use ${runCommandFor('BUNDLE', flags)} --keep.`,
     );
-  if (jobs > 1 && !runner.isSimulated) {
+  // Programs are often run only for a verdict. The other runs measure times.
+  const maySharePrograms = runner.name === 'process' && arePrograms;
+  if (jobs > 1 && !runner.isSimulated && !maySharePrograms) {
     throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
   }
 }

@@ -55,7 +55,12 @@ const Readiness = z
       command: UserCommand.optional().describe(
         'A command that must exit with 0. It runs where the program runs.',
       ),
-      withinMs: z.int().min(1_000).max(280_000).default(60_000).describe('Max time to become ready.'),
+      withinMs: z
+        .int()
+        .min(1_000)
+        .max(280_000)
+        .default(60_000)
+        .describe('Max time to become ready, from the start or from the end of the last fault.'),
     },
     { error: ({ code }) => (code === 'invalid_type' ? READY_HINT : undefined) },
   )
@@ -160,6 +165,8 @@ export const RunProgram = z.object({
   nodes: z.array(z.object({ name: SlotName, group: z.string(), address: Address.shape.host })),
   /** The recent faults of this machine, oldest first. */
   faults: z.array(ProgramFault),
+  /** Whether any node has a fault now. The time of `ready.within` does not run out meanwhile. */
+  hasActiveFaults: z.boolean(),
   /** Set if this node runs the commands of a workload. */
   workload: WorkloadState.optional(),
 });

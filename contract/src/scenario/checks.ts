@@ -74,6 +74,9 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
       below(['network', 'links', 'bySlot'], selectorProblems(plan, slot, slot)),
     ),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
+    ...(plan.hunt?.actions ?? []).flatMap((action, index) =>
+      below(['hunt', 'actions', index], entryProblems(plan, { ...action, atMs: 0 })),
+    ),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
       below(
         ['expect', 'metrics', index],
@@ -100,6 +103,7 @@ function expectationProblems({
   limitMs,
   forMs,
   waitFor,
+  recoveryMs,
   workload,
   hunt,
 }: ScenarioPlan): Contradiction[] {
@@ -131,6 +135,7 @@ function expectationProblems({
   const waits =
     workload ??
     waitFor ??
+    recoveryMs ??
     expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
   if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits && !hunt)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');

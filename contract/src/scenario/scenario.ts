@@ -10,7 +10,7 @@ import { SlotName } from '../cluster/identity.ts';
 import { RunnerName } from '../study/runner-name.ts';
 import { Measure, VariantExpectations } from './answers.ts';
 import { MetricExpectation, TimeMs } from './conditions.ts';
-import { ContentName, TimelineEntry } from './timeline.ts';
+import { Actions, ContentName, TimelineEntry } from './timeline.ts';
 import { studyFields } from './vary.ts';
 import { WorkloadPlan } from './workload.ts';
 
@@ -106,7 +106,7 @@ const SimulationPlan = z.strictObject({
 });
 
 /** In the order in which a hunt tries them. */
-export const huntFaultKinds = ['crash', 'stop', 'pause', 'partition', 'one-way', 'partial', 'loss'] as const;
+export const huntFaultKinds = ['crash', 'partition', 'pause', 'one-way', 'partial', 'loss', 'stop'] as const;
 export type HuntFaultKind = (typeof huntFaultKinds)[number];
 
 export const HuntSettings = z.strictObject({
@@ -121,7 +121,7 @@ export const HuntSettings = z.strictObject({
   recoveryMs: TimeMs.min(1_000)
     .optional()
     .describe(
-      'Time after the last fault at which the expectations without `always` or `never` are judged. By default, that of the workload.',
+      'Time from when the nodes are back until the expectations about the end are judged. By default, that of the workload.',
     ),
   faults: z
     .array(z.enum(huntFaultKinds))
@@ -129,6 +129,13 @@ export const HuntSettings = z.strictObject({
     .optional()
     .describe('The kinds of faults to try. By default, all.'),
   longestMs: z.int().min(1_000).max(3_600_000).default(40_000).describe('Max duration of a fault.'),
+  actions: z
+    .array(Actions.pick({ script: true, upgrade: true, join: true, leave: true }))
+    .max(20)
+    .optional()
+    .describe(
+      'Timeline entries without a time. Random timelines mix them with the faults, each at most once.',
+    ),
   loseDisks: z
     .int()
     .min(1)
@@ -205,6 +212,9 @@ export const ScenarioForm = z.strictObject({
     .optional()
     .describe('If true, the run ends at the first violation of an invariant, or of `always` or `never`.'),
   forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
+  recoveryMs: TimeMs.optional().describe(
+    'For programs: how long the run goes on after the timeline and its faults, from when all programs are ready.',
+  ),
   waitFor: z
     .array(z.string().max(30), { error: 'Write a list of groups, such as [client].' })
     .min(1)

@@ -43,7 +43,8 @@ function fieldsOf(type: z.ZodType, start: string): string[] {
 
 it('has an entry for every field of a scenario, a cluster spec and a fault, and for nothing else', () => {
   const fields = [
-    ...fieldsOf(ScenarioForm, ''),
+    // The first run of a hunt has all its actions in the timeline, so the rows of the timeline judge them.
+    ...fieldsOf(ScenarioForm, '').filter((path) => !path.startsWith('.hunt.actions.')),
     ...fieldsOf(ClusterSpec.omit({ network: true, watches: true }), '.cluster'),
     '.cluster.watches',
     ...fieldsOf(Fault, '.timeline.fault'),

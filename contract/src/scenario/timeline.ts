@@ -46,6 +46,10 @@ const ScriptFields = Script.extend({
     .optional()
     .describe('A shell command, instead of `file`. It runs where the program runs, with its variables.'),
   nodes: NodeSelector.optional().describe('The nodes that run the script. By default, every serving node.'),
+  mayFail: z
+    .boolean()
+    .optional()
+    .describe('If true, the result of the script does not count in the verdict.'),
 });
 export const ScriptPlan = z.union([Script.shape.source, ScriptFields]);
 export type ScriptPlan = z.infer<typeof ScriptPlan>;
@@ -62,7 +66,7 @@ export const UpgradePlan = z.strictObject({
 export type UpgradePlan = z.infer<typeof UpgradePlan>;
 
 /** To add an action, list it here and in experiments/src/timeline/actions.ts. */
-const Actions = z.strictObject({
+export const Actions = z.strictObject({
   fault: FaultPlans.optional().describe('A fault to inject.'),
   join: JoinPlan.optional().describe('New peers that join the cluster.'),
   leave: NodeSelector.optional().describe(

@@ -4,11 +4,12 @@ import { describe, expect, it } from 'vitest';
 import { planStudy } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { failedOutcome } from '../verdicts/reasons.ts';
-import { Hunt, type HuntOptions, type Trial } from './hunt.ts';
+import { Hunt, type HuntOptions, type Trial, type TrialResult } from './hunt.ts';
+import { Roles } from './roles.ts';
 import { scenarioWith } from './scenario-text.ts';
-import { faultsInWords } from './symptoms.ts';
-import { lengthOf, Targets } from './targets.ts';
-import { randomFaults, singleFaults } from './timelines.ts';
+import { timelineInWords } from './symptoms.ts';
+import { faultsIn, lengthOf, Targets } from './targets.ts';
+import { longFaults, timelineOf } from './timelines.ts';
 
 const studyOf = (text: string) => planStudy(text, { seed: '1', runner: 'process', version: '' });
 const programs = (hunt = '', more = '', count = 3) => `# My test
@@ -30,25 +31,51 @@ cluster: { bootstrap: 3, peers: 4 }
 content: [{ name: file, bytes: 1 MiB }]
 expect: { downloads: { within: 1m }, healed: { within: 1m } }`;
 const targetsOf = (text: string) => new Targets(studyOf(text).hunt!.plan);
-const timelinesOf = (targets: Targets, seed = '1') => [
-  ...singleFaults(targets, seed),
-  ...[0, 1, 2, 3].map((number) => randomFaults(targets, seed, number)),
-];
+const timelinesOf = (targets: Targets, seed = '1', length = 30) =>
+  Array.from({ length }, (_, index) => timelineOf(targets, seed, index).timeline);
+const ACTIONS = ', actions: [{ script: ./compact }, { leave: store-3 }, { join: { group: store } }]';
 
 describe('timelines', () => {
-  it('try each kind on one node before a wider scope', () => {
+  it('begin with short faults, and have all three styles in the first six runs', () => {
     const targets = targetsOf(programs());
-    const words = singleFaults(targets, '1').map((faults) =>
-      faultsInWords(faults, targets).replace(/-\d/g, ''),
-    );
-    expect(words.slice(0, 8).map((text) => text.replace(/(send to|receive from)/, 'reach'))).toEqual(
-      [
-        ...['store crashed', 'store stopped', 'store was paused', 'store was cut off from store and store'],
-        ...['store could not reach store and store', 'store was cut off from store'],
-        ...['store lost 30 % of the packets', 'store and store crashed'],
-      ].map((text) => `${text} at 2 s for 40 s`),
-    );
-    expect(words).toContain('all 3 nodes of store crashed at 2 s for 40 s');
+    const phases = [0, 1, 2, 3, 4, 5].map((index) => timelineOf(targets, '1', index).phase);
+    expect(phases[0]).toBe('series');
+    expect(new Set(phases)).toEqual(new Set(['series', 'long', 'random']));
+  });
+
+  it.each(['1', '2', '3'])(
+    'hit each node in turn, a majority and all, in both orders and at two times (%s)',
+    (seed) => {
+      const crashes = timelinesOf(targetsOf(programs()), seed, 12)
+        .map(faultsIn)
+        .filter((faults) => faults.length === 5 && faults.every(({ fault }) => fault.kind === 'crash'));
+      expect(crashes.map((faults) => faults.map(({ fault }) => fault.nodes.length).join('')).sort()).toEqual([
+        '11123',
+        '32111',
+      ]);
+      expect(new Set(crashes.map(([first]) => first!.atMs))).toEqual(new Set([2_000, 10_000]));
+      for (const faults of crashes)
+        expect(new Set(faults.flatMap(({ fault, turn }) => (turn ? fault.nodes : []))).size).toBe(3);
+    },
+  );
+
+  it('take a few nodes of a large group, and always the one with a role', () => {
+    const targets = new Targets(targetsOf(programs('', '', 20)).plan, 0, ['store.isLeader', 'client.isDone']);
+    const inTurn = faultsIn(timelinesOf(targets)[0]!).filter(({ turn }) => turn);
+    expect(inTurn.map(({ role }) => role)).toEqual(['store.isLeader', ...Array(4).fill(undefined)]);
+  });
+
+  it('have each action of the user at most once, and name no node that has left', () => {
+    const targets = targetsOf(programs(ACTIONS));
+    const used = new Set<number>();
+    for (const timeline of timelinesOf(targets, '1', 120)) {
+      const actions = timeline.flatMap((each) => ('action' in each ? each.action : []));
+      expect(new Set(actions).size).toBe(actions.length);
+      for (const action of actions) used.add(action);
+      const leavesAt = timeline.findIndex((each) => 'action' in each && each.action === 1);
+      if (leavesAt >= 0) expect(JSON.stringify(timeline.slice(leavesAt))).not.toContain('store-3');
+    }
+    expect(used.size).toBe(3);
   });
 
   it('are valid scenarios, keep the disks and never hit a node that is down', () => {
@@ -57,8 +84,9 @@ describe('timelines', () => {
       fc.property(fc.nat(), fc.integer({ min: 1, max: 6 }), (seed, count) => {
         const text = programs('', own, count);
         const targets = targetsOf(text);
-        for (const faults of timelinesOf(targets, String(seed))) {
-          const { timeline } = studyOf(scenarioWith(text, targets.plan, faults)).variants[0]!.plan;
+        for (const faults of timelinesOf(targets, String(seed), 24).map(faultsIn)) {
+          const { timeline } = studyOf(scenarioWith(text, targets.plan, { timeline: faults })).variants[0]!
+            .plan;
           expect(timeline.slice(1)).toEqual(faults.map(({ atMs, fault }) => ({ atMs, fault })));
           expect(JSON.stringify(faults)).not.toContain('lose');
           const crash = { kind: 'crash', nodes: ['store-1'], forMs: 5_000 } as const;
@@ -79,7 +107,9 @@ describe('timelines', () => {
   });
 
   it('restart BitTorrent nodes, and lose only as many disks as allowed, but never that of a seeder', () => {
-    const all = timelinesOf(targetsOf(SWARM)).map((faults) => faults.map(({ fault }) => fault));
+    const all = timelinesOf(targetsOf(SWARM), '1', 60).map((timeline) =>
+      faultsIn(timeline).map(({ fault }) => fault),
+    );
     expect(new Set(all.flat().map(({ kind }) => kind))).toEqual(
       new Set(['restart', 'pause', 'partition', 'degrade']),
     );
@@ -93,18 +123,43 @@ describe('timelines', () => {
 });
 
 describe('the scenario of a run', () => {
-  it('keeps the comments, and judges each expectation once after its recovery time', () => {
+  it('keeps the comments, and counts the recovery from when the programs are ready', () => {
     const targets = targetsOf(programs());
-    const text = scenarioWith(programs(), targets.plan, singleFaults(targets, '1')[0]!);
+    const text = scenarioWith(programs(), targets.plan, { timeline: longFaults(targets, '1').slice(0, 1) });
     expect(text).toMatch(/^# My test\n/);
     const { hunt, variants } = studyOf(text);
     expect(hunt).toBeUndefined();
-    expect(variants[0]!.plan).toMatchObject({ forMs: 62_000, failFast: true });
+    expect(variants[0]!.plan).toMatchObject({ forMs: 0, recoveryMs: 20_000, failFast: true });
     expect(variants[0]!.plan.expect.metrics).toEqual([
       { metric: 'client.lost', atMost: 0, holds: 'always' },
-      { metric: 'store.members', atLeast: 3, untilMs: 62_000 },
-      { metric: 'store.isLeader.sum', atLeast: 1, untilMs: 47_000 },
+      { metric: 'store.members', atLeast: 3 },
+      { metric: 'store.isLeader.sum', atLeast: 1, withinMs: 5_000, fromMs: 'lastFault' },
     ]);
+  });
+
+  it('needs a script to succeed without faults, but not among them', () => {
+    const text = programs(ACTIONS);
+    const { hunt, variants } = studyOf(text);
+    expect(variants[0]!.plan.timeline).toMatchObject([
+      { script: './compact' },
+      { join: {} },
+      { leave: 'store-3' },
+    ]);
+    const timeline = [...longFaults(targetsOf(text), '1').slice(0, 1), { id: 1, atMs: 3_000, action: 0 }];
+    const [, entry] = studyOf(scenarioWith(text, hunt!.plan, { timeline })).variants[0]!.plan.timeline;
+    expect(entry).toMatchObject({ atMs: 3_000, script: { command: './compact', mayFail: true } });
+  });
+
+  it('takes its nodes and its recovery from a workload, unless that runs on separate clients', () => {
+    const text = (nodes: string) => `name: store
+cluster: { groups: { store: { count: 3, command: ./store }, client: {} } }
+workload: { nodes: ${nodes}, add: ./add, read: ./read, recovery: 7s }`;
+    const ofStore = studyOf(text('store').replace(', client: {}', ''));
+    expect(ofStore.hunt!.plan.hunt).toMatchObject({ nodes: 'store', recoveryMs: 7_000 });
+    expect(studyOf(text('client')).hunt).toBeUndefined();
+    expect(() => studyOf(`${text('client')}\nhunt: { longest: 5s }`)).toThrow(
+      'Name the nodes that get faults',
+    );
   });
 
   it.each([
@@ -136,47 +191,58 @@ describe('a hunt', () => {
       { atMs: 1e9, slot },
     );
   };
-  const has = ({ faults }: Trial, kind: string, nodes = 1, forMs = 0) =>
-    faults.some(
+  const has = ({ timeline }: Trial, kind: string, nodes = 1, forMs = 0) =>
+    faultsIn(timeline).some(
       ({ fault }) => fault.kind === kind && fault.nodes.length >= nodes && lengthOf(fault) >= forMs,
     );
+
+  interface Options extends Partial<HuntOptions> {
+    readonly jobs?: number;
+    readonly hunt?: string;
+    /** More fields of a run's result. */
+    readonly facts?: (trial: Trial) => Partial<TrialResult>;
+  }
 
   /** `subject` returns the failure of a run, if any. */
   async function hunted(
     subject: (trial: Trial) => ExpectationOutcome | false,
-    options: Partial<HuntOptions> = {},
+    { jobs = 1, hunt: settings, facts, ...options }: Options = {},
   ) {
-    const study = studyOf(programs());
+    const study = studyOf(programs(settings));
     const trials: Trial[] = [];
     const run = async (trial: Trial) => {
+      const more = facts?.(trial);
       const failure = subject(trial);
       const record: RunRecord = {
         ...inconclusiveRecord(study, study.runs[0]!, ''),
-        ...{ verdict: failure ? 'failed' : 'passed', expectations: failure ? [failure] : [] },
+        ...{
+          verdict: failure ? 'failed' : 'passed',
+          expectations: failure ? [failure] : [],
+          durationMs: 30_000,
+        },
       };
-      return { ...trial, record };
+      return { ...trial, record, ...more };
     };
     const hunt = new Hunt(
       study.hunt!.plan,
-      { run, now: () => 0, onResult: (result) => trials.push(result), onFinding() {} },
-      { seed: '1', runs: 40, forMs: Infinity, jobs: 1, keepsGoing: false, isRepeatable: false, ...options },
+      { run, jobs: () => jobs, now: () => 0, onResult: (result) => trials.push(result), onFinding() {} },
+      { seed: '1', runs: 40, forMs: Infinity, keepsGoing: false, isRepeatable: false, ...options },
     );
     await hunt.run();
-    return {
-      ...hunt,
-      trials,
-      words: hunt.findings.map(({ run }) => faultsInWords(run.faults, hunt.targets)),
-    };
+    const words = hunt.findings.map(({ run }) => timelineInWords(run.timeline, hunt.targets));
+    return { ...hunt, trials, words };
   }
 
   it('stops after the first run if that fails', async () => {
-    const { trials, broken, findings } = await hunted(() => lost);
-    expect([trials.length, broken.length, findings.length]).toEqual([1, 1, 0]);
+    const { trials, findings } = await hunted(() => lost);
+    expect([trials.length, findings.length]).toEqual([1, 0]);
   });
 
-  it('shrinks the nodes and the time of a fault', async () => {
-    const { words, findings } = await hunted((trial) => has(trial, 'pause', 2, 8_000) && lost);
-    expect(words).toEqual([expect.stringMatching(/^store-\d and store-\d were paused at 2 s for 10 s$/)]);
+  it('shrinks the time of a fault, but not to the edge', async () => {
+    const { words, findings } = await hunted((trial) => has(trial, 'pause', 1, 8_000) && lost, {
+      hunt: ', faults: [pause]',
+    });
+    expect(words).toEqual([expect.stringMatching(/^store-\d was paused at 2 s for 20 s$/)]);
     expect(findings[0]).toMatchObject({
       reruns: { failed: 5, of: 5 },
       symptom: { text: 'client.lost was 3 on client-1 at 11 s, expected at most 0 at all times' },
@@ -186,35 +252,98 @@ describe('a hunt', () => {
   it('shrinks a long timeline to the faults that matter, with any number of jobs', async () => {
     const subject = (trial: Trial) =>
       has(trial, 'crash') && has(trial, 'pause') && has(trial, 'partition') && lost;
-    const [one, four] = [await hunted(subject), await hunted(subject, { jobs: 4 })];
-    expect(one.results.at(-1)!.faults.length).toBeGreaterThan(3);
-    expect(one.findings[0]!.run.faults.map(({ fault }) => fault.nodes.length)).toEqual([1, 1, 1]);
-    expect(four.trials).toEqual(one.trials);
+    const one = await hunted(subject, { isRepeatable: true });
+    const four = await hunted(subject, { isRepeatable: true, jobs: 4 });
+    expect(one.results.at(-1)!.timeline.length).toBeGreaterThan(3);
+    expect(faultsIn(one.findings[0]!.run.timeline).map(({ fault }) => fault.nodes.length)).toEqual([1, 1, 1]);
+    expect(four.words).toEqual(one.words);
+    expect(four.results).toEqual(one.results);
+  });
+
+  it('shrinks the actions of the user like faults', async () => {
+    const subject = (trial: Trial) =>
+      has(trial, 'crash') && trial.timeline.some((each) => 'action' in each && each.action === 0) && lost;
+    const { words } = await hunted(subject, { hunt: ACTIONS });
+    expect(words[0]!.split(', and ').sort()).toEqual([
+      expect.stringMatching(/^`.\/compact` ran at/),
+      expect.stringMatching(/^store-\d crashed/),
+    ]);
+  });
+
+  it.each([
+    [true, /^the node with store.isLeader was cut off from the others at \d+ s for 5 s$/],
+    [false, /^each node was cut off from the others in turn from \d+ s for 5 s$/],
+  ])('keeps hitting a leader that changes from run to run (it tells its role: %s)', async (tells, words) => {
+    let [count, leader] = [0, ''];
+    const facts = () => {
+      count += 1;
+      leader = `store-${(count % 3) + 1}`;
+      const roles = new Roles();
+      if (tells)
+        roles.add({
+          atMs: 0,
+          slot: leader,
+          generation: 1,
+          state: '',
+          torrents: [],
+          metrics: { isLeader: 1 },
+        });
+      return { roles };
+    };
+    const subject = ({ timeline }: Trial) =>
+      faultsIn(timeline).some(
+        ({ fault, role }) =>
+          fault.kind === 'partition' && (role !== undefined || fault.nodes.join() === leader),
+      ) && lost;
+    const hunt = await hunted(subject, { facts });
+    expect(hunt.words).toEqual([expect.stringMatching(words)]);
+    expect(hunt.findings[0]!.reruns).toEqual({ failed: 5, of: 5 });
+    const text = scenarioWith(programs(), hunt.targets.plan, hunt.findings[0]!.run);
+    expect(text.includes('nodes: { highest: store.isLeader }, from: [ store-1, store-2, store-3 ]')).toBe(
+      tells,
+    );
   });
 
   it('goes back to a larger timeline if the smallest rarely fails', async () => {
-    const { words, findings } = await hunted(
-      (trial) =>
-        has(trial, 'crash') &&
-        (trial.phase !== 'confirm' || trial.number < 3 || has(trial, 'crash', 1, 40_000)) &&
-        lost,
+    const { findings } = await hunted(
+      (trial) => has(trial, 'crash') && (trial.phase !== 'confirm' || trial.timeline.length > 1) && lost,
     );
-    expect(words[0]).toContain('for 40 s');
+    expect(findings[0]!.run.timeline.length).toBeGreaterThan(1);
     expect(findings[0]!.reruns).toEqual({ failed: 5, of: 5 });
   });
 
-  it('reports a rare failure with its count', async () => {
-    const { findings } = await hunted(
-      (trial) => has(trial, 'crash') && (trial.phase !== 'confirm' || trial.number < 3) && lost,
+  it('keeps a failure that does not repeat, and goes on to the next', async () => {
+    const { findings } = await hunted((trial) =>
+      trial.phase === 'series' && trial.number === 2 ? lost : has(trial, 'pause') && crashOf('store-1'),
     );
-    expect(findings[0]!.reruns).toEqual({ failed: 2, of: 5 });
+    expect(findings.map(({ reruns }) => reruns!.failed)).toEqual([0, 5]);
   });
 
-  it('does not shrink one failure into another', async () => {
-    const { words } = await hunted(
-      (trial) => has(trial, 'crash') && (has(trial, 'crash', 1, 40_000) ? lost : crashOf('store-1')),
+  it('says that a failure needs no fault if a run of the same length has it too', async () => {
+    const { findings } = await hunted(
+      ({ timeline, forMs = 0 }) => (timeline.length > 0 || forMs >= 30_000) && lost,
     );
-    expect(words).toEqual([expect.stringContaining('for 40 s')]);
+    expect(findings).toMatchObject([{ needsNoFault: true, run: { timeline: [] }, reruns: { failed: 5 } }]);
+  });
+
+  it.each([true, false])(
+    'counts an overloaded failure only if it also happens alone (%s)',
+    async (failsAlone) => {
+      const { findings, dismissed } = await hunted(
+        (trial) =>
+          trial.phase !== 'baseline' && (trial.phase === 'alone' ? failsAlone : has(trial, 'crash')) && lost,
+        { jobs: 3, runs: 3, facts: ({ phase }) => ({ wasOverloaded: true, wasShared: phase !== 'alone' }) },
+      );
+      expect([findings.length, dismissed.length]).toEqual(failsAlone ? [1, 0] : [0, 1]);
+    },
+  );
+
+  it('does not shrink one failure into another', async () => {
+    const { findings } = await hunted(
+      (trial) => has(trial, 'crash') && (trial.timeline.length > 1 ? lost : crashOf('store-1')),
+    );
+    expect(findings).toMatchObject([{ symptom: { text: expect.stringContaining('client.lost') } }]);
+    expect(findings[0]!.run.timeline.length).toBeGreaterThan(1);
   });
 
   it('tells a missing value from a broken bound', async () => {
@@ -223,11 +352,10 @@ describe('a hunt', () => {
       detail: 'no value on client-1 at 11 s, expected client.lost at most 0 at all times',
       reason: { kind: 'no-value', slots: ['client-1'], atMs: 11_000 },
     };
-    const { findings, words } = await hunted(
-      (trial) => has(trial, 'crash') && (has(trial, 'crash', 1, 40_000) ? lost : missing),
+    const { findings } = await hunted(
+      (trial) => has(trial, 'crash') && (has(trial, 'crash', 1, 40_000) ? missing : lost),
       { keepsGoing: true },
     );
-    expect(words[0]).toContain('for 40 s');
     expect(findings.map(({ symptom }) => symptom.text)).toEqual([
       'client.lost was 3 on client-1 at 11 s, expected at most 0 at all times',
       'client.lost had no value on client-1 at 11 s, expected at most 0 at all times',
@@ -248,9 +376,11 @@ describe('a hunt', () => {
     expect(findings).toHaveLength(2);
   });
 
-  it('calls the crash of a client a broken test', async () => {
-    const { broken, findings } = await hunted((trial) => has(trial, 'pause') && crashOf('client-1'));
-    expect([broken.length, findings.length]).toEqual([1, 0]);
+  it('reports the crash of a client as a finding, and says that it is the client', async () => {
+    const { findings } = await hunted((trial) => has(trial, 'pause') && crashOf('client-1'));
+    expect(findings).toMatchObject([
+      { needsNoFault: false, symptom: { text: expect.stringContaining('is a client') } },
+    ]);
   });
 
   it('counts the same crash once, and keeps going to find others', async () => {
@@ -258,7 +388,7 @@ describe('a hunt', () => {
       (trial) =>
         has(trial, 'pause')
           ? crashOf(
-              trial.faults.find(({ fault }) => fault.kind === 'pause')!.fault.nodes[0]!,
+              faultsIn(trial.timeline).find(({ fault }) => fault.kind === 'pause')!.fault.nodes[0]!,
               `panic: index ${trial.number}`,
             )
           : has(trial, 'degrade') && crashOf('store-1', 'panic: nil map'),
@@ -266,9 +396,9 @@ describe('a hunt', () => {
     );
     expect(results.length).toBe(40);
     expect(findings.map(({ symptom }) => /panic: \w+/.exec(symptom.text)![0])).toEqual([
-      'panic: index',
       'panic: nil',
+      'panic: index',
     ]);
-    expect(findings[0]!.alarms).toBeGreaterThan(3);
+    expect(findings[1]!.alarms).toBeGreaterThan(3);
   });
 });

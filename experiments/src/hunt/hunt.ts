@@ -1,40 +1,55 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
 import type { RunRecord } from '@skep/contract';
+import type { Roles } from './roles.ts';
 import { stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
-import { type HuntPlan, Targets, type TimedFault } from './targets.ts';
-import { randomFaults, singleFaults } from './timelines.ts';
+import { type HuntPlan, Targets, type Timed } from './targets.ts';
+import { baselineTimeline, type Style, timelineOf } from './timelines.ts';
 
 export interface Trial {
-  readonly phase: 'baseline' | 'single' | 'random' | 'shrink' | 'confirm';
-  /** Counted from 1. The baseline, the single faults and the random timelines share one count. */
+  /** `control` has no faults, but is as long as a failing run. `alone` repeats a run without other runs beside it. */
+  readonly phase: 'baseline' | Style | 'control' | 'alone' | 'shrink' | 'confirm';
+  /** Counted from 1. The baseline and the runs of the search share one count. Each other phase has its own. */
   readonly number: number;
-  readonly faults: readonly TimedFault[];
+  readonly timeline: readonly Timed[];
+  /** The min length of the run. */
+  readonly forMs?: number | undefined;
 }
 
 export interface TrialResult extends Trial {
   readonly record: RunRecord;
   /** The bundle. Only a run that did not pass has one. */
   readonly bundle?: string | undefined;
+  readonly roles?: Roles;
   readonly wasOverloaded?: boolean;
+  /** True if other runs shared the computer with it. */
+  readonly wasShared?: boolean;
 }
 
 export interface Finding {
   /** The number of the run that found it. */
   readonly foundInRun: number;
-  /** The smallest failing run so far. */
+  /** The best failing run so far. */
   run: TrialResult;
   symptom: Symptom;
   /** Absent until the reruns are done. */
-  reruns?: { readonly failed: number; readonly of: number };
+  reruns?: Reruns | undefined;
   /** The number of runs of the search that showed it. */
   alarms: number;
+  /** True if a run of the same length fails without faults. */
+  needsNoFault: boolean;
+}
+
+interface Reruns {
+  readonly failed: number;
+  readonly of: number;
 }
 
 export interface HuntPort {
-  /** Rejects if `signal` aborts. It is called for up to `jobs` trials at a time. */
+  /** Rejects if `signal` aborts. */
   run(trial: Trial, signal: AbortSignal): Promise<TrialResult>;
-  /** Receives the results in the order of their trials. */
+  /** The number of trials that may run at the same time now. */
+  jobs(): number;
   onResult(result: TrialResult): void;
   /** Called for a new finding, and after each change of it. */
   onFinding(finding: Finding): void;
@@ -49,25 +64,35 @@ export interface HuntOptions {
   readonly runs: number;
   /** The search starts no run after this time. */
   readonly forMs: number;
-  readonly jobs: number;
   readonly keepsGoing: boolean;
   /** True if a run with the same seed always has the same result. */
   readonly isRepeatable: boolean;
 }
 
-/** Shrinking starts no run after this time, so that its last run usually ends within 10 minutes. */
-const MAX_SHRINK_MS = 8.5 * 60_000;
+/** Shrinking tries no new timeline after this time. */
+const MAX_SHRINK_MS = 3 * 60_000;
 const RERUNS = 5;
+/** A finding must fail in this many of its reruns, or the hunt looks for a better timeline. */
+const RELIABLE_RERUNS = 4;
+/** A smaller timeline must fail this many more times in a row. One failure can be luck, such as hitting the leader. */
+const PROOFS = 2;
+/** The hunt gives up on making a failure repeat after this many alarms. */
+const MAX_INVESTIGATIONS = 3;
+/** The control runs this much longer than the failing run, which may have ended at its failure. */
+const CONTROL_MARGIN_MS = 2_000;
+
+const repeats = ({ reruns }: Finding) => reruns !== undefined && reruns.failed > reruns.of / 2;
 
 export class Hunt {
   readonly findings: Finding[] = [];
-  /** The runs of the search, without those that shrink and confirm. */
+  /** The runs of the search, without those that examine a failure. */
   readonly results: TrialResult[] = [];
-  /** The runs that show a mistake in the test itself, such as a client that crashes. */
-  readonly broken: TrialResult[] = [];
+  /** The failed runs that were overloaded, and whose timeline did not fail when it ran alone. */
+  readonly dismissed: TrialResult[] = [];
   targets: Targets;
   readonly #port: HuntPort;
   readonly #options: HuntOptions;
+  readonly #counts = new Map<Trial['phase'], number>();
 
   constructor(plan: HuntPlan, port: HuntPort, options: HuntOptions) {
     this.targets = new Targets(plan);
@@ -77,141 +102,182 @@ export class Hunt {
 
   /** If this rejects, the fields keep what it has found so far. */
   async run(): Promise<void> {
-    const { runs, forMs, keepsGoing } = this.#options;
-    const endMs = this.#port.now() + forMs;
-    await this.#each([{ phase: 'baseline', number: 1, faults: [] }], (result) => {
-      this.results.push(result);
-    });
-    const baseline = this.results[0]!;
-    if (baseline.record.verdict !== 'passed') {
-      this.broken.push(baseline);
+    const endMs = this.#port.now() + this.#options.forMs;
+    const first: Trial = { phase: 'baseline', number: 1, timeline: baselineTimeline(this.targets) };
+    const baseline = (await this.#each([first], () => true))!;
+    this.results.push(baseline);
+    if (baseline.record.verdict !== 'passed') return;
+    this.targets = new Targets(this.targets.plan, baseline.record.startupMs, baseline.roles?.metrics);
+    for (;;) {
+      const alarm = await this.#each(this.#search(), (result) => this.#isAlarm(result), { endMs });
+      if (alarm === undefined) return;
+      if (await this.#comesFromOverload(alarm)) this.dismissed.push(alarm);
+      else await this.#investigate(alarm);
+      if (this.findings.some(repeats) && !this.#options.keepsGoing) return;
+    }
+  }
+
+  /** An alarm cancels the other runs, so the search later begins again with those that have no result. */
+  *#search(): Generator<Trial> {
+    const done = new Set(this.results.map(({ number }) => number));
+    for (let number = 2; number <= this.#options.runs; number++)
+      if (!done.has(number)) yield { number, ...timelineOf(this.targets, this.#options.seed, number - 2) };
+  }
+
+  /** Returns true if the run shows a new failure, or one that has not repeated so far. */
+  #isAlarm(result: TrialResult): boolean {
+    this.results.push(result);
+    for (const finding of this.findings) if (this.#shows(result, finding.symptom)) finding.alarms += 1;
+    const symptom = this.#firstSymptom(result);
+    const known = this.findings.find((each) => each.symptom.key === symptom?.key);
+    if (known === undefined) return symptom !== undefined;
+    return !repeats(known) && known.alarms <= MAX_INVESTIGATIONS;
+  }
+
+  /** The later failures of a run often follow from its first one. */
+  #firstSymptom({ record }: TrialResult): Symptom | undefined {
+    return symptomsOf(record, this.targets)[0];
+  }
+
+  #shows({ record }: TrialResult, symptom: Symptom): Symptom | undefined {
+    return symptomsOf(record, this.targets).find(({ key }) => key === symptom.key);
+  }
+
+  /** Other runs can starve a correct program. Its failure then counts only if it also happens alone. */
+  async #comesFromOverload(failed: TrialResult): Promise<boolean> {
+    if (!failed.wasOverloaded || !failed.wasShared) return false;
+    const isFailure = ({ record }: TrialResult) => record.verdict === 'failed';
+    return (await this.#each(this.#copies('alone', failed, PROOFS), isFailure, { jobs: 1 })) === undefined;
+  }
+
+  async #investigate(alarm: TrialResult): Promise<void> {
+    const symptom = this.#firstSymptom(alarm)!;
+    let finding = this.findings.find((each) => each.symptom.key === symptom.key);
+    if (finding === undefined) {
+      finding = { foundInRun: alarm.number, run: alarm, symptom, alarms: 1, needsNoFault: false };
+      this.findings.push(finding);
+      this.#port.onFinding(finding);
+    }
+    const { isRepeatable } = this.#options;
+    const forMs = Math.ceil((alarm.record.durationMs ?? 0) / 1_000) * 1_000 + CONTROL_MARGIN_MS;
+    const results = await this.#all([
+      ...this.#copies('control', { timeline: [], forMs }, 1),
+      ...this.#copies('confirm', alarm, isRepeatable ? 0 : PROOFS),
+    ]);
+    const control = results.find(({ phase }) => phase === 'control')!;
+    if (control.record.verdict === 'failed' && !(await this.#comesFromOverload(control))) {
+      Object.assign(finding, { needsNoFault: true, symptom: this.#firstSymptom(control), reruns: undefined });
+      await this.#confirm(finding, [control]);
       return;
     }
-    this.targets = new Targets(this.targets.plan, baseline.record.startupMs);
-    for (;;) {
-      const alarm = await this.#each(this.#search(runs), (result) => this.#judge(result), endMs);
-      if (alarm === undefined) return;
-      for (const finding of this.findings.filter(({ reruns }) => !reruns)) {
-        const failing = await this.#shrink(finding);
-        await this.#confirm(finding, failing);
-      }
-      if (!keepsGoing) return;
-    }
+    const showsAgain = (result: TrialResult) => result.phase === 'confirm' && this.#shows(result, symptom);
+    const hasRepeated =
+      isRepeatable ||
+      results.some(showsAgain) ||
+      (await this.#each(this.#copies('confirm', alarm, RERUNS - PROOFS), showsAgain)) !== undefined;
+    if (hasRepeated) await this.#confirm(finding, await this.#shrink(finding, alarm));
+    else this.#offer(finding, alarm, { failed: 0, of: RERUNS });
   }
 
-  *#search(runs: number): Generator<Trial> {
-    const { seed } = this.#options;
-    const singles = singleFaults(this.targets, seed);
-    for (let number = this.results.length + 1; number <= runs; number++) {
-      // Run 1 is the baseline.
-      const index = number - 2;
-      const single = singles[index];
-      const faults = single ?? randomFaults(this.targets, seed, index - singles.length);
-      yield { phase: single ? 'single' : 'random', number, faults };
-    }
-  }
-
-  /** Returns true if the run shows something new. */
-  #judge(result: TrialResult): boolean {
-    this.results.push(result);
-    const symptoms = symptomsOf(result.record, this.targets);
-    if (symptoms.some(({ isOutside }) => isOutside)) {
-      this.broken.push(result);
-      return true;
-    }
-    const known = this.findings.filter(({ symptom }) => symptoms.some(({ key }) => key === symptom.key));
-    for (const finding of known) finding.alarms += 1;
-    // The later failures of a run often follow from its first one.
-    const [symptom] = symptoms;
-    if (symptom === undefined || known.some((each) => each.symptom.key === symptom.key)) return false;
-    this.findings.push({ foundInRun: result.number, run: result, symptom, alarms: 1 });
-    this.#port.onFinding(this.findings.at(-1)!);
-    return true;
-  }
-
-  #shows(finding: Finding, { record }: TrialResult): Symptom | undefined {
-    return symptomsOf(record, this.targets).find(({ key }) => key === finding.symptom.key);
-  }
-
-  #update(finding: Finding, run: TrialResult, reruns?: Finding['reruns']): void {
-    Object.assign(finding, { run, symptom: this.#shows(finding, run), reruns });
+  /** Makes this run the finding's, unless that already has one which fails more often. */
+  #offer(finding: Finding, run: TrialResult, reruns?: Reruns): void {
+    if ((finding.reruns?.failed ?? -1) >= (reruns?.failed ?? 0)) return;
+    Object.assign(finding, { run, symptom: this.#shows(run, finding.symptom), reruns });
     this.#port.onFinding(finding);
   }
 
-  /** Returns the failing runs, from the first to the smallest. */
-  async #shrink(finding: Finding): Promise<TrialResult[]> {
+  /** Returns the failing runs, from the smallest to the first. */
+  async #shrink(finding: Finding, alarm: TrialResult): Promise<TrialResult[]> {
     const endMs = this.#port.now() + MAX_SHRINK_MS;
-    const failing = [finding.run];
+    const failing = [alarm];
     const tried = new Set<string>();
+    const fails = (result: TrialResult) => this.#shows(result, finding.symptom) !== undefined;
     for (;;) {
-      const steps = stepsFrom(this.targets, finding.run.faults, finding.symptom.atMs).filter(
-        ({ id }) => !tried.has(id),
-      );
-      const first = tried.size + 1;
-      const trials = steps.map(
-        ({ faults }, index): Trial => ({ phase: 'shrink', number: first + index, faults }),
-      );
-      const isFailing = (result: TrialResult) => {
-        tried.add(steps[result.number - first]!.id);
-        return this.#shows(finding, result);
+      const current = failing[0]!;
+      const violationMs = this.#shows(current, finding.symptom)!.atMs;
+      const steps = stepsFrom(this.targets, current, violationMs).filter(({ id }) => !tried.has(id));
+      const take = (result: TrialResult) => {
+        tried.add(steps.find(({ timeline }) => timeline === result.timeline)!.id);
+        return fails(result);
       };
-      const smaller = await this.#each(trials, isFailing, endMs);
+      const smaller = await this.#each(this.#numbered('shrink', steps), take, { endMs });
       if (smaller === undefined) return failing;
-      failing.push(smaller);
-      this.#update(finding, smaller);
+      const proofs = this.#copies('shrink', smaller, this.#options.isRepeatable ? 0 : PROOFS);
+      if ((await this.#each(proofs, (result) => !fails(result))) !== undefined) continue;
+      failing.unshift(smaller);
+      this.#offer(finding, smaller);
     }
   }
 
-  /** Repeats the smallest timeline. If it rarely fails, tries one from the middle of the shrinking, then the original. */
+  /** Repeats the smallest timeline. If it is not reliable, tries the one before it, and then the first. */
   async #confirm(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
     const of = this.#options.isRepeatable ? 1 : RERUNS;
-    let best = { run: failing.at(-1)!, failed: -1 };
-    const middle = failing[Math.floor((failing.length - 1) / 2)]!;
-    for (const run of new Set([best.run, middle, failing[0]!])) {
-      const { faults } = run;
-      const trials = Array.from(
-        { length: of },
-        (_, index): Trial => ({ phase: 'confirm', number: index + 1, faults }),
-      );
-      let failed = 0;
-      await this.#each(trials, (result) => {
-        if (this.#shows(finding, result)) failed += 1;
-      });
-      if (failed > best.failed) best = { run, failed };
-      if (failed > of / 2) break;
+    for (const run of new Set([...failing.slice(0, 2), failing.at(-1)!])) {
+      const results = await this.#all(this.#copies('confirm', run, of));
+      const failed = results.filter((result) => this.#shows(result, finding.symptom)).length;
+      this.#offer(finding, run, { failed, of });
+      if (failed >= Math.min(of, RELIABLE_RERUNS)) return;
     }
-    this.#update(finding, best.run, { failed: best.failed, of });
+  }
+
+  #copies(phase: Trial['phase'], trial: Pick<Trial, 'timeline' | 'forMs'>, length: number): Iterable<Trial> {
+    return this.#numbered(phase, Array<typeof trial>(length).fill(trial));
+  }
+
+  /** A trial gets its number only when it starts. */
+  *#numbered(phase: Trial['phase'], trials: readonly Pick<Trial, 'timeline' | 'forMs'>[]): Generator<Trial> {
+    for (const { timeline, forMs } of trials) {
+      const number = (this.#counts.get(phase) ?? 0) + 1;
+      this.#counts.set(phase, number);
+      yield { phase, number, timeline, forMs };
+    }
+  }
+
+  async #all(trials: Iterable<Trial>): Promise<TrialResult[]> {
+    const results: TrialResult[] = [];
+    await this.#each(trials, (result) => {
+      results.push(result);
+    });
+    return results;
   }
 
   /**
-   * Runs `jobs` trials at a time, until `take` returns true for a result. Returns that result, and cancels the later
-   * trials. `take` gets the results in the order of the trials, so the outcome does not depend on `jobs`.
-   * No trial starts after `endMs`.
+   * Runs several trials at a time, until `take` returns true for a result. Returns that result, and cancels the other
+   * trials. No trial starts after `endMs`. Repeatable results are taken in the order of their trials, so that the outcome
+   * does not depend on the number of jobs. Others are taken as they come.
    */
   async #each(
     trials: Iterable<Trial>,
     take: (result: TrialResult) => unknown,
-    endMs = Infinity,
+    { endMs = Infinity, jobs = Infinity } = {},
   ): Promise<TrialResult | undefined> {
     const cancel = new AbortController();
     const waiting = trials[Symbol.iterator]();
-    const running: Promise<PromiseSettledResult<TrialResult>[]>[] = [];
+    const running = new Map<Trial, Promise<[Trial, PromiseSettledResult<TrialResult>]>>();
     try {
       for (;;) {
-        while (running.length < this.#options.jobs && this.#port.now() < endMs) {
-          const { value } = waiting.next();
-          if (value === undefined) break;
-          running.push(Promise.allSettled([this.#port.run(value, cancel.signal)]));
+        while (running.size < Math.min(jobs, this.#port.jobs()) && this.#port.now() < endMs) {
+          const { value: trial } = waiting.next();
+          if (trial === undefined) break;
+          const outcome = Promise.allSettled([this.#port.run(trial, cancel.signal)]);
+          running.set(
+            trial,
+            outcome.then(([settled]) => [trial, settled]),
+          );
         }
-        const [settled] = (await running.shift()) ?? [];
-        if (settled === undefined) return undefined;
+        if (running.size === 0) return undefined;
+        const candidates = [...running.values()];
+        const [trial, settled] = await Promise.race(
+          this.#options.isRepeatable ? candidates.slice(0, 1) : candidates,
+        );
+        running.delete(trial);
         if (settled.status === 'rejected') throw settled.reason;
         this.#port.onResult(settled.value);
         if (take(settled.value)) return settled.value;
       }
     } finally {
       cancel.abort();
-      await Promise.all(running);
+      await Promise.all(running.values());
     }
   }
 }

@@ -1,6 +1,7 @@
 /** The logic of `skep hunt`. */
 export { type Finding, Hunt, type HuntPort, type Trial, type TrialResult } from './hunt.ts';
+export { Roles } from './roles.ts';
 export { scenarioWith } from './scenario-text.ts';
-export { faultsInWords, symptomsOf } from './symptoms.ts';
-export { type HuntPlan, huntIssues, Targets } from './targets.ts';
-export { singleFaults } from './timelines.ts';
+export { symptomsOf, timelineInWords } from './symptoms.ts';
+export { faultsIn, type HuntPlan, huntIssues, Targets } from './targets.ts';
+export { longFaults } from './timelines.ts';

@@ -1,25 +1,43 @@
 /** Turns a scenario with `hunt` and some faults into a plain scenario. */
-import { fileField, isOwnMetric, isRunMetric } from '@skep/contract';
+import { fileField, hasOnlyPrograms, isOwnMetric, isRunMetric, parseOwnMetric } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import { isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
-import { allNodes, endOfFaults, type HuntPlan, type TimedFault } from './targets.ts';
+import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
 
 /** Time after the recovery for programs to become ready, and for the last reports. */
 const SLACK_MS = 120_000;
 const seconds = (ms: number) => `${ms / 1_000}s`;
 
-function entryOf({ atMs, fault }: TimedFault): object {
+function entryOf({ atMs, fault, role }: TimedFault): object {
   const fields = Object.entries(fault).flatMap(([key, value]) => {
     if (key === 'way' && value === 'both') return [];
     if (key === 'lossRate') return [[key, `${Math.round(Number(value) * 100)}%`]];
+    if (key === 'nodes' && role) return [[key, { highest: role }]];
+    // Any node may have the role. A partition leaves its own nodes out of `from`.
+    if (key === 'from' && role) return [[key, [...fault.nodes, ...(value as string[])].sort()]];
     return [[fileField(key).name, key === 'forMs' ? seconds(Number(value)) : value]];
   });
   return { at: seconds(atMs), fault: Object.fromEntries(fields) };
 }
 
-/** `plan` is the parsed form of `text`. The result keeps the comments and the layout of the user's file. */
-export function scenarioWith(text: string, plan: HuntPlan, faults: readonly TimedFault[]): string {
+/** A script that runs among faults may fail because of them, which is no finding. */
+function amongFaults({ script, ...action }: { script?: string | object }): object {
+  if (script === undefined) return action;
+  return { script: { ...(typeof script === 'string' ? { command: script } : script), mayFail: true } };
+}
+
+/**
+ * `plan` is the parsed form of `text`, and `forMs` is a min length for the run. The result keeps the comments and the
+ * layout of the user's file.
+ */
+export function scenarioWith(
+  text: string,
+  plan: HuntPlan,
+  { timeline, forMs = 0 }: { timeline: readonly Timed[]; forMs?: number | undefined },
+): string {
   const document = parseDocument(text, yamlOptions);
+  const actions: object[] = document.toJS(yamlOptions).hunt?.actions ?? [];
+  const faults = faultsIn(timeline);
   const inOneLine = (value: object) =>
     document.createNode(value, { flow: true, aliasDuplicateObjects: false });
   const append = (path: string[], value: object) => {
@@ -41,19 +59,32 @@ export function scenarioWith(text: string, plan: HuntPlan, faults: readonly Time
       );
   }
   document.delete('hunt');
-  for (const each of faults) append(['timeline'], entryOf(each));
+  for (const each of timeline) {
+    if ('fault' in each) append(['timeline'], entryOf(each));
+    else {
+      const action = actions[each.action]!;
+      append(['timeline'], { at: seconds(each.atMs), ...(faults.length > 0 ? amongFaults(action) : action) });
+    }
+  }
 
-  const quietMs = Math.ceil(endOfFaults(plan, faults) / 1_000) * 1_000;
+  const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
   const { downloads, healed, metrics = [] } = plan.expect;
-  const endMs = Math.max(plan.forMs, quietMs + plan.hunt.recoveryMs);
-  for (const [index, { metric, holds, withinMs }] of metrics.entries()) {
+  const { recoveryMs } = plan.hunt;
+  const endMs = Math.max(plan.forMs, forMs, quietMs + recoveryMs);
+  const hasFault = faults.length > 0 || plan.timeline.some(({ fault }) => fault);
+  // The recovery of programs starts when they are ready. Skep's own nodes get a fixed time, which includes their start.
+  const waitsForPrograms = hasOnlyPrograms(plan.cluster);
+  for (const [index, { metric, holds, withinMs, fromMs }] of metrics.entries()) {
     const entry = document.getIn(['expect', 'metrics', index]);
     const hasSamples = isOwnMetric(metric) || !isRunMetric(metric);
     if (!hasSamples || holds === 'always' || holds === 'never' || !isMap(entry)) continue;
-    // The final values of a program that the run waits for come at its end, whenever that is.
-    if (withinMs === undefined && plan.waitFor !== undefined) continue;
+    const isPercentile = isOwnMetric(metric) && parseOwnMetric(metric).percent !== undefined;
+    if (withinMs !== undefined && hasFault && !isPercentile && (waitsForPrograms || fromMs === 'lastFault')) {
+      entry.set('from', 'lastFault');
+      continue;
+    }
     if (withinMs !== undefined) for (const key of ['within', 'from']) entry.delete(key);
-    entry.set('until', seconds(withinMs === undefined ? endMs : quietMs + withinMs));
+    if (!waitsForPrograms) entry.set('until', seconds(withinMs === undefined ? endMs : quietMs + withinMs));
   }
   const expectAt = (untilMs: number, metric: string, atLeast: unknown) =>
     append(['expect', 'metrics'], { metric, atLeast, until: seconds(untilMs) });
@@ -61,14 +92,18 @@ export function scenarioWith(text: string, plan: HuntPlan, faults: readonly Time
   // `downloads` counts only a peer's first download, and not the one after it has lost its disk.
   if (downloads && faults.some(({ fault }) => 'disk' in fault && fault.disk === 'lose'))
     expectAt(quietMs + downloads.withinMs, 'complete', downloads.share);
-  if (healed && faults.length === 0 && !plan.timeline.some(({ fault }) => fault)) {
+  if (healed && !hasFault) {
     document.deleteIn(['expect', 'healed']);
     expectAt(endMs, 'serving', allNodes(plan).length);
   }
   const waitsMs = [downloads, healed, ...metrics].map((each) => quietMs + (each?.withinMs ?? 0));
   const workloadEndMs = endMs + 2 * (plan.workload?.recoveryMs ?? 0);
-  const limitMs = Math.max(workloadEndMs, ...waitsMs) + SLACK_MS;
-  document.set('for', seconds(endMs));
+  const readyMs = Object.values(plan.cluster.groups ?? {}).map(({ ready }) => ready?.withinMs ?? 0);
+  const limitMs = Math.max(workloadEndMs, ...waitsMs) + Math.max(0, ...readyMs) + SLACK_MS;
+  if (!waitsForPrograms) document.set('for', seconds(endMs));
+  else if (forMs > plan.forMs) document.set('for', seconds(forMs));
+  if (waitsForPrograms && recoveryMs !== plan.workload?.recoveryMs)
+    document.set('recovery', seconds(recoveryMs));
   if (limitMs > plan.limitMs) document.set('limit', seconds(limitMs));
   document.set('failFast', true);
   return document.toString({ lineWidth: 0 });

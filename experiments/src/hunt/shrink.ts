@@ -1,16 +1,27 @@
 /**
- * Proposes smaller timelines, the most promising first. Lists lose large parts before single items, as in delta
- * debugging (Zeller and Hildebrandt, 2002).
+ * Proposes smaller timelines, the most promising first. Real runs are slow, so the first steps guess the whole answer.
+ * After those, lists lose large parts before single items, as in delta debugging (Zeller and Hildebrandt, 2002).
  */
 import type { Fault } from '@skep/contract';
-import { lengthOf, type Targets, type TimedFault } from './targets.ts';
-import { FIRST_FAULT_MS, SHORTEST_FAULT_MS } from './timelines.ts';
+import type { Roles } from './roles.ts';
+import { faultsIn, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
+import { FIRST_FAULT_MS, SHORT_FAULT_MS } from './timelines.ts';
 
 export interface Step {
-  /** Names the change. Real runs are slow, so a hunt tries each change only once. */
+  /** Names the change. A hunt tries each change only once. */
   readonly id: string;
-  readonly faults: readonly TimedFault[];
+  readonly timeline: readonly Timed[];
 }
+
+interface Failing {
+  readonly timeline: readonly Timed[];
+  readonly roles?: Roles;
+}
+
+/** The number of faults before a failure that are tried alone. */
+const SUSPECTS = 3;
+/** A timeline is moved forward only if that saves this much time. */
+const MIN_SAVING_MS = 10_000;
 
 /** Halves, then quarters and so on, each from the end of the list. Never the whole list. */
 function* partsOf<T>(list: readonly T[]): Generator<T[]> {
@@ -18,51 +29,74 @@ function* partsOf<T>(list: readonly T[]): Generator<T[]> {
     for (let end = list.length; end > 0; end -= size) yield list.slice(Math.max(0, end - size), end);
 }
 
-function* allSteps(targets: Targets, faults: readonly TimedFault[], violationMs: number): Generator<Step> {
-  const without = (part: readonly TimedFault[]): Step => ({
-    id: `drop ${part.map(({ id }) => id)}`,
-    faults: faults.filter((each) => !part.includes(each)),
-  });
+const keeping = (timeline: readonly Timed[]): Step => ({ id: JSON.stringify(timeline), timeline });
+
+/** A fault on one node becomes a fault on its role, because another node may have that role in the next run. */
+function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined): TimedFault | undefined {
+  const { nodes, from } = each.fault as { nodes: string[]; from?: string[] };
+  const cutsSome = from !== undefined && from.length < targets.nodes.length - 1;
+  const role = nodes.length === 1 && !cutsSome && !each.role && roles?.of(nodes[0]!, each.atMs);
+  return role ? { ...each, role } : undefined;
+}
+
+/** Timelines with only one fault, or with one fault on each node in turn. */
+function* guesses(targets: Targets, { timeline, roles }: Failing, violationMs: number): Generator<Step> {
+  const suspects = faultsIn(timeline)
+    .filter(({ atMs }) => atMs <= violationMs)
+    .reverse();
+  const alone = (each: TimedFault) => keeping([{ ...each, turn: undefined }]);
+  for (const each of suspects.flatMap((each) => withRole(targets, each, roles) ?? []).slice(0, SUSPECTS))
+    yield alone(each);
+  // A fault on all nodes, or on each in turn, does not depend on the roles. So these are more reliable than the rest.
+  const isForAll = ({ fault }: TimedFault) => fault.nodes.length === targets.nodes.length;
+  for (const each of suspects.filter(isForAll).slice(0, 1)) yield alone(each);
+  for (const unit of unitsOf(timeline)) if (unit.length > 1) yield keeping(unit);
+  for (const each of suspects.filter(({ fault }) => fault.nodes.length === 1).slice(0, SUSPECTS))
+    yield alone(each);
+}
+
+/** Changes of single faults: one node instead of several, and a shorter time. */
+function* reductions(timeline: readonly Timed[]): Generator<Step> {
   const changed = (target: TimedFault, id: string, fields: object): Step => ({
     id: `${target.id} ${id}`,
-    faults: faults.map((each) =>
-      each === target ? { ...each, fault: { ...each.fault, ...fields } as Fault } : each,
+    timeline: timeline.map((each) =>
+      each === target ? { ...target, fault: { ...target.fault, ...fields } as Fault } : each,
     ),
   });
-  const later = faults.filter(({ atMs }) => atMs > violationMs);
-  if (later.length > 0 && later.length < faults.length) yield without(later);
-  for (const part of partsOf(faults)) yield without(part);
-  for (const each of faults) {
-    const sides = each.fault as { nodes: string[]; from?: string[]; lossRate?: number };
-    // A loss of 100 % cuts the links among the fault's own nodes, so it needs at least two of them.
-    const isInner = sides.lossRate === 1;
-    for (const side of ['nodes', 'from'] as const) {
-      for (const part of partsOf(sides[side] ?? [])) {
-        const left = sides[side]!.filter((slot) => !part.includes(slot));
-        if (!isInner || left.length > 1)
-          yield changed(each, `${side} ${part}`, { [side]: left, ...(isInner && { with: left }) });
-      }
-    }
-  }
-  for (const each of faults) {
-    const { forMs = 0 } = each.fault as { forMs?: number };
-    for (const shorterMs of [SHORTEST_FAULT_MS, Math.ceil(forMs / 2_000) * 1_000])
-      if (shorterMs < forMs) yield changed(each, `for ${shorterMs}`, { forMs: shorterMs });
-  }
-  for (const [index, each] of faults.entries()) {
-    const earlier = faults.slice(0, index);
-    const quietMs = Math.max(
-      FIRST_FAULT_MS,
-      ...earlier.map(({ atMs, fault }) => atMs + lengthOf(fault) + 1_000),
-    );
-    const gapMs = each.atMs - targets.firstFreeTime({ ...each, atMs: quietMs }, earlier);
-    const moved = faults.slice(index).map((other) => ({ ...other, atMs: other.atMs - gapMs }));
-    if (gapMs >= 2_000) yield { id: `${each.id} earlier`, faults: [...earlier, ...moved] };
+  for (const each of faultsIn(timeline)) {
+    const {
+      nodes,
+      forMs = 0,
+      lossRate,
+    } = each.fault as { nodes: string[]; forMs?: number; lossRate?: number };
+    // Two of three nodes would include the leader in most runs, and look reliable. One node shows the truth sooner.
+    // A loss of 100 % cuts the links among the fault's own nodes, so it needs them all.
+    if (nodes.length > 1 && lossRate !== 1) yield changed(each, 'one node', { nodes: nodes.slice(0, 1) });
+    // A short fault stays as it is, and a long one is halved only once. The shortest time that fails would rarely fail.
+    if (forMs >= 2 * SHORT_FAULT_MS) yield changed(each, 'short', { forMs: SHORT_FAULT_MS });
+    if (forMs >= 4 * SHORT_FAULT_MS) yield changed(each, 'half', { forMs: Math.ceil(forMs / 2_000) * 1_000 });
   }
 }
 
-/** The order is: drop the faults after `violationMs`, then other faults, then nodes, then time. */
-export function stepsFrom(targets: Targets, faults: readonly TimedFault[], violationMs = Infinity): Step[] {
-  const steps = new Map([...allSteps(targets, faults, violationMs)].map((step) => [step.id, step]));
-  return [...steps.values()].filter((step) => targets.allows(step.faults));
+function* allSteps(targets: Targets, failing: Failing, violationMs: number): Generator<Step> {
+  const { timeline } = failing;
+  yield* guesses(targets, failing, violationMs);
+  const units = unitsOf(timeline);
+  yield keeping(units.filter(([first]) => first!.atMs <= violationMs).flat());
+  for (const part of partsOf(units)) yield keeping(units.filter((unit) => !part.includes(unit)).flat());
+  yield* reductions(timeline);
+  for (const [index, each] of timeline.entries()) {
+    const earlier = timeline.slice(0, index);
+    const quietMs = Math.max(FIRST_FAULT_MS, ...earlier.map((other) => targets.endOf(other) + 1_000));
+    const gapMs = each.atMs - targets.firstFreeTime({ ...each, atMs: quietMs }, earlier);
+    const moved = timeline.slice(index).map((other) => ({ ...other, atMs: other.atMs - gapMs }));
+    if (gapMs >= MIN_SAVING_MS) yield { id: `${each.id} earlier`, timeline: [...earlier, ...moved] };
+  }
+}
+
+/** `violationMs` is the time of the failure. No step is empty, because the control has already tried that. */
+export function stepsFrom(targets: Targets, failing: Failing, violationMs = Infinity): Step[] {
+  const steps = new Map([...allSteps(targets, failing, violationMs)].map((step) => [step.id, step]));
+  steps.delete(keeping(failing.timeline).id);
+  return [...steps.values()].filter(({ timeline }) => timeline.length > 0 && targets.allows(timeline));
 }

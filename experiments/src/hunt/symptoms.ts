@@ -1,7 +1,14 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
-import { type ExpectationOutcome, memberOf, prefixOf, type RunRecord } from '@skep/contract';
+import {
+  type ExpectationOutcome,
+  memberOf,
+  prefixOf,
+  type RunRecord,
+  scriptFields,
+  scriptTitle,
+} from '@skep/contract';
 import { describeFinding, invariantOutcome } from '../verdicts/reasons.ts';
-import type { Targets, TimedFault } from './targets.ts';
+import { type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
 
 export interface Symptom {
   /** Equal if the same expectation fails in the same way, and for the same crash. */
@@ -9,8 +16,6 @@ export interface Symptom {
   /** A clause without a full stop. */
   readonly text: string;
   readonly atMs: number | undefined;
-  /** True if a program that gets no faults has failed. The test itself is then broken. */
-  readonly isOutside: boolean;
 }
 
 /** The line with which Python, Node, Go, Rust, Java and C name the reason for a crash. */
@@ -53,7 +58,8 @@ export function symptomsOf({ verdict, expectations, violations }: RunRecord, tar
     .map((outcome) => {
       const { atMs, slot = '' } = outcome.violation ?? {};
       const isOutside = outcome.expectation === 'programs' && !targets.nodes.includes(slot);
-      return { ...describe(outcome), atMs, isOutside };
+      const { key, text } = describe(outcome);
+      return { key, text: isOutside ? `${text}. This is a client, which got no faults itself` : text, atMs };
     })
     .sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
 }
@@ -76,18 +82,38 @@ function effectInWords(fault: TimedFault['fault'], targets: Targets): string {
   return { crash: 'crashed', stop: 'stopped', restart: 'restarted' }[fault.kind as string] ?? `${was} paused`;
 }
 
-function faultInWords({ atMs, fault }: TimedFault, targets: Targets): string {
-  const what = effectInWords(fault, targets);
+function faultInWords(faults: readonly TimedFault[], targets: Targets): string {
+  const { atMs, fault, role } = faults[0]!;
   const disk = 'disk' in fault && fault.disk === 'lose' ? ' with disk loss' : '';
   const duration = 'forMs' in fault ? ` for ${fault.forMs! / 1_000} s` : '';
-  return `${nodesInWords(fault.nodes, targets)} ${what}${disk} at ${atMs / 1_000} s${duration}`;
+  const isSeries = faults.length > 1;
+  let what = effectInWords(fault, targets);
+  // The other side of a partition depends on the node.
+  const cutsAll = fault.kind === 'partition' && fault.from!.length >= targets.nodes.length - 1;
+  if (isSeries || role) what = what.replace(/(from|to) .*/, cutsAll ? '$1 the others' : '$1 some others');
+  let subject = role ? `the node with ${role}` : nodesInWords(fault.nodes, targets);
+  if (isSeries)
+    subject = faults.length === targets.nodes.length ? 'each node' : `each of ${faults.length} nodes`;
+  return `${subject} ${what}${disk}${isSeries ? ' in turn from' : ' at'} ${atMs / 1_000} s${duration}`;
 }
 
-/** For example "store-1 crashed at 2 s for 40 s". A long timeline gets only its length and its first fault. */
-export function faultsInWords(faults: readonly TimedFault[], targets: Targets): string {
-  const [first, ...more] = faults.map((each) => faultInWords(each, targets));
+function actionInWords(position: number, { plan }: Targets): string {
+  const { script, upgrade, join } = plan.hunt.actions![position]!;
+  if (script === undefined)
+    return (upgrade && 'the upgrade began') ?? (join ? 'the join began' : 'the leave began');
+  const { file, command = '' } = scriptFields(script);
+  return `\`${scriptTitle({ file, source: command })}\` ran`;
+}
+
+/** For example "store-1 crashed at 2 s for 40 s". A long timeline gets only its length and its first entry. */
+export function timelineInWords(timeline: readonly Timed[], targets: Targets): string {
+  const units = unitsOf(timeline);
+  const [first, ...more] = units.map((unit) => {
+    const each = unit[0]!;
+    if ('fault' in each) return faultInWords(unit as TimedFault[], targets);
+    return `${actionInWords(each.action, targets)} at ${each.atMs / 1_000} s`;
+  });
   if (first === undefined) return 'no faults';
-  return more.length > 2
-    ? `${first} and ${more.length} more faults followed`
-    : [first, ...more].join(', and ');
+  if (more.length <= 2) return [first, ...more].join(', and ');
+  return `${first} and ${timeline.length - units[0]!.length} more entries followed`;
 }

@@ -45,6 +45,27 @@ export interface TimedFault {
   readonly id: number;
   readonly atMs: number;
   readonly fault: Fault;
+  /** Set on the faults that hit each node in turn. Shrinking treats them as one. */
+  readonly turn?: boolean | undefined;
+  /** A metric such as `store.isLeader`. The fault then hits the node at which that is highest, instead of its own node. */
+  readonly role?: string | undefined;
+}
+
+/** An entry of `hunt.actions`, by its position there. */
+interface TimedAction {
+  readonly id: number;
+  readonly atMs: number;
+  readonly action: number;
+}
+
+export type Timed = TimedFault | TimedAction;
+
+export const faultsIn = (timeline: readonly Timed[]): TimedFault[] =>
+  timeline.filter((each) => 'fault' in each);
+
+/** Splits a timeline into single entries, and the series that hits each node in turn. */
+export function unitsOf(timeline: readonly Timed[]): Timed[][] {
+  return [...Map.groupBy(timeline, (each) => ('turn' in each && each.turn ? 'turn' : each.id)).values()];
 }
 
 /** A time during which no other fault may hit these nodes. */
@@ -52,6 +73,8 @@ interface Outage {
   readonly nodes: readonly string[];
   readonly fromMs: number;
   readonly untilMs: number;
+  /** True if the nodes have left, so that no fault may even name them. */
+  readonly areGone?: boolean;
 }
 
 /** Time for a program's processes to exist again, and for the control API to know that. */
@@ -97,12 +120,15 @@ const timesOf = (entry: TimelineEntry) =>
     (_, round) => firstTimeMs(entry) + round * (entry.everyMs ?? 0),
   );
 
-/** The time at which the generated faults and the file's own timeline are over. */
-export function endOfFaults(plan: ScenarioPlan, faults: readonly TimedFault[]): number {
+const entryOf = (plan: HuntPlan, each: Timed): TimelineEntry =>
+  'fault' in each ? ({ fault: each.fault } as TimelineEntry) : plan.hunt.actions![each.action]!;
+
+/** The time at which the generated timeline and the file's own are over. */
+export function endOfTimeline(plan: HuntPlan, timeline: readonly Timed[]): number {
   return Math.max(
     ...[0, ...plan.content.map(({ atMs }) => atMs)],
     ...plan.timeline.map((entry) => timesOf(entry).at(-1)! + entryLength(plan, entry)),
-    ...faults.map(({ atMs, fault }) => atMs + lengthOf(fault)),
+    ...timeline.map((each) => each.atMs + entryLength(plan, entryOf(plan, each))),
   );
 }
 
@@ -111,47 +137,69 @@ export class Targets {
   /** The nodes of `hunt.nodes`. */
   readonly nodes: readonly string[];
   readonly arePrograms: boolean;
+  /** The metrics that single out one of these nodes, such as `store.isLeader`. */
+  readonly roles: readonly string[];
   /** The time that a node needs to come back after a fault. */
   readonly #startMs: number;
   readonly #planned: readonly Outage[];
 
   /** `startupMs` is the time that the cluster needed to start. A new machine needs about as long. */
-  constructor(plan: HuntPlan, startupMs = 0) {
+  constructor(plan: HuntPlan, startupMs = 0, roles: readonly string[] = []) {
     this.plan = plan;
     this.nodes = candidatesOf(plan, plan.hunt.nodes);
     this.arePrograms = this.nodes.some(runsProgram);
+    this.roles = roles.filter((metric) => [plan.hunt.nodes].flat().includes(metric.split('.')[0]!));
     this.#startMs = this.arePrograms ? PROGRAM_START_MS : Math.ceil(startupMs / 1_000 + 1) * 1_000;
     this.#planned = plan.timeline.flatMap((entry) => {
-      const { fault, leave, upgrade, script } = entry;
-      const selector = fault?.nodes ?? leave ?? upgrade?.nodes ?? (script && scriptFields(script).nodes);
-      const nodes = selector ? candidatesOf(plan, selector) : script ? this.nodes : [];
-      const staysDown = leave ?? ((fault?.kind === 'crash' || fault?.kind === 'stop') && !fault.forMs);
-      const lengthMs = staysDown ? Infinity : entryLength(plan, entry) + this.#startMs;
-      return timesOf(entry).map((fromMs) => ({ nodes, fromMs, untilMs: fromMs + lengthMs }));
+      // A script of the file's own timeline must succeed, so no fault may disturb it.
+      const scripted =
+        entry.script && candidatesOf(plan, scriptFields(entry.script).nodes ?? plan.hunt.nodes);
+      return timesOf(entry).map((atMs) => ({
+        ...this.#outageOf(entry, atMs),
+        ...(scripted && { nodes: scripted }),
+      }));
     });
   }
 
+  #outageOf(entry: TimelineEntry, fromMs: number): Outage {
+    const { fault, leave, upgrade } = entry;
+    const nodes = candidatesOf(this.plan, fault?.nodes ?? leave ?? upgrade?.nodes ?? []);
+    const staysDown = leave ?? ((fault?.kind === 'crash' || fault?.kind === 'stop') && !fault.forMs);
+    const untilMs = staysDown ? Infinity : fromMs + entryLength(this.plan, entry) + this.#startMs;
+    return { nodes, fromMs, untilMs, areGone: leave !== undefined };
+  }
+
+  /** When the nodes of an entry can begin to recover. */
+  endOf(each: Timed): number {
+    return each.atMs + entryLength(this.plan, entryOf(this.plan, each));
+  }
+
   /**
-   * The first time from `fault.atMs` at which its nodes are up, and stay free of the file's own actions.
-   * Infinity if there is none. `earlier` are the faults that start before it.
+   * The first time from `wanted.atMs` at which its nodes are up, and stay free of the file's own actions.
+   * Infinity if there is none. `earlier` are the entries that start before it.
    */
-  firstFreeTime({ atMs, fault }: Omit<TimedFault, 'id'>, earlier: readonly TimedFault[]): number {
-    const lengthMs = lengthOf(fault) + this.#startMs;
+  firstFreeTime(wanted: Timed, earlier: readonly Timed[]): number {
+    const entry = entryOf(this.plan, wanted);
+    const own = this.#outageOf(entry, 0);
     // The cluster may replace one of Skep's own nodes during any fault, and a pause needs a running machine.
-    const mayBeReplaced = !this.arePrograms && fault.kind === 'pause';
-    const outages = earlier
-      .filter((each) => mayBeReplaced || isProcessFault(each.fault))
-      .map((each) => ({
-        nodes: mayBeReplaced ? this.nodes : each.fault.nodes,
-        fromMs: 0,
-        untilMs: each.atMs + lengthOf(each.fault) + this.#startMs + (mayBeReplaced ? this.#healMs : 0),
-      }));
+    const mayBeReplaced = !this.arePrograms && entry.fault?.kind === 'pause';
+    const outages = earlier.flatMap((each): Outage[] => {
+      const outage = { ...this.#outageOf(entryOf(this.plan, each), each.atMs), fromMs: 0 };
+      if (mayBeReplaced) return [{ ...outage, nodes: this.nodes, untilMs: outage.untilMs + this.#healMs }];
+      if (!('fault' in each)) return [outage];
+      return isProcessFault(each.fault) ? [{ ...outage, ...(each.role && { nodes: this.nodes }) }] : [];
+    });
+    const { from = [], with: others = [] } = (entry.fault ?? {}) as {
+      from?: NodeSelector;
+      with?: NodeSelector;
+    };
+    const named = [...own.nodes, ...candidatesOf(this.plan, from), ...candidatesOf(this.plan, others)];
     return [...outages, ...this.#planned]
-      .filter(({ nodes }) => nodes.some((slot) => fault.nodes.includes(slot)))
+      .filter(({ nodes, areGone }) => nodes.some((slot) => (areGone ? named : own.nodes).includes(slot)))
       .sort((one, other) => one.fromMs - other.fromMs)
       .reduce(
-        (time, { fromMs, untilMs }) => (fromMs < time + lengthMs ? Math.max(time, untilMs) : time),
-        atMs,
+        (time, { fromMs, untilMs }) => (fromMs < time + own.untilMs ? Math.max(time, untilMs) : time),
+        wanted.atMs,
       );
   }
 
@@ -159,9 +207,9 @@ export class Targets {
     return 2 * this.plan.cluster.graceMs;
   }
 
-  /** True if no fault hits a node that is down. `faults` must be in order of time. */
-  allows(faults: readonly TimedFault[]): boolean {
-    return faults.every((each, index) => this.firstFreeTime(each, faults.slice(0, index)) === each.atMs);
+  /** True if no entry hits a node that is down. `timeline` must be in order of time. */
+  allows(timeline: readonly Timed[]): boolean {
+    return timeline.every((each, index) => this.firstFreeTime(each, timeline.slice(0, index)) === each.atMs);
   }
 }
 

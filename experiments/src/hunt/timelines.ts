@@ -1,8 +1,20 @@
-/** Generates the timelines of a hunt: first each single fault, and then random ones without end. */
+/**
+ * Generates the timelines of a hunt. It mixes three styles from the start, because each finds other bugs:
+ * - A *series* applies one kind of short fault to each node in turn, to a majority, and to all nodes. It reaches the
+ *   leader without knowing it.
+ * - A *long* fault outlasts the timeouts of a program, and lets a node fall far behind.
+ * - A *random* timeline mixes the kinds, lets them overlap, and has the user's own actions.
+ */
 import { Fault, type HuntFaultKind, huntFaultKinds } from '@skep/contract';
 import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/p2p-core/host';
-import { allNodes, candidatesOf, lengthOf, type Targets, type TimedFault } from './targets.ts';
+import { allNodes, candidatesOf, type Targets, type Timed, type TimedFault } from './targets.ts';
 
+export type Style = 'series' | 'long' | 'random';
+
+/** The styles of the runs repeat in this order. */
+const styles: readonly Style[] = ['series', 'series', 'long', 'series', 'long', 'random'];
+/** The other kinds are variants of these, so these come first. */
+const basicKinds: readonly HuntFaultKind[] = ['crash', 'partition', 'pause'];
 const scopes = ['one', 'majority', 'all'] as const;
 
 interface Recipe {
@@ -12,25 +24,35 @@ interface Recipe {
   readonly lossRate: number;
   /** If set, a crash hits only nodes from this list, and they lose their disks. */
   readonly losing?: readonly string[] | undefined;
+  /** For the scope `one`: the node. By default, a random one. */
+  readonly slot?: string;
 }
 
-/** The time of a single fault. The programs have done some work by then. */
+/** The time of an early fault. The programs have done some work by then. */
 export const FIRST_FAULT_MS = 2_000;
-export const SHORTEST_FAULT_MS = 1_000;
-const SINGLE_LOSS_RATE = 0.3;
+/** The time by which a cluster has usually settled, for example by copying its first data. */
+const SETTLED_MS = 10_000;
+/** Long enough for most programs to notice a failure and to elect a leader. */
+export const SHORT_FAULT_MS = 5_000;
+const SHORTEST_FAULT_MS = 1_000;
+/** The time between two faults of a series, unless the faults themselves are shorter. */
+const GAP_MS = 4_000;
+/** A series hits at most this many nodes in turn. */
+const MAX_IN_TURN = 5;
+const LOSS_RATE = 0.3;
 /** A timeline is complete after this many draws, even if some of them gave no fault. */
 const MAX_DRAWS = 100;
 
 /** Returns undefined if there are too few nodes for the recipe. */
 function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | undefined {
-  const { kind, scope, forMs, lossRate, losing } = recipe;
+  const { kind, scope, forMs, lossRate, losing, slot: chosen } = recipe;
   const pool = targets.nodes;
   const some = (list: readonly string[], count: number) => {
-    const chosen = shuffle(random, [...list]).slice(0, count);
-    return list.filter((slot) => chosen.includes(slot));
+    const drawn = shuffle(random, [...list]).slice(0, count);
+    return list.filter((slot) => drawn.includes(slot));
   };
   const size = { one: 1, majority: Math.floor(pool.length / 2) + 1, all: pool.length }[scope];
-  const nodes = some(losing ?? pool, size);
+  const nodes = chosen === undefined ? some(losing ?? pool, size) : [chosen];
   const rest = pool.filter((slot) => !nodes.includes(slot));
   const all = allNodes(targets.plan);
   const outside = all.filter((slot) => !nodes.includes(slot));
@@ -81,31 +103,117 @@ function drawLosing({ plan, nodes }: Targets, random: Random): string[] | undefi
 const kindsOf = ({ plan }: Targets) =>
   huntFaultKinds.filter((kind) => plan.hunt.faults?.includes(kind) ?? true);
 
-/** One timeline for each kind and scope of fault, with the longest duration. All kinds hit one node first. */
-export function singleFaults(targets: Targets, seed: string): TimedFault[][] {
-  const random = new RandomStream(seed, 'hunt/single');
+/** The kinds of faults, and a crash with the loss of disks if the scenario allows that. */
+function variantsOf(targets: Targets, random: Random): Pick<Recipe, 'kind' | 'losing'>[] {
   const losing = drawLosing(targets, random);
-  const kinds = [
+  return [
     ...kindsOf(targets).map((kind) => ({ kind })),
     ...(losing ? [{ kind: 'crash' as const, losing }] : []),
   ];
+}
+
+/** Adds an entry at the first free time from its own. Returns false if there is none. */
+function append(targets: Targets, timeline: Timed[], wanted: Timed): boolean {
+  const atMs = targets.firstFreeTime(wanted, timeline);
+  if (atMs < Infinity) timeline.push({ ...wanted, atMs });
+  return atMs < Infinity;
+}
+
+/** The run without faults has each of the user's actions once, to show that they work. */
+export function baselineTimeline(targets: Targets): Timed[] {
+  const timeline: Timed[] = [];
+  const actions = [...(targets.plan.hunt.actions ?? []).entries()];
+  // A node that has left could not take part in the other actions.
+  for (const [action] of actions.toSorted(
+    ([, one], [, other]) => Number('leave' in one) - Number('leave' in other),
+  )) {
+    const atMs = Math.max(0, ...timeline.map((each) => targets.endOf(each))) + FIRST_FAULT_MS;
+    append(targets, timeline, { id: action, atMs, action });
+  }
+  return timeline;
+}
+
+/**
+ * One fault can hide another, so each kind gets two series: one begins with single nodes, and the other with all nodes.
+ * One of the two starts early, and the other in a settled cluster. The seed decides which.
+ */
+function seriesOf(targets: Targets, seed: string, number: number): Timed[] {
+  const random = new RandomStream(seed, `hunt/series/${number}`);
+  const variants = variantsOf(targets, random);
+  const basic = variants.filter(({ kind, losing }) => basicKinds.includes(kind) && !losing);
+  const others = variants.filter((each) => !basic.includes(each));
+  const round = [basic, others].flatMap((list) =>
+    [0, 1].flatMap((side) => list.map((each) => ({ ...each, side }))),
+  );
+  const { side, ...variant } = round[number % round.length]!;
+  const coins = new RandomStream(seed, `hunt/${variant.kind}/${Math.floor(number / round.length)}`);
+  const [beginsWithAll, startsEarly] = [0, 1].map(() => randomInt(coins, 2) === side);
+  const { longestMs } = targets.plan.hunt;
+  const forMs = Math.min(SHORT_FAULT_MS, longestMs);
+  const faultFor = (fields: Pick<Recipe, 'scope' | 'slot'>) =>
+    faultOf(targets, { ...variant, forMs, lossRate: LOSS_RATE, ...fields }, random);
+  const pool = shuffle(random, [...(variant.losing ?? targets.nodes)]);
+  const takesRoles = pool.length > MAX_IN_TURN && variant.kind !== 'partial' && !variant.losing;
+  const roles = takesRoles ? targets.roles : [];
+  const inTurn = pool.slice(0, MAX_IN_TURN).map((slot, at) => {
+    return { fault: faultFor({ scope: 'one', slot }), role: roles[at], turn: pool.length > 1 };
+  });
+  const wide = (['majority', 'all'] as const).map((scope) => ({ fault: faultFor({ scope }) }));
+  const timeline: Timed[] = [];
   const seen = new Set<string>();
-  return scopes.flatMap((scope) =>
-    kinds.flatMap((kind) => {
-      const recipe = { ...kind, scope, forMs: targets.plan.hunt.longestMs, lossRate: SINGLE_LOSS_RATE };
+  let atMs = startsEarly ? FIRST_FAULT_MS : Math.max(FIRST_FAULT_MS, Math.min(SETTLED_MS, 2 * forMs));
+  for (const { fault, ...fields } of beginsWithAll
+    ? [...wide.toReversed(), ...inTurn]
+    : [...inTurn, ...wide]) {
+    // In a small cluster, two scopes can give the same fault.
+    if (fault === undefined || seen.has(JSON.stringify(fault))) continue;
+    seen.add(JSON.stringify(fault));
+    if (append(targets, timeline, { id: timeline.length, atMs, fault, ...fields }))
+      atMs = targets.endOf(timeline.at(-1)!) + Math.min(GAP_MS, forMs);
+  }
+  return timeline;
+}
+
+/** One fault of each kind and scope, with the longest duration. All kinds hit one node first. */
+export function longFaults(targets: Targets, seed: string): TimedFault[] {
+  const random = new RandomStream(seed, 'hunt/long');
+  const variants = variantsOf(targets, random);
+  const faults = scopes.flatMap((scope) =>
+    variants.flatMap((variant) => {
+      const recipe = { ...variant, scope, forMs: targets.plan.hunt.longestMs, lossRate: LOSS_RATE };
       const fault = faultOf(targets, recipe, random);
-      const atMs = fault ? targets.firstFreeTime({ atMs: FIRST_FAULT_MS, fault }, []) : Infinity;
-      // In a small cluster, two recipes can give the same fault.
-      const key = JSON.stringify(fault);
-      const isNew = !seen.has(key);
-      seen.add(key);
-      return atMs < Infinity && isNew ? [[{ id: 0, atMs, fault: fault! }]] : [];
+      if (fault === undefined) return [];
+      const atMs = targets.firstFreeTime({ id: 0, atMs: FIRST_FAULT_MS, fault }, []);
+      return atMs < Infinity ? { id: 0, atMs, fault } : [];
     }),
   );
+  // In a small cluster, two recipes can give the same fault.
+  return [...new Map(faults.map((each) => [JSON.stringify(each), each])).values()];
+}
+
+/** The timeline of a run of the search. `index` counts from 0. */
+export function timelineOf(
+  targets: Targets,
+  seed: string,
+  index: number,
+): { phase: Style; timeline: Timed[] } {
+  const phase = styles[index % styles.length]!;
+  const countIn = (list: readonly Style[]) => list.filter((each) => each === phase).length;
+  const number =
+    Math.floor(index / styles.length) * countIn(styles) + countIn(styles.slice(0, index % styles.length));
+  let timeline: Timed[] = [];
+  if (phase === 'series') timeline = seriesOf(targets, seed, number);
+  if (phase === 'long') timeline = longFaults(targets, seed).slice(number, number + 1);
+  if (timeline.length > 0) return { phase, timeline };
+  // A random timeline also takes the place of a style that has nothing more to offer.
+  return {
+    phase: 'random',
+    timeline: randomTimeline(targets, seed, phase === 'random' ? number + 1 : -index),
+  };
 }
 
 /** Even numbers give one to four long faults, and odd numbers 10 to 16 short ones that often overlap. */
-export function randomFaults(targets: Targets, seed: string, number: number): TimedFault[] {
+function randomTimeline(targets: Targets, seed: string, number: number): Timed[] {
   const random = new RandomStream(seed, `hunt/${number}`);
   const pick = <T>(list: readonly T[]) => list[randomInt(random, list.length)]!;
   const logUniform = (low: number, high: number) => low * exp(random.float() * log(Math.max(1, high / low)));
@@ -117,9 +225,20 @@ export function randomFaults(targets: Targets, seed: string, number: number): Ti
       ? { count: 1 + randomInt(random, 4), minMs: quarterMs, maxMs: longestMs, overlap: 0.3 }
       : { count: 10 + randomInt(random, 7), minMs: SHORTEST_FAULT_MS, maxMs: quarterMs, overlap: 0.5 };
   const losing = drawLosing(targets, random);
-  const faults: TimedFault[] = [];
+  const timeline: Timed[] = [];
+  // Each action follows a random one of the faults.
+  const places = (targets.plan.hunt.actions ?? []).map(() => 1 + randomInt(random, count));
   let [nextMs, endMs] = [rounded(logUniform(1_000, quarterMs)), 0];
-  for (let draws = 0; faults.length < count && draws < MAX_DRAWS; draws++) {
+  /** Chooses the time of the next entry: during the last one, or after all earlier ones. */
+  const advance = () => {
+    const last = timeline.at(-1)!;
+    endMs = Math.max(endMs, targets.endOf(last));
+    const overlaps = random.float() < overlap;
+    nextMs = overlaps
+      ? last.atMs + rounded(100 + random.float() * (targets.endOf(last) - last.atMs))
+      : endMs + rounded(logUniform(500, quarterMs));
+  };
+  for (let [draws, added] = [0, 0]; added < count && draws < MAX_DRAWS; draws++) {
     const kind = pick(kindsOf(targets));
     const fault = faultOf(
       targets,
@@ -130,14 +249,13 @@ export function randomFaults(targets: Targets, seed: string, number: number): Ti
       },
       random,
     );
-    const atMs = fault ? targets.firstFreeTime({ atMs: nextMs, fault }, faults) : Infinity;
-    if (fault === undefined || atMs === Infinity) continue;
-    faults.push({ id: faults.length, atMs, fault });
-    endMs = Math.max(endMs, atMs + lengthOf(fault));
-    const overlaps = random.float() < overlap;
-    nextMs = overlaps
-      ? atMs + rounded(100 + random.float() * lengthOf(fault))
-      : endMs + rounded(logUniform(500, quarterMs));
+    if (fault === undefined || !append(targets, timeline, { id: timeline.length, atMs: nextMs, fault }))
+      continue;
+    added += 1;
+    advance();
+    for (const [action, place] of places.entries())
+      if (place === added && append(targets, timeline, { id: timeline.length, atMs: nextMs, action }))
+        advance();
   }
-  return faults;
+  return timeline;
 }

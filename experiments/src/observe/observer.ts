@@ -26,7 +26,7 @@ import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
 import { samplesOf } from '../samples.ts';
-import { slotsKilled } from '../selectors.ts';
+import { isProgramBusy, slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { isMet } from '../verdicts/conditions.ts';
 import { holdsNow } from '../verdicts/moment.ts';
@@ -103,6 +103,7 @@ export class Observer {
   #view: ClusterView;
   readonly #polls = new SerialQueue();
   #sampledAtMs = 0;
+  #recoveringSinceMs: number | undefined;
   #indexedSinceMs: number | undefined;
 
   /** `view` shows the cluster that has just become ready. The run's times count from now. */
@@ -337,6 +338,19 @@ export class Observer {
   hasFinished(slot: string): boolean {
     const own = this.downloads.flatMap((tracker) => tracker.leech(slot) ?? []);
     return own.length > 0 && own.every(({ finished }) => finished !== undefined);
+  }
+
+  /**
+   * How long the programs have been ready since the timeline and its faults were over, or -Infinity. Call this after
+   * each sample.
+   */
+  recoveringMs(isTimelineDone: boolean): number {
+    const nowMs = this.now();
+    const areFaultsOver = isTimelineDone && nowMs >= (this.healing.lastEndMs ?? 0);
+    // A program shows a short fault only in a later report, so wait until the audit has seen each fault.
+    if (areFaultsOver && this.audit.doubt === undefined && !this.#view.nodes.some(isProgramBusy))
+      this.#recoveringSinceMs ??= nowMs;
+    return nowMs - (this.#recoveringSinceMs ?? Infinity);
   }
 
   /** True if the cluster has healed from all faults, and no peer that can still finish is downloading. */

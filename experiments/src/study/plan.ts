@@ -15,7 +15,8 @@ import {
 import { stringify } from 'yaml';
 import * as z from 'zod';
 import { scenarioWith } from '../hunt/scenario-text.ts';
-import { type HuntPlan, huntIssues, huntPlanOf } from '../hunt/targets.ts';
+import { type HuntPlan, huntIssues, huntPlanOf, Targets } from '../hunt/targets.ts';
+import { baselineTimeline } from '../hunt/timelines.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { shellCommand } from './shell-command.ts';
 import { type Choice, settingsOf, variantsOf, withSetting } from './variants.ts';
@@ -73,7 +74,10 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
   const plan = huntPlanOf(written);
   if (plan === undefined) return study;
   if (written.hunt === undefined) return { ...study, hunt: { text, plan, isWritten: false } };
-  return { ...planAsWritten(scenarioWith(text, plan, []), options), hunt: { text, plan, isWritten: true } };
+  return {
+    ...planAsWritten(scenarioWith(text, plan, { timeline: baselineTimeline(new Targets(plan)) }), options),
+    hunt: { text, plan, isWritten: true },
+  };
 }
 
 function planAsWritten(text: string, options: StudyOptions): StudyPlan {

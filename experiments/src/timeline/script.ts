@@ -18,7 +18,7 @@ const MAX_LINE_LENGTH = 200;
 /** Starts the script, and collects its results in the background. Each node's result becomes an event. */
 export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
-  const { file, source, command, nodes: selector, limitMs } = scriptFields(plan);
+  const { file, source, command, nodes: selector, limitMs, mayFail } = scriptFields(plan);
   if (selector !== undefined) await observer.poll();
   const nodes =
     selector === undefined ? undefined : resolveNodes(selector, swarmOf(observer), run.draw, run.label);
@@ -26,7 +26,8 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
   const title = `${scriptTitle(script)} at ${formatTime(Math.round(observer.now() / 1_000) * 1_000)}`;
   let test = await subject.runScript(run.draw(run.label).slice(0, 16), script);
   run.background(async () => {
-    while (test.state !== 'done' && !test.results.some(({ outcome }) => outcome === 'failed')) {
+    const endsRun = () => !mayFail && test.results.some(({ outcome }) => outcome === 'failed');
+    while (test.state !== 'done' && !endsRun()) {
       await run.sleep(POLL_MS);
       test = await subject.testRun(test.id);
     }
@@ -37,7 +38,7 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
         data: { script: scriptTitle(script), test: test.id, slot, outcome, detail, output },
       });
     }
-    run.judge(scriptOutcome(title, test.results, test.nodes));
+    if (!mayFail) run.judge(scriptOutcome(title, test.results, test.nodes));
   });
 }
 

@@ -21,10 +21,8 @@ import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
 import type { Clock } from '@skep/p2p-core/host';
 import { withoutUndefined } from '../downloads.ts';
 import type { Observer } from '../observe/observer.ts';
-import { isProgramBusy } from '../selectors.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
-import { faultEndBefore } from '../verdicts/expiry.ts';
 import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from './checks.ts';
 import { type Evidence, isSettled, judgeWorkload, startProblem } from './findings.ts';
 
@@ -54,8 +52,7 @@ export class WorkloadRun {
   readonly #faults: Evidence['faults'][number][] = [];
   #phase: WorkloadState['phase'] = 'calm';
   #observer: Observer | undefined;
-  /** Since when the timeline and the faults are over and the programs are ready, and since when the nodes only read. */
-  #recoveringSinceMs: number | undefined;
+  /** Since when the nodes only read. */
   #finalSinceMs = Infinity;
   /** Since when all nodes are known to have ended their adds. */
   #completeSinceMs = Infinity;
@@ -103,13 +100,11 @@ export class WorkloadRun {
     const { recoveryMs } = this.#plan;
     await this.#collect();
     const nowMs = observer.now();
-    const areFaultsOver = isTimelineDone && nowMs >= faultEndBefore(observer.faults, Infinity);
+    const areFaultsOver = isTimelineDone && nowMs >= (observer.healing.lastEndMs ?? 0);
     if (this.#phase === 'faults' && areFaultsOver) await this.#enter('calm');
     if (this.#phase === 'calm') {
-      // A program shows a short fault only in a later report, so wait until the audit has seen each fault.
-      const areReady = observer.audit.doubt === undefined && !observer.view.nodes.some(isProgramBusy);
-      if (areReady) this.#recoveringSinceMs ??= nowMs;
-      if (nowMs < Math.max((this.#recoveringSinceMs ?? Infinity) + recoveryMs, this.#scenario.forMs)) return;
+      const { forMs, recoveryMs: ofScenario = 0 } = this.#scenario;
+      if (observer.recoveringMs(isTimelineDone) < Math.max(recoveryMs, ofScenario) || nowMs < forMs) return;
       this.#finalSinceMs = nowMs;
       await this.#enter('final');
     }

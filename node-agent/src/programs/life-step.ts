@@ -3,7 +3,8 @@ import type { NodeEvent, RunProgram } from '@skep/contract';
 import type { ProgramExit } from './programs.ts';
 
 /** The part of the control API's command that decides when the program runs. */
-export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'restartsOnFailure'>;
+export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'restartsOnFailure'> &
+  Partial<Pick<RunProgram, 'hasActiveFaults'>>;
 
 /** Work on the program's processes or files. It takes time, and ends with the input `task-done`. */
 export type Task =

@@ -171,6 +171,15 @@ describe('readiness', () => {
     ]);
   });
 
+  it('counts its limit from the end of a fault on another node, which may keep it from a majority', () => {
+    const world = new World({ ready: { log: 'up', withinMs: 1_000 } });
+    const command = { faults: [], restartsOnFailure: false, ready: { log: 'up', withinMs: 1_000 } };
+    world.step({ kind: 'command', command: { ...command, hasActiveFaults: true } });
+    world.run(60_000).step({ kind: 'command', command });
+    expect(world.run(900).life.state).toBe('starting');
+    expect(world.run(300).life.state).toBe('failed');
+  });
+
   it('does not count the time of a pause', () => {
     const world = new World({ ready: { log: 'up', withinMs: 1_000 } }).run(500);
     const pause = world.inject({ kind: 'pause', isActive: true });

@@ -39,6 +39,8 @@ interface Running {
   /** When the launch finished. Each pause moves this time forward by its length. See `runTimeMs`. */
   sinceMs: number;
   pausedAtMs: number | undefined;
+  /** The run time from which `ready.within` counts. A server may need its peers, so any fault moves this time forward. */
+  waitsSinceMs: number;
   /** The run time of the next readiness check or scrape. Infinity during a launch or a check, or if none is needed. */
   nextCheckMs: number;
 }
@@ -211,11 +213,12 @@ export class ProgramLife {
     const { ready, scrape } = this.#command!;
     const withinMs = ready?.withinMs ?? DEFAULT_WITHIN_MS;
     const ranMs = runTimeMs(running, nowMs);
+    if (this.#command!.hasActiveFaults) running.waitsSinceMs = ranMs;
     // A ready program stays ready, also if a scrape fails.
     if (missing === undefined || running.state === 'ready') {
       this.#becomeReady(running, outputs);
       running.nextCheckMs = scrape === undefined ? Infinity : ranMs + this.#scrapeEveryMs;
-    } else if (ranMs > withinMs) {
+    } else if (ranMs - running.waitsSinceMs > withinMs) {
       const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
       this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
     } else running.nextCheckMs = ranMs + (ready?.command ? COMMAND_POLL_MS : READY_POLL_MS);
@@ -302,6 +305,7 @@ export class ProgramLife {
       hasPrintedReady: false,
       sinceMs: nowMs,
       pausedAtMs: undefined,
+      waitsSinceMs: 0,
       nextCheckMs: Infinity,
     };
     outputs.push({ kind: 'event', event: { kind: 'program-started', data: { start: this.start } } });

@@ -11,9 +11,9 @@ const HELP = `
 The scenario names the nodes that get faults, and the time that they have to recover:
   hunt: { nodes: store, recovery: 20s }
 A scenario with a workload needs no such line.
-The hunt runs it without faults, then with single faults, and then with random timelines. It shrinks a failing
-timeline, repeats it, and writes it to a scenario file beside yours. \`skep new program\` writes an example.
---runs and --for limit only the search. Shrinking takes up to about 10 more minutes, and then the reruns follow.
+The hunt runs it without faults, and then with series of short faults, long faults and random timelines. It shrinks
+a failing timeline, repeats it, and writes it to a scenario file beside yours. \`skep new program\` writes an example.
+--runs and --for limit only the search. Shrinking takes up to about 5 more minutes, and then the reruns follow.
 
 Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is broken or a run could not be completed.`;
 
@@ -30,7 +30,7 @@ export function huntCommand(perform: Perform): Command {
     .option('--seed <n>', 'random seed of the timelines (default: 1)', parseSeed)
     .option(
       '--jobs <n>',
-      'runs at a time (default: 1, or one per core in the simulator)',
+      'runs at a time (default: as many as this computer can take)',
       parseInteger(1, 1_024),
     )
     .option('--keep-going', 'look for other failures after the first')
