@@ -86,8 +86,8 @@ export function flagsOf({ lines }: Readings): string[] {
 
 const bandColours = ['honey', 'v5', 'v4', 'v3', 'doubt', 'v0'];
 
-/** The colour of a band, by the place of its metric in `flagsOf`. */
-export const bandColour = (place: number): string => `var(--${bandColours[place % bandColours.length]})`;
+/** The palette's colour for a band, by the place of its metric in `flagsOf`. */
+export const bandColour = (place: number): string => bandColours[place % bandColours.length]!;
 
 /** The failed expectations, earliest first. One that names no time fails at `endMs`. */
 export function failuresOf(outcomes: readonly ExpectationOutcome[], endMs: number) {
@@ -111,6 +111,8 @@ export interface RowsPicture {
   readonly toMs: number;
   /** The approximate width in pixels. It decides which words fit. */
   readonly width: number;
+  /** Free pixels below each row, for the caller's own marks. */
+  readonly gap?: number;
 }
 
 export const ROW_HEIGHT = 22;
@@ -123,7 +125,7 @@ const MAX_EVENTS_PER_ROW = 100;
 /** Draws the rows into an SVG element of any width. `h` is the function of Preact that creates an element. */
 export function drawRows<T>(
   h: (tag: string, attributes: object | null, ...children: (T | string)[]) => T,
-  { rows, readings, failure, zeroMs, fromMs, toMs, width }: RowsPicture,
+  { rows, readings, failure, zeroMs, fromMs, toMs, width, gap = 0 }: RowsPicture,
 ): T {
   const share = (ms: number) => Math.max(0, Math.min(1, (ms - fromMs) / (toMs - fromMs)));
   const percent = (part: number) => `${(100 * part).toFixed(2)}%`;
@@ -150,7 +152,7 @@ export function drawRows<T>(
   }
 
   function drawRow({ slot, outages, events }: NodeRow, place: number): T[] {
-    const top = AXIS_HEIGHT + place * ROW_HEIGHT;
+    const top = topOfRow(place, gap);
     const own = flags.filter((name) => readings.lines.get(name)!.has(slot));
     const box = ({ label, fromMs, untilMs }: Span, y: number, height: number, style: string) => {
       const size = { x: percent(share(fromMs)), y, width: percent(share(untilMs) - share(fromMs)), height };
@@ -195,7 +197,7 @@ export function drawRows<T>(
           band,
           top + 4 + band.lane * laneHeight,
           laneHeight,
-          `fill:${bandColour(flags.indexOf(band.label))};opacity:.45`,
+          `fill:var(--${bandColour(flags.indexOf(band.label))});opacity:.45`,
         ),
       ),
       outages.map((span) => {
@@ -229,25 +231,19 @@ export function drawRows<T>(
       `${expectation} fails at ${seconds(atMs)}`,
       rows.findIndex((row) => row.slot === slot),
     ];
-    const bottom = AXIS_HEIGHT + rows.length * ROW_HEIGHT;
+    const bottom = topOfRow(rows.length, gap);
     const style = `fill:var(--dead);font-weight:600;text-anchor:${share(atMs) > 0.5 ? 'end' : 'start'}`;
     return [
-      bar(atMs, AXIS_HEIGHT, rows.length * ROW_HEIGHT, 'stroke:var(--dead);stroke-width:1.5', title),
+      bar(atMs, AXIS_HEIGHT, bottom - AXIS_HEIGHT, 'stroke:var(--dead);stroke-width:1.5', title),
       ...(place < 0
         ? []
-        : [
-            bar(
-              atMs,
-              AXIS_HEIGHT + place * ROW_HEIGHT,
-              ROW_HEIGHT,
-              'stroke:var(--dead);stroke-width:6',
-              title,
-            ),
-          ]),
+        : [bar(atMs, topOfRow(place, gap), ROW_HEIGHT, 'stroke:var(--dead);stroke-width:6', title)]),
       text(percent(share(atMs)), bottom + 12, title, style),
     ];
   });
   return h('g', null, ...ticks, ...rows.flatMap(drawRow), ...alarm);
 }
 
-export const heightOfRows = (rows: readonly NodeRow[]): number => 2 * AXIS_HEIGHT + rows.length * ROW_HEIGHT;
+export const topOfRow = (place: number, gap: number): number => AXIS_HEIGHT + place * (ROW_HEIGHT + gap);
+export const heightOfRows = (rows: readonly NodeRow[], gap = 0): number =>
+  topOfRow(rows.length, gap) + AXIS_HEIGHT;

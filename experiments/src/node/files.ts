@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { bundleFiles } from '@skep/contract';
+import { HISTORY_FILE } from '@skep/contract/study/history';
 import type * as z from 'zod';
 import type { RunData } from '../study/results.ts';
 
@@ -88,6 +89,7 @@ export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
 export const readData = (bundle: string): RunData => ({
   samples: () => readJsonLines(join(bundle, bundleFiles.samples)),
   events: () => readJsonLines(join(bundle, bundleFiles.events)),
+  history: () => readJsonLines(join(bundle, HISTORY_FILE)),
 });
 
 /** Reads in parts, because a long run has more samples than fit in memory. Skips damaged lines. */

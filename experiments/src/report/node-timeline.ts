@@ -7,11 +7,14 @@ import {
   heightOfRows,
   NAME_WIDTH,
   nodeRowsOf,
+  ROW_HEIGHT,
+  topOfRow,
 } from '@skep/contract/events/node-rows';
 import { inOrderOfTime } from '@skep/contract/events/story';
 import { Readings } from '@skep/contract/study/readings';
 import { type ComponentChild, h } from 'preact';
 import type { StudyResults } from '../study/results.ts';
+import { columnsBySlot, drawOperations, LANES_HEIGHT, operationsLegend } from './operation-marks.ts';
 
 const MAX_TIMELINES = 3;
 const MAX_ROWS = 60;
@@ -24,7 +27,7 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
   examples.sort(
     (one, other) => Number(other.run.verdict === 'failed') - Number(one.run.verdict === 'failed'),
   );
-  return examples.slice(0, MAX_TIMELINES).map(({ name, run, samples, events }) => {
+  return examples.slice(0, MAX_TIMELINES).map(({ name, run, samples, events, history }) => {
     const all = nodeRowsOf(inOrderOfTime([...events()]));
     if (all.length === 0) return null;
     const readings = new Readings();
@@ -32,6 +35,11 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
     const toMs = Math.max(1_000, run.durationMs ?? 0);
     const [failure] = failuresOf(run.expectations, toMs);
     const rows = all.filter(({ slot }, place) => place < MAX_ROWS || slot === failure?.slot);
+    const operations = columnsBySlot(history?.() ?? [], toMs);
+    const gap = operations.size > 0 ? LANES_HEIGHT : 0;
+    const lanes = rows.map(({ slot }, place) =>
+      drawOperations(operations.get(slot), topOfRow(place, gap) + ROW_HEIGHT),
+    );
     const picture = drawRows<ComponentChild>(h, {
       rows,
       readings,
@@ -40,11 +48,12 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       fromMs: 0,
       toMs,
       width: WIDTH,
+      gap,
     });
     const which = variants.length * repeats > 1 ? `: ${name}, seed ${run.seed}` : '';
     const rest = all.length > rows.length ? ` ${all.length - rows.length} more nodes are not shown.` : '';
     const legend = flagsOf(readings).map((flag, place) => [
-      h('span', { style: `color:${bandColour(place)};opacity:.6;margin-left:8px` }, ' ■\u00a0'),
+      h('span', { style: `color:var(--${bandColour(place)});opacity:.6;margin-left:8px` }, ' ■\u00a0'),
       flag,
     ]);
     const style = `width:calc(100% - ${NAME_WIDTH + 8}px);min-width:${WIDTH}px;margin:8px 0 0 ${NAME_WIDTH}px`;
@@ -58,12 +67,14 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
         `A mark is an event of the program.${rest}`,
         legend.length > 0 && [' A band shows that a metric is 1:', legend],
       ),
+      operationsLegend(operations),
       h(
         'div',
         { class: 'scroll', tabindex: 0 },
         h(
           'svg',
-          { height: heightOfRows(rows), style, role: 'img', 'aria-label': 'A row for each node' },
+          { height: heightOfRows(rows, gap), style, role: 'img', 'aria-label': 'A row for each node' },
+          gap > 0 && lanes,
           picture,
         ),
       ),

@@ -70,6 +70,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
       warnings.map((warning) => h('li', null, warning)),
     ),
     h(NodeTimelines, results),
+    h(Evidence, summary),
     h(
       'div',
       { class: summary.overview ? 'stacked' : 'top' },
@@ -79,6 +80,16 @@ function Report({ results, summary }: ReportProps): ComponentChild {
     views.slice(beside),
     h(Appendix, { results, summary }),
   );
+}
+
+/** The later lines of each failure, such as a command's output. The column of facts is too narrow for them. */
+function Evidence({ expectations }: StudySummary): ComponentChild {
+  return expectations.map(({ expectation, outcome, detail }) => {
+    const [finding, ...lines] = detail.split('\n');
+    if (outcome !== 'failed' || lines.length === 0) return null;
+    const evidence = h('pre', { class: 'evidence' }, lines.join('\n'));
+    return section(`Why ${expectation} failed`, h('p', null, finding), evidence);
+  });
 }
 
 function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
@@ -104,7 +115,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
       'li',
       null,
       badge(outcome === 'not-judged' ? 'inconclusive' : outcome, 16),
-      h('p', null, expectation, h('small', null, detail)),
+      h('p', null, expectation, h('small', null, outcome === 'failed' ? detail.split('\n')[0] : detail)),
     ),
   );
   return h(

@@ -1,3 +1,5 @@
+import type { RunEvent } from '@skep/contract';
+import type { HistoryEntry } from '@skep/contract/study/history';
 import { expect, test } from 'vitest';
 import { madeUpRun, madeUpStudy, programFields, runsAround } from '../testing/made-up-results.ts';
 import { renderReport } from './page.ts';
@@ -93,4 +95,37 @@ test('a long run of many programs gets a small plot that keeps a spike, a gap an
   expect(figure).toContain('Only the first nodes');
   expect(html.length).toBeLessThan(150_000);
   expect(html).not.toMatch(/download|leech|seeder|torrent|NaN|undefined/i);
+});
+
+test('a long workload gets a small picture that keeps a single lost add', () => {
+  const run = madeUpRun(1, { downloads: [], metrics: {}, durationMs: 4_800_000, logs: ['app-1'] });
+  function* history(): Generator<HistoryEntry> {
+    for (let atMs = 0; atMs < 4_800_000; atMs += 50) {
+      const timing = { beganMs: atMs, endedMs: atMs + 5, clockErrorMs: 0 };
+      const mark = atMs === 1_000_000 ? 'lost' : undefined;
+      yield {
+        ...timing,
+        slot: 'app-1',
+        kind: 'add',
+        value: 'v',
+        output: '',
+        code: atMs < 4_000_000 ? 0 : 1,
+        mark,
+      };
+    }
+  }
+  const created = { atMs: 0, kind: 'cluster-created', data: { bootstrap: 0, peers: 0, programs: 'app=1' } };
+  const example = { run, history, samples: () => [], events: () => [created as RunEvent] };
+  const made = madeUpStudy({ a: [run] }, programFields);
+  const html = renderReport({ ...made, variants: [{ ...made.variants[0]!, example }] });
+  expect(html).toMatch(/d="M0 3h400"[^>]*><title>acknowledged add/);
+  expect(html).toMatch(/d="M400 9h80"[^>]*><title>add with unknown result/);
+  expect(html).toMatch(/d="M100 3h1" style="stroke:var\(--dead\)[^>]*><title>lost add/);
+  expect(html.length).toBeLessThan(20_000);
+});
+
+test('the evidence of a failure keeps its lines', () => {
+  const expectations = [{ expectation: 'durable', outcome: 'failed', detail: 'Lost.\none\ntwo' } as const];
+  const html = renderReport(madeUpStudy({ a: [madeUpRun(1, { verdict: 'failed', expectations })] }));
+  expect(html).toContain('<p>Lost.</p><pre class="evidence">one\ntwo</pre>');
 });

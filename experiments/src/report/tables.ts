@@ -43,7 +43,9 @@ export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySumma
           {
             text: run.verdict,
             isBad: run.verdict !== 'passed',
-            detail: run.problem ?? run.expectations.find(({ outcome }) => outcome === 'failed')?.detail,
+            detail:
+              run.problem ??
+              run.expectations.find(({ outcome }) => outcome === 'failed')?.detail.split('\n')[0],
           },
         ],
       })),

@@ -7,6 +7,7 @@ import {
   type ScenarioPlan,
   type Variant,
 } from '@skep/contract';
+import type { HistoryEntry } from '@skep/contract/study/history';
 import { commandOf, type PlannedRun, planStudy, type StudyPlan } from './plan.ts';
 
 export interface FinishedRun {
@@ -36,6 +37,8 @@ export interface VariantResults extends Variant {
 export interface RunData {
   samples(): Iterable<RunSample>;
   events(): Iterable<RunEvent>;
+  /** The operations of a workload. */
+  history?(): Iterable<HistoryEntry>;
 }
 type DataReader = (run: PlannedRun) => RunData;
 

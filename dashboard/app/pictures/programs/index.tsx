@@ -4,8 +4,10 @@ import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
 import {
   AXIS_HEIGHT,
+  bandColour,
   drawRows,
   failuresOf,
+  flagsOf,
   heightOfRows,
   NAME_WIDTH,
   outageColours,
@@ -184,7 +186,10 @@ export const legendOf: View['legendOf'] = (player) => {
       ([icon('soft', <path d="M-8-1.5H8v3H-8Z" />), `traffic, up to ${formatRate(fastest)}`] as const),
     links.at(-1)?.bytesPerSecond === 0 &&
       ([icon('dead', <path d="M-8-1h6v2h-6ZM2-1h6v2H2Z" />), 'cut link'] as const),
-    [icon('honey', <path d="M-8-5H8V5H-8Z" />), 'a metric is 1'] as const,
+    ...flagsOf(player.recording.readings).map(
+      (name, place) =>
+        [icon(bandColour(place), <path d="M-8-5H8V5H-8Z" opacity={0.45} />), `${name} is 1`] as const,
+    ),
     [icon('ink', <path d="M-1-7h2V7h-2Z" />), 'event'] as const,
   ];
   return entries.filter((entry) => typeof entry === 'object');
