@@ -1,4 +1,5 @@
 /** Serves the simulated control APIs of fixture.ts over real HTTP, and counts their responses. */
+
 import { globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -12,6 +13,7 @@ import {
 } from '@skep/contract';
 import { examples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
+import { HISTORY_FILE } from '@skep/contract/study/history';
 import { StudyService } from '@skep/experiments/node';
 import type { Host } from '@skep/p2p-core/host';
 import { ADMIN_TOKEN, createFixture, type Fixture, remote } from './fixture.ts';
@@ -68,6 +70,7 @@ export async function finishedStudies(host: Host, directory: string, onError: (m
   const bundle = dirname(globSync(join(directory, 'results/*/*/*/run.json')).sort()[0]!);
   mkdirSync(join(bundle, BUNDLE_LOGS));
   writeFileSync(join(bundle, bundleLog(the.node.slot)), examples.getRunLog.response);
+  writeFileSync(join(bundle, HISTORY_FILE), examples.getRunHistory.response);
   return studies;
 }
 

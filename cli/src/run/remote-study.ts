@@ -102,7 +102,7 @@ export class RemoteStudy {
   /** Passes a finished run's events, samples and logs to the listener. Rejects with `CliError` if it has none. */
   async download(
     { id }: RunView,
-    listener: Pick<RunListener, 'onEvent' | 'onSample' | 'onLog'>,
+    listener: Pick<RunListener, 'onEvent' | 'onSample' | 'onLog' | 'onHistory'>,
   ): Promise<RunRecord> {
     const params = { run: id };
     const { record, problem = 'Run it again.' } = await this.#call((api) => api.getRun({ params }));
@@ -118,6 +118,9 @@ export class RemoteStudy {
         slot,
         await this.#call(async (api) => (await api.getRunLog({ params: { run: id, slot } })).text()),
       );
+    const history = await this.#call(async (api) => (await api.getRunHistory({ params })).text());
+    const lines = history.split('\n').filter(Boolean);
+    if (lines.length > 0) listener.onHistory(lines.map((line) => JSON.parse(line)));
     return record;
   }
 

@@ -1,4 +1,5 @@
 import type { RunEvent, RunRecord, RunSample, ScenarioPlan } from '@skep/contract';
+import type { HistoryEntry } from '@skep/contract/study/history';
 import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
 import type { SavedRun } from '@skep/experiments/node';
 import type { StackFlags } from '../aws/flags.ts';
@@ -35,6 +36,7 @@ export interface RunListener {
   onEvent(event: RunEvent): void;
   onSample(sample: RunSample): void;
   onLog(slot: string, text: string): void;
+  onHistory(history: readonly HistoryEntry[]): void;
   onInterrupt(record: RunRecord): void;
   onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
   onTrace?(entry: object): void;

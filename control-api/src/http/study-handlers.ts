@@ -33,6 +33,7 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
     listRunEvents: async ({ params, query }) => studies().events(params.run, query),
     listRunSamples: async ({ params, query }) => studies().samples(params.run, query),
     getRunLog: async ({ params }) => document('text/plain', await studies().log(params.run, params.slot)),
+    getRunHistory: async ({ params }) => document('text/plain', await studies().history(params.run)),
     getRunReport: async ({ params }) => document('text/html', await studies().runReport(params.run)),
   };
 }

@@ -23,6 +23,7 @@ import {
   type StudyView,
   studyFiles,
 } from '@skep/contract';
+import { HISTORY_FILE } from '@skep/contract/study/history';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { planStudy, type StudyPlan } from '../study/plan.ts';
@@ -156,6 +157,11 @@ export class StudyService {
       'not-found',
       `Run ${id} has no log of ${slot}. Its record lists the logs that it has.`,
     );
+  }
+
+  async history(id: string): Promise<string> {
+    const path = join(dirname(await this.#bundleFile(id, bundleFiles.run)), HISTORY_FILE);
+    return existsSync(path) ? readFile(path, 'utf8') : '';
   }
 
   async events(id: string, page: PageQuery): Promise<Page<RunEvent>> {
