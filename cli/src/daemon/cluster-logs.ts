@@ -1,7 +1,9 @@
 /** Saves a cluster's node list, events and recent logs to files. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
+import { eventsAfter } from './event-stream.ts';
 
 /** The log of a slot includes this many of its machines, because a dead one often has the explanation. */
 const MAX_GENERATIONS = 3;
@@ -23,8 +25,12 @@ export async function saveClusterLogs(api: ApiClient, cluster: string, directory
   const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
   await saveTo(directory, 'nodes.json', async () => JSON.stringify(nodes, undefined, 2));
   await saveTo(directory, 'events.json', async () => {
-    const events = await api.listEvents({ params: { cluster }, query: { limit: 1_000 } });
-    return events.map((event) => JSON.stringify(event)).join('\n');
+    const lines: string[] = [];
+    for await (const event of eventsAfter(api, cluster, 0)) {
+      lines.push(JSON.stringify(event));
+      if (lines.length === 1_000) break;
+    }
+    return lines.join('\n');
   });
   for (const { slot, generation: newest } of nodes) {
     await saveTo(directory, `${slot}.log`, async () => {

@@ -2,7 +2,7 @@
  * Follows a cluster's server-sent events. A broken stream resumes after the last event, so a restart of the
  * control API does not lose or repeat events.
  */
-import { type ApiClient, ApiError, ClusterEvent, EventStreamParser } from '@skep/contract';
+import { type ApiClient, ApiError, ClusterEvent, EventStreamParser, isForPeople } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 
@@ -75,5 +75,22 @@ async function readEvents(response: Response, onEvent: (event: ClusterEvent) => 
       const event = ClusterEvent.safeParse(JSON.parse(data));
       if (event.success) onEvent(event.data);
     }
+  }
+}
+
+const PAGE_SIZE = 1_000;
+
+/** The stored events after a sequence number, without raw data. */
+export async function* eventsAfter(
+  api: ApiClient,
+  cluster: string,
+  first: number,
+): AsyncGenerator<ClusterEvent> {
+  for (let after = first; ; ) {
+    const events = await api.listEvents({ params: { cluster }, query: { after, limit: PAGE_SIZE } });
+    yield* events.filter(isForPeople);
+    const last = events.at(-1);
+    if (last === undefined || events.length < PAGE_SIZE) return;
+    after = last.sequence;
   }
 }

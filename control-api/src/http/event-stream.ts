@@ -2,7 +2,7 @@
  * Streams a cluster's events and nodes as server-sent events. The stream reads the journal on demand, so a
  * slow client needs no buffer and misses no events.
  */
-import type { ClusterEvent, NodeChanges } from '@skep/contract';
+import { type ClusterEvent, isForPeople, type NodeChanges } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import type { Liveness } from '../agents/liveness.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
@@ -22,6 +22,32 @@ export interface EventStreamComponents {
 const EVENTS_PER_PULL = 500;
 const SAMPLES_PER_PULL = 2_000;
 const encoder = new TextEncoder();
+
+/** Reads `limit` events after `after`, or else the newest ones. Raw data is left out and does not count. */
+export async function readForPeople(
+  journal: Journal,
+  uid: string,
+  { after, limit }: { after?: number | undefined; limit: number },
+): Promise<ClusterEvent[]> {
+  const found: ClusterEvent[] = [];
+  if (after !== undefined) {
+    for (let cursor: number | undefined = after; cursor !== undefined && found.length < limit; ) {
+      const page = await journal.read(uid, cursor, EVENTS_PER_PULL);
+      found.push(...page.filter(isForPeople));
+      cursor = page.at(-1)?.sequence;
+    }
+    return found.slice(0, limit);
+  }
+  const { sequence: newest } = await journal.head(uid);
+  for (let last = newest; last > 0 && found.length < limit; last -= EVENTS_PER_PULL) {
+    const page = await journal.read(uid, Math.max(0, last - EVENTS_PER_PULL), EVENTS_PER_PULL);
+    const older = page.filter(({ sequence }) => sequence <= last);
+    // The journal has deleted its oldest events.
+    if (older.length === 0) break;
+    found.unshift(...older.filter(isForPeople));
+  }
+  return found.slice(-limit);
+}
 
 /**
  * Reads the events after sequence number `after`. With 0, it starts at the oldest stored event. Rejects with

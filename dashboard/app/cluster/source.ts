@@ -150,8 +150,10 @@ export class LiveSource implements Source {
     recording.setNodes(changed, removed);
     for (const slot of removed) recording.readings.add(slot, nowMs);
     const sendersOf = sendersAmong(recording.nodes.values());
-    for (const node of changed)
+    for (const node of changed) {
       recording.addReadings({ ...node, atMs: nowMs, metrics: ownMetricsOf(node), from: sendersOf(node) });
+      if (node.program?.workload) recording.workload.add(node.slot, nowMs, node.program.workload);
+    }
     // The message with the least delay gives the best estimate. `performance.now` may stop while a laptop sleeps.
     this.#offsetMs = Math.max(isFirst ? -Infinity : this.#offsetMs!, nowMs - performance.now());
     if (lease.untilMs !== undefined && lease.untilMs !== recording.leases.at(-1)?.untilMs)

@@ -55,6 +55,8 @@ export class Recording {
   readonly readings = new Readings();
   /** Bytes per second. The name of each line is the sender, and its slot is the receiver. */
   readonly traffic = new Readings();
+  /** The operations that each node of a live cluster has finished, by the names in `WorkloadCounts`. */
+  readonly workload = new Readings();
   /** The id of a recorded run, and the outcomes of its expectations. */
   readonly run: string | undefined;
   readonly outcomes: ExpectationOutcome[] = [];
@@ -120,6 +122,8 @@ export class Recording {
 
   /** Events may arrive out of order, because nodes report them late. */
   addEvent(event: StoryEvent): void {
+    // These events are raw data, and so many that they would push out all others.
+    if (event.kind === 'workload-history') return;
     this.#events.splice(
       countWhile(this.#events, ({ atMs }) => atMs <= event.atMs),
       0,

@@ -1,10 +1,17 @@
 import { writeFileSync } from 'node:fs';
-import { type ApiClient, type ClusterEvent, causesOf, mergedOrder, originOf } from '@skep/contract';
+import {
+  type ApiClient,
+  type ClusterEvent,
+  causesOf,
+  isForPeople,
+  mergedOrder,
+  originOf,
+} from '@skep/contract';
 import { type Command, Option } from 'commander';
 import { absolutePath, parseInteger } from '../../arguments.ts';
 import type { Context, Perform } from '../../context.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
-import { followEvents } from '../../daemon/event-stream.ts';
+import { eventsAfter, followEvents } from '../../daemon/event-stream.ts';
 import { printable } from '../../terminal/format.ts';
 import type { Output } from '../../terminal/output.ts';
 
@@ -15,7 +22,6 @@ interface EventsFlags extends ClusterFlags {
   readonly after?: number;
 }
 
-const PAGE_SIZE = 1_000;
 const MAX_DRAWN = 2_000;
 
 export function eventsCommand(perform: Perform): Command {
@@ -50,7 +56,9 @@ async function showEvents(context: Context, flags: EventsFlags): Promise<void> {
   const after = flags.after ?? 0;
   if (flags.follow) {
     const { clock } = host;
-    const onEvent = (event: ClusterEvent) => show(output, event);
+    const onEvent = (event: ClusterEvent) => {
+      if (isForPeople(event)) show(output, event);
+    };
     const onRestart = (reason: string) =>
       output.note(`skep: ${reason} Starting again with the oldest event.`);
     await followEvents({ api, cluster, uid, clock, signal: interrupts.signal, after, onEvent, onRestart });
@@ -77,16 +85,6 @@ async function showEvents(context: Context, flags: EventsFlags): Promise<void> {
 function show(output: Output, event: ClusterEvent): void {
   output.result(event);
   output.line(describeEvent(event));
-}
-
-async function* eventsAfter(api: ApiClient, cluster: string, first: number): AsyncGenerator<ClusterEvent> {
-  for (let after = first; ; ) {
-    const events = await api.listEvents({ params: { cluster }, query: { after, limit: PAGE_SIZE } });
-    yield* events;
-    const last = events.at(-1);
-    if (last === undefined || events.length < PAGE_SIZE) return;
-    after = last.sequence;
-  }
 }
 
 async function drawEvents(

@@ -1,4 +1,5 @@
 /** A cluster of programs at one moment: the state of each node, the traffic between them, and a headline. */
+import type { WorkloadCounts } from '@skep/contract';
 import { runsProgram } from '@skep/contract/cluster/kinds';
 import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
 import type { Story } from '@skep/contract/events/story';
@@ -50,6 +51,20 @@ function listOf(slots: readonly string[]): string {
   return slots.length > 3 ? `${slots.length} nodes` : new Intl.ListFormat('en').format(slots);
 }
 
+/** The counts of all nodes, including those that have left. */
+function workloadWords({ workload }: Recording, timeMs: number): string[] {
+  const total = (name: keyof WorkloadCounts) =>
+    [...(workload.lines.get(name)?.keys() ?? [])].reduce(
+      (sum, slot) => sum + (workload.at(name, slot, timeMs) ?? 0),
+      0,
+    );
+  const [acknowledged, unknown, reads] = [total('acknowledged'), total('unknown'), total('reads')];
+  if (acknowledged + unknown + reads === 0) return [];
+  return [
+    `Workload: ${countOf(acknowledged, 'add')} acknowledged, ${unknown} unknown, ${countOf(reads, 'read')}.`,
+  ];
+}
+
 export function wordsOf(moment: Moment, recording: Recording): Words {
   const { timeMs, faults, isDeleting } = moment;
   const nodes = programsOf(moment);
@@ -75,7 +90,7 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   const ends = faults
     .slice(-2)
     .map(({ kind, untilMs }) => `The ${kind} fault ends in ${formatDuration(untilMs - timeMs)}.`);
-  const background = [...ends, ...flags.slice(0, 3)];
+  const background = [...workloadWords(recording, timeMs), ...ends, ...flags.slice(0, 3)];
   const [failure] = failuresOf(recording.outcomes, recording.endMs).filter(({ atMs }) => atMs <= timeMs);
   if (failure === undefined) return [state, ...background];
   return [
