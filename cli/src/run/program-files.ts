@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { type ApiClient, filesOf, type Packs, type ScenarioPlan } from '@skep/contract';
+import { type ApiClient, filesOf, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES as PART } from '@skep/contract/api/upload-parts';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/p2p-core/host';
@@ -11,7 +11,7 @@ import { uploadFile } from '../daemon/upload.ts';
 import { usageError } from '../failure.ts';
 import { formatBytes, printable } from '../terminal/format.ts';
 
-type Plan = Pick<ScenarioPlan, 'cluster'> & Partial<Pick<ScenarioPlan, 'timeline' | 'packs'>>;
+type Plan = Pick<ScenarioPlan, 'cluster'> & Partial<Pick<ScenarioPlan, 'timeline' | 'packs' | 'workload'>>;
 type Command = Pick<NonNullable<Plan['cluster']['groups']>[string], 'command' | 'env'>;
 type Item = { readonly path: string; readonly stat: fs.Stats; readonly linkpath?: string };
 
@@ -35,13 +35,15 @@ export function namedFiles(folder: string, commands: readonly (Command | undefin
 }
 
 /** Throws `CliError` if a command names a file of `folder` that its nodes would not have. */
-function requireNamedFiles(folder: string, { cluster, timeline = [] }: Plan, seesFolder: boolean): void {
+function requireNamedFiles(folder: string, plan: Plan, seesFolder: boolean): void {
+  const { cluster, timeline = [], workload } = plan;
   const groups = Object.entries(cluster.groups ?? {}).filter(([, each]) => each.command ?? each.image);
   const steps = timeline.map(
     ({ upgrade, script }) => upgrade ?? (typeof script === 'object' ? script : undefined),
   );
   const users = [
     ...groups.map((entry) => ({ among: [entry], commands: [entry[1], entry[1].ready] })),
+    { among: groups.filter(([name]) => name === workload?.nodes), commands: workloadCommands(plan) },
     // A selector picks its nodes only during the run, so any group may be the one that needs the file.
     ...(groups.length > 0 ? [{ among: groups, commands: steps }] : []),
   ];

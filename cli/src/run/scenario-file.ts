@@ -5,6 +5,7 @@ import {
   describeMissingImage,
   hasGroupWith,
   hasPrograms,
+  IDLE_COMMAND,
   imagesOf,
   runnerLimits,
   type ScenarioIssue,
@@ -12,6 +13,7 @@ import {
   scriptFields,
   scriptLimits,
   withPlannedPeers,
+  workloadCommands,
 } from '@skep/contract';
 import {
   describeMistake,
@@ -93,7 +95,7 @@ export async function reportingMistakes<T>(
 }
 
 /** Tells the user that the study runs code, if it does. */
-function scriptWarning({ variants }: StudyPlan): string | undefined {
+export function scriptWarning({ variants }: StudyPlan): string | undefined {
   const quoted = (command: unknown) => `\`${printable(shortened([command].flat().join(' ')))}\``;
   const files = new Set(
     variants.flatMap(({ plan }) =>
@@ -108,9 +110,11 @@ function scriptWarning({ variants }: StudyPlan): string | undefined {
     Object.values(plan.cluster.groups ?? {}),
   )) {
     if (image !== undefined) files.add(`the image ${image}`);
-    else if (command !== undefined) files.add(quoted(command));
+    else if (command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }
+  for (const { command } of variants.flatMap(({ plan }) => workloadCommands(plan)))
+    files.add(quoted(command));
   const { setup } = variants[0]!.plan;
   const places = [
     setup !== undefined && `on this computer: ${quoted(setup)}`,

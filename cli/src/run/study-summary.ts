@@ -18,7 +18,10 @@ export function studySummaryLines(summary: StudySummary, table?: string[]): stri
     ...groupTable(summary, notes),
     ...notes.lines,
     ...(changes === '' ? [] : [changes]),
-    ...expectations.map(({ expectation, outcome, detail }) => `${marks[outcome]} ${expectation}: ${detail}`),
+    ...expectations.flatMap(({ expectation, outcome, detail }) => {
+      const [finding, ...evidence] = detail.split('\n');
+      return [`${marks[outcome]} ${expectation}: ${finding}`, ...evidence.map((line) => `  | ${line}`)];
+    }),
     ...warnings.map((warning) => `! ${warning}`),
     '',
     `${headline} ${sentence}`.trim(),

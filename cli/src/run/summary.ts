@@ -20,6 +20,7 @@ export function summaryLines(record: RunRecord): string[] {
     `${scenario}  ${runner}, seed ${seed}`,
     ...(failure === '' ? [] : wrapParts(failure.split(' '))),
     ...record.downloads.flatMap(downloadLines),
+    ...workloadLines(record),
     ...groupLines(record),
     ...(changes === '' ? [] : [`  nodes         ${changes}`]),
     ...healingLines(record),
@@ -53,6 +54,20 @@ function downloadLines(download: DownloadSummary): string[] {
     );
   }
   return lines;
+}
+
+function workloadLines({ metrics }: RunRecord): string[] {
+  const { acknowledged, lost, stale, longestOutage = 0, addMedian, addP99 = 0 } = metrics;
+  if (acknowledged === undefined) return [];
+  const figures = [
+    `${acknowledged} acknowledged`,
+    lost === undefined ? 'losses unknown' : `${lost} lost`,
+    `${stale} stale`,
+    `longest outage ${formatDuration(longestOutage)}`,
+  ];
+  if (addMedian !== undefined)
+    figures.push(`median add ${formatDuration(addMedian)}`, `99 % ${formatDuration(addP99)}`);
+  return [`  workload      ${figures.join(', ')}`];
 }
 
 function groupLines(record: RunRecord): string[] {

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { imagesOf, withPlannedPeers } from '@skep/contract';
+import { imagesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
 import type { StudyPlan } from '@skep/experiments';
 import { StudyFolder } from '@skep/experiments/node';
 import { usageError } from '../failure.ts';
@@ -50,7 +50,13 @@ async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Re
   const upgrades = plans.flatMap(({ timeline }) => timeline.flatMap(({ upgrade }) => upgrade ?? []));
   const folder = dirname(file);
   const code: Record<string, string> = {};
-  for (const path of namedFiles(folder, [...groups, ...groups.map(({ ready }) => ready), ...upgrades])) {
+  const commands = [
+    ...groups,
+    ...groups.map(({ ready }) => ready),
+    ...upgrades,
+    ...plans.flatMap(workloadCommands),
+  ];
+  for (const path of namedFiles(folder, commands)) {
     const hash = createHash('sha256');
     for await (const chunk of createReadStream(join(folder, path))) hash.update(chunk);
     code[`The file ${path}`] = hash.digest('hex');

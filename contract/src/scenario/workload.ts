@@ -21,7 +21,7 @@ export const WorkloadPlan = z.strictObject({
 export type WorkloadPlan = z.infer<typeof WorkloadPlan>;
 
 /** The program of a group that only runs the workload. */
-const IDLE_COMMAND = 'sleep 999999999';
+export const IDLE_COMMAND = 'sleep 999999999';
 /** Each operation starts a process and adds to the journal, so one node cannot do more. */
 const MAX_RATE_PER_NODE = 50;
 
@@ -36,6 +36,11 @@ export function withIdleClients(scenario: unknown): unknown {
   if (data === undefined || group === undefined || 'command' in group || 'image' in group) return scenario;
   data.cluster.groups[data.workload.nodes] = { ...group, command: IDLE_COMMAND };
   return data;
+}
+
+/** The two commands, in the form that groups and upgrades have. */
+export function workloadCommands({ workload }: Pick<ScenarioPlan, 'workload'>): { command: string }[] {
+  return workload ? [{ command: workload.add }, { command: workload.read }] : [];
 }
 
 /** Whether the workload's nodes are only clients. Their program then just sleeps. */

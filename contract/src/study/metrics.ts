@@ -17,8 +17,8 @@ function metric(label: string, unit: MetricUnit, better: Metric['better'], descr
 
 /** The figures of a run that has a workload. */
 export const workloadMetrics = {
-  acknowledged: metric('Acknowledged', 'count', 'higher', 'Adds of the workload that succeeded.'),
-  lost: metric('Lost', 'count', 'lower', 'Acknowledged values that no final read has.'),
+  acknowledged: metric('Acknowledged adds', 'count', 'higher', 'Adds of the workload that succeeded.'),
+  lost: metric('Lost values', 'count', 'lower', 'Acknowledged values that no final read has.'),
   stale: metric(
     'Stale reads',
     'count',

@@ -101,11 +101,12 @@ function summariseMetrics(variant: VariantResults, baseline: VariantResults): Va
 }
 
 function chooseMetrics(
-  { measure, expect }: ScenarioPlan,
+  { measure, expect, workload }: ScenarioPlan,
   measured: readonly RunMetricName[],
 ): RunMetricName[] {
   const wanted = measure ?? [
     ...(expect.variants ?? []).map(({ metric }) => metric),
+    ...(workload ? ['lost', 'longestOutage', 'acknowledged'] : []),
     'downloadMedian',
     'downloadLast',
     expect.healed && 'healingTime',

@@ -5,7 +5,7 @@ import { excludesZero } from './bootstrap.ts';
 import { describeChange, effectsOf } from './effects.ts';
 import { formatInterval, formatName, formatValue, inPoints } from './format.ts';
 import type { VariantSummary } from './summary.ts';
-import { lackOf } from './values.ts';
+import { conclusiveRuns, lackOf } from './values.ts';
 
 /** With more variants, the answer names only the lowest and the highest. */
 const MAX_NAMED = 4;
@@ -19,6 +19,10 @@ export function answerOf(
   if (keyMetrics[0] === undefined) return '';
   const metric = keyMetrics[0];
   if (variants.length > 1) {
+    const runs = results.variants.flatMap(conclusiveRuns);
+    // A comparison of zeros says little, so the next metric answers instead.
+    if (metric === 'lost' && runs.every(({ metrics }) => metrics.lost === 0))
+      return `No run lost an acknowledged value. ${answerOf(results, variants, keyMetrics.slice(1))}`.trim();
     const lacks = variants.flatMap(({ name, metrics: { [metric]: own } }) =>
       own?.median.note
         ? `In ${formatName(name)}, ${own.median.note}${own.isComparable ? '' : ', so it is not compared'}.`

@@ -44,7 +44,8 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     if (fault !== undefined) return untilMs + (('forMs' in fault && fault.forMs) || 0);
     return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
   });
-  const busyMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs)) + SETTLE_MS;
+  const lastEndMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs));
+  const busyMs = lastEndMs + (plan.workload?.recoveryMs ?? 0) + SETTLE_MS;
   const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
   const { report, perNode, perSample, perTorrentSample } = bundleBytes;
   const sampleBytes = nodes * perSample + peers * content.length * perTorrentSample;
