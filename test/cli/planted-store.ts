@@ -69,11 +69,11 @@ export async function runStore(run: Run, { bug = '', image, workload, groups, ti
 
 /** The test for each runner besides processes. */
 export async function expectLossToBeFound(run: Run, image?: string): Promise<void> {
-  const { failed, said, record } = await runStore(run, {
+  const { failed, said, record, history } = await runStore(run, {
     bug: 'amnesia',
     image,
     workload: { promises: ['durable'] },
   });
   expect(failed, said).toEqual(['durable']);
-  expect(record.metrics.lost).toBeGreaterThan(0);
+  expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
 }

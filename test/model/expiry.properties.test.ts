@@ -71,7 +71,12 @@ function isCurrent(program: Program, faultEndMs: number, atMs: number): boolean 
 function keepsRising(program: Program, faultEndMs: number, dueMs: number): boolean | undefined {
   const prints = printsOf(program).filter((atMs) => atMs >= faultEndMs && atMs <= END_MS);
   if (!(prints[1]! <= dueMs)) return false;
-  const gaps = prints.map((atMs, at) => ({ atMs, untilMs: prints[at + 1] ?? END_MS }));
+  // Skep may see the last two prints of a program in one report, or see its exit late.
+  if (program.exitsAtMs < END_MS && (prints.length < 4 || program.gap)) return undefined;
+  const gaps = prints.map((atMs, at) => ({
+    atMs,
+    untilMs: prints[at + 1] ?? (program.exitsAtMs < END_MS ? atMs : END_MS),
+  }));
   const late = gaps.filter(({ untilMs }) => untilMs > dueMs - MARGIN_MS);
   if (late.some(({ atMs, untilMs }) => untilMs - atMs > MAX_AGE_MS + 2 * MARGIN_MS && untilMs > dueMs))
     return false;

@@ -234,6 +234,16 @@ it('judges histories of values, gaps, crashes and restarts as the rules say', ()
     const { outcome, detail, reason } = skep(given);
     // The agents report only the changes between 0 and 1 for a sum, so other values leave `always` open.
     if (reason?.kind === 'unknown' && reason.why === 'sampled-sum' && passes && !given.hasOnlyFlags) return;
+    const hasFinished = historyOf(given).some((nodes) => nodes.some(({ life }) => life === 'finished'));
+    if (
+      reason?.kind === 'unknown' &&
+      reason.why === 'finished-nodes' &&
+      hasFinished &&
+      given.combination === 'sum'
+    ) {
+      // Only the last value of a finished program keeps the sum up. That is no pass, and judge.test.ts has the case.
+      if (passes) return;
+    }
     const needsReports = given.combination === 'sum' || given.combination === 'distinct';
     // Reports do not say when a value changed, so Skep may have no answer. But it must never give the wrong one.
     if (outcome === 'not-judged' && lateActions(given).some((action) => needsReports || action === 'null'))

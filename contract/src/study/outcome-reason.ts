@@ -45,6 +45,7 @@ const Reason = z
         'silent-nodes',
         'silent-cluster',
         'sampled-sum',
+        'finished-nodes',
         'no-sample',
         'empty-samples',
         'near-deadline',

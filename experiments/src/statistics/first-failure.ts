@@ -19,7 +19,7 @@ export function describeFirstFailure({ verdict, expectations, violations, faults
   // The message of a failed program goes on with its log.
   const finding = detail.split('\n')[0]!.replace(/\. [^.]*:$|[.:]$/, '');
   const hasTime = Number.isFinite(atMs);
-  const places = [slot && ` on ${slot}`, hasTime && ` at ${time(atMs)}`];
+  const places = [slot && ` on ${slot}`, hasTime && !/ at [\d.]+ m?s/.test(finding) && ` at ${time(atMs)}`];
   const place = places.filter((words) => words && !finding.includes(words)).join('');
   // The sentence of a workload already has its nodes, its times and its fault.
   if (expectations.some((each) => each.detail === detail && each.reason?.kind === 'workload'))

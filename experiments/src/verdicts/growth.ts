@@ -58,8 +58,9 @@ export class Growth {
       rise = { afterMs: previous.metricsAtMs ?? previous.atMs, byMs: reading.atMs };
     this.#nodes.set(reading.slot, { previous: reading, rise });
     const sinceMs = Math.max(faultEndBefore(faults, atMs), typeof fromMs === 'number' ? fromMs : -Infinity);
-    const isRising =
-      rise !== undefined && rise.afterMs >= sinceMs && reading.atMs - rise.byMs <= this.#maxAgeMs;
+    // A program that has finished is judged as it was at its end.
+    const nowMs = reading.life === 'finished' ? (reading.metricsAtMs ?? reading.atMs) : reading.atMs;
+    const isRising = rise !== undefined && rise.afterMs >= sinceMs && nowMs - rise.byMs <= this.#maxAgeMs;
     return { ...timeless, values: { [FLAG]: Number(isRising) } };
   }
 }

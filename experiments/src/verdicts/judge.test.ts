@@ -59,3 +59,32 @@ it('dates the recovery of a maximum by the end of a spike between two samples', 
     recovery: { tookMs: 2_700 },
   });
 });
+
+it.each([{ holds: 'always' }, recovery] as const)(
+  'does not count on a leader that has exited (%j)',
+  (times) => {
+    const [expectation] = expectationsOf(
+      { metrics: [{ metric: 'app.isLeader.sum', atLeast: 1, ...times }] },
+      'process',
+      1_000,
+    );
+    for (const atMs of [0, 1_000, 2_000, 3_000, 4_000]) {
+      const common = { start: 1, atMs, isSilent: false };
+      const readings: Reading[] = [
+        { ...common, slot: 'app-1', life: atMs < 3_000 ? 'running' : 'finished', values: { isLeader: 1 } },
+        { ...common, slot: 'app-2', life: 'running', values: { isLeader: 0 } },
+      ];
+      expectation!.sample!({ atMs, crossings: [], faults: [], readingsOf: () => readings });
+    }
+    const run = {
+      nowMs: 4_000,
+      timelineDone: true,
+      isSettled: true,
+      healing: { lastEndMs: 1_000, settleMs: 1_000 },
+    };
+    expect(outcomeOf(expectation!, run as Observations)).toMatchObject({
+      outcome: 'not-judged',
+      reason: { why: 'finished-nodes', slots: ['app-1'] },
+    });
+  },
+);

@@ -14,7 +14,7 @@ import {
   judgeNumber,
   withNotes,
 } from './moment.ts';
-import { isPresent, partsOf, type Reading } from './readings.ts';
+import { combine, isPresent, partsOf, type Reading, valuesIn } from './readings.ts';
 import { doubt, type Judgement, undecided } from './reasons.ts';
 
 /** Max time from the last sample to the end of a time window. Long windows allow a tenth of their length. */
@@ -157,7 +157,8 @@ function judgeWindow(history: History): Judgement {
     history.sampledSilence ??
     findSilence(readings, atMs) ??
     findLack(plan, { counted, lacking, all: readings }, atMs) ??
-    history.expiry.judge(readings, untilMs === Infinity ? atMs : untilMs);
+    history.expiry.judge(readings, untilMs === Infinity ? atMs : untilMs) ??
+    findFinishedSupport(history);
   if (problem !== undefined) return problem;
   if (!isOwnMetric(plan.metric)) {
     if (isAverage) return judgeNumber(plan, averages[0]!.value);
@@ -168,6 +169,21 @@ function judgeWindow(history: History): Judgement {
   return hasSkipped(history, fromMs, untilMs)
     ? doubt('too-many-crossings')
     : { outcome: 'passed', reason: { kind: 'held', every: 'value' } };
+}
+
+/**
+ * A leader that has exited keeps `isLeader: 1`, and a shell can hide that it crashed. So a lasting lower bound on a sum
+ * must also hold for the nodes that still run.
+ */
+function findFinishedSupport({ plan, last }: History): Judgement | undefined {
+  if (partsOf(plan.metric).combination !== 'sum' || plan.holds === 'never' || plan.missing === 'ignore')
+    return undefined;
+  const withLife = (wanted: Reading['life']) => last!.readings.filter(({ life }) => life === wanted);
+  const [running, finished] = [withLife('running'), withLife('finished')];
+  const sum = combine(plan.metric, valuesIn(plan.metric, running));
+  if (finished.length === 0 || findBreach({ ...plan, atMost: undefined }, sum) === undefined)
+    return undefined;
+  return doubt('finished-nodes', { slots: finished.map(({ slot }) => slot) });
 }
 
 function withSkipped(judgement: Judgement, { skipped, last }: History): Judgement {
@@ -207,6 +223,8 @@ function judgeRecovery(
   // The node may still print in time for the deadline.
   if (expired !== undefined)
     return { ...expired, ...(atMs < dueMs && { outcome: 'undecided' }), recovery: {} };
+  const support = findFinishedSupport(history);
+  if (support !== undefined) return { ...support, recovery: {} };
   if (hasSkipped(history, dueMs, Infinity)) return { ...doubt('too-many-crossings'), recovery: {} };
   return { ...now, reason: { ...reason, range: now.reason.range }, recovery };
 }

@@ -117,6 +117,7 @@ function describeUnknown({ why, slots, atMs }: Unknown): string {
   return {
     'silent-nodes': `${named(slots)} did not report${at(atMs)}`,
     'silent-cluster': `nodes did not report${at(atMs)} (leave them out with of, from or until)`,
+    'finished-nodes': `the sum holds only with the last values of ${named(slots)}, which exited (if that is normal, set missing: ignore)`,
     'sampled-sum':
       'a sum can hold at all times only if each value is 0 or 1 (put the bound on each node, or judge the end)',
     'no-sample': `no sample after ${time(atMs)} (decrease sampleInterval)`,

@@ -111,6 +111,11 @@ export class WorkloadRun {
     if (this.#phase === 'final') await this.#finishIfDue(nowMs);
   }
 
+  /** Ends the commands of a run that has ended early. Never rejects. */
+  async stop(): Promise<void> {
+    if (this.#phase !== 'done') await this.#enter('done').catch(() => undefined);
+  }
+
   get isDone(): boolean {
     return this.#outcomes !== undefined;
   }
