@@ -54,7 +54,7 @@ export class HuntReport {
     const { reruns } = finding;
     if (reruns && reruns.failed <= reruns.of / 2)
       note(
-        `It failed in only ${reruns.failed} of ${countOf(reruns.of, 'rerun')}. The hunt keeps it, and goes on.`,
+        `It failed in only ${reruns.failed} of ${countOf(reruns.of, 'rerun')}. The hunt keeps it, and looks for a better one.`,
       );
     for (let number = 1; !this.#files.has(finding); number++) {
       const path = `${file.replace(/\.(ya?ml|json)$/, '')}.found-${number}.yaml`;

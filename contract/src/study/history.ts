@@ -68,7 +68,7 @@ function nextValue(value: string): string {
 }
 
 /** Replaces each series of consecutive values by `FIRST..LAST`. */
-export function toRanges(values: readonly string[]): string[] {
+function toRanges(values: readonly string[]): string[] {
   const ranges: { first: string; last: string }[] = [];
   for (const value of values) {
     const range = ranges.at(-1);

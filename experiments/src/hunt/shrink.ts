@@ -35,7 +35,8 @@ const keeping = (timeline: readonly Timed[]): Step => ({ id: JSON.stringify(time
 function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined): TimedFault | undefined {
   const { nodes, from } = each.fault as { nodes: string[]; from?: string[] };
   const cutsSome = from !== undefined && from.length < targets.nodes.length - 1;
-  const role = nodes.length === 1 && !cutsSome && !each.role && roles?.of(nodes[0]!, each.atMs);
+  const isOneOfSeveral = nodes.length === 1 && targets.nodes.length > 1;
+  const role = isOneOfSeveral && !cutsSome && !each.role && roles?.of(nodes[0]!, each.atMs);
   return role ? { ...each, role } : undefined;
 }
 

@@ -44,7 +44,7 @@ const readBy = ({ slot, beganMs }: Read) => `the read of ${slot} at ${time(began
 const capitalised = (text: string) => text[0]!.toUpperCase() + text.slice(1);
 
 /** A line with the end and the output of an operation. The output is the user's, so it may not control the terminal. */
-export function describeOperation(
+function describeOperation(
   { kind, slot, beganMs, code, output }: Add | Read,
   withTime = true,
 ): string {
