@@ -30,13 +30,13 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
   const stopped = await hunt.finished;
   expect(stopped.code).toBe(130);
   expect(stopped.stdout).toMatch(
-    /After store-\d crashed at 2 s for 3 s, store.missing was \d+ .* \(not confirmed\)/,
+    /After store-\d crashed at 2 s for 3 s, at the end, store-\d lacks \d+ values .* \(not confirmed\)/,
   );
   expect(read('runs/mine-hunt-process/run-2/merged.log')).toContain('fault kind=crash');
 
   const program = read('mine.mjs');
-  const [, bug, fix] = /Change `(.+)` to `(.+)`\.\n$/.exec(program)!;
-  writeFileSync(at('mine.mjs'), program.replace(bug!, fix!));
+  const [, bug] = /Delete the line `(.+)`\.\n$/.exec(program)!;
+  writeFileSync(at('mine.mjs'), program.replace(bug!, ''));
   const { code, stdout, stderr } = await skep('run', at('mine.found-1.yaml'));
   expect(code, stdout + stderr).toBe(0);
 });

@@ -1,70 +1,57 @@
-// A replicated log with one planted bug, for `skep hunt` to find. The end of this file gives the bug away.
-// A client sends the entries 1, 2, 3 and so on to all replicas, and goes on when a majority has stored one.
-// A replica that has missed entries fetches them from the others.
+// A replicated set with one planted bug, for `skep hunt` to find. The end of this file gives the bug away.
+// Each replica takes values from clients, appends them to its log, and passes its log on to the other replicas.
 import { createSocket } from 'node:dgram';
 import { appendFileSync, readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 
 const PORT = 7000;
-const { SKEP_ADDRESS, SKEP_DATA, SKEP_GROUP, SKEP_PEERS_STORE } = process.env;
-const replicas = SKEP_PEERS_STORE.split(' ');
+const BATCH_SIZE = 50;
+const { SKEP_ADDRESS, SKEP_DATA, SKEP_PEERS } = process.env;
+const others = SKEP_PEERS.split(' ').filter((address) => address !== SKEP_ADDRESS);
 
-const socket = createSocket('udp4').bind(PORT, SKEP_ADDRESS);
-// The callback ignores errors, because any message may get lost anyway.
-const send = (to, message) => socket.send(JSON.stringify(message), PORT, to, () => {});
-const onMessage = (handle) => socket.on('message', (data, from) => handle(JSON.parse(data), from.address));
-// Skep reads these lines, and the scenario's expectations name the metrics.
-const report = (metrics) => console.log(JSON.stringify({ metrics }));
+// SKEP_DATA survives a crash.
+const file = `${SKEP_DATA}/log`;
+const log = readFileSync(file, { encoding: 'utf8', flag: 'a+' }).match(/\w+/g) ?? [];
 
-function replica() {
-  // SKEP_DATA survives a crash.
-  const file = `${SKEP_DATA}/log`;
-  const log = new Set(readFileSync(file, { encoding: 'utf8', flag: 'a+' }).match(/\d+/g)?.map(Number));
-  const newest = () => [...log].reduce((a, b) => Math.max(a, b), 0);
+function store(value) {
+  if (log.includes(value)) return;
+  appendFileSync(file, `${value}\n`);
+  log.push(value);
+}
 
-  function store(entry) {
-    if (!log.has(entry)) appendFileSync(file, `${entry}\n`);
-    log.add(entry);
-  }
-
-  onMessage((message, from) => {
-    if (message.type === 'append') {
-      store(message.entry);
-      send(from, { type: 'stored', entry: message.entry });
-    } else if (message.type === 'fetch') {
-      const wanted = Array.from({ length: 200 }, (_, index) => message.first + index);
-      send(from, { type: 'entries', entries: wanted.filter((entry) => log.has(entry)) });
-    } else if (message.type === 'entries') message.entries.forEach(store);
+// A client sends one value over TCP, and gets the answer "stored".
+createServer((client) => {
+  client.on('error', () => client.destroy());
+  client.once('data', (data) => {
+    store(String(data).trim());
+    client.end('stored\n');
   });
+}).listen(PORT, SKEP_ADDRESS);
 
-  setInterval(() => {
-    let first = newest();
-    while (log.has(first) || first === 0) first++;
-    for (const other of replicas) send(other, { type: 'fetch', first });
-    report({ entries: log.size, missing: newest() - log.size });
-  }, 400);
-}
+// The replicas talk over UDP. The callback ignores errors, because any message may get lost anyway.
+const socket = createSocket('udp4').bind(PORT, SKEP_ADDRESS);
+const send = (to, message) => socket.send(JSON.stringify(message), PORT, to, () => {});
+// For each other replica, the position in the log from which it still needs values.
+const next = Object.fromEntries(others.map((other) => [other, 0]));
 
-function client() {
-  const storedBy = new Set();
-  let entry = 1;
-  let storedAt = performance.now();
+socket.on('message', (data, { address }) => {
+  const { type, values, end } = JSON.parse(data);
+  if (type === 'values') {
+    values.forEach(store);
+    send(address, { type: 'received', end });
+  } else next[address] = Math.max(next[address], end);
+});
 
-  onMessage((message, from) => message.entry === entry && storedBy.add(from));
+setInterval(() => {
+  for (const other of others) {
+    const values = log.slice(next[other], next[other] + BATCH_SIZE);
+    send(other, { type: 'values', values, end: next[other] + values.length });
+    next[other] += values.length;
+  }
+  // Skep reads this line. A workload needs no metrics, but the report plots them, and `expect` can check them.
+  const backlog = log.length - Math.min(...Object.values(next));
+  console.log(JSON.stringify({ metrics: { values: log.length, backlog } }));
+}, 200);
 
-  setInterval(() => {
-    if (storedBy.size > replicas.length / 2) {
-      storedBy.clear();
-      entry++;
-      storedAt = performance.now();
-    }
-    for (const to of replicas) send(to, { type: 'append', entry });
-    report({ acknowledged: entry - 1, stalledMs: Math.round(performance.now() - storedAt) });
-  }, 50);
-}
-
-if (SKEP_GROUP === 'client') client();
-else replica();
-
-// The bug: a replica fetches only the entries after its newest one. When it comes back from a fault, the client's
-// next entry usually arrives first, and the gap before that entry stays forever.
-// The fix: fetch from the first gap. Change `let first = newest();` to `let first = 1;`.
+// The bug: a replica moves on as soon as it has sent a batch, so it never repeats a batch that got lost.
+// The fix: move on only after the answer "received". Delete the line `next[other] += values.length;`.
