@@ -1,6 +1,6 @@
 name: etcd-leader
 question: How long until writes succeed again, when a partition cuts off etcd's leader?
-measure: [client.outageMs]
+measure: [longestOutage]
 
 cluster:
   reportInterval: 250ms
@@ -17,22 +17,25 @@ cluster:
       metrics:
         isLeader: etcd_server_is_leader
         applied: etcd_server_proposals_applied_total
-    client:
-      after: [store]
-      files: [client.js]
-      command: [node, client.js]
-      ready: { log: first write }
+
+workload:
+  nodes: store
+  # A write that went to the old leader hangs. Without the short timeout, such writes would keep new ones from
+  # starting, and the outage would seem longer.
+  add: etcdctl --endpoints $SKEP_ADDRESS:2379 --command-timeout 500ms put k/$SKEP_VALUE 1
+  read: etcdctl --endpoints $SKEP_ADDRESS:2379 get --prefix k/ --keys-only
+  promises: [durable, linearizable]
+  recovery: 4s
 
 timeline:
   - at: 3s
     when: { metric: store.isLeader.sum, atLeast: 1, atMost: 1 }
     fault: { kind: partition, nodes: { highest: store.isLeader }, from: store, for: 8s }
 
-for: 16s
 limit: 1m
 sampleInterval: 250ms
 expect:
   metrics:
     # etcd waits for one to two seconds before it elects a new leader.
-    - { metric: client.outageMs, atLeast: 800ms, atMost: 8s }
+    - { metric: longestOutage, atLeast: 800ms, atMost: 8s }
     - { metric: store.isLeader.sum, atLeast: 1, atMost: 1, holds: atEnd }

@@ -6,6 +6,11 @@ while sleep 0.25; do
   echo "{\"metrics\": {\"isPrimary\": $(redis-cli role 2>&1 | grep -cx master)}}"
 done &
 
-[ "$SKEP_SLOT" = redis-1 ] || set -- --replicaof "${SKEP_PEERS_REDIS%% *}" 6379
-exec redis-server --dir "$SKEP_DATA" --protected-mode no --repl-diskless-sync-delay 0 \
-  --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag 1 "$@"
+# Redis records its role in this file, so a restart must keep it.
+config=$SKEP_DATA/redis.conf
+if [ ! -e "$config" ]; then
+  touch "$config"
+  [ "$SKEP_SLOT" = redis-1 ] || echo "replicaof ${SKEP_PEERS%% *} 6379" >"$config"
+fi
+exec redis-server "$config" --dir "$SKEP_DATA" --appendonly yes --protected-mode no --repl-diskless-sync-delay 0 \
+  --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag 1

@@ -24,7 +24,7 @@ async function buildLabImage(): Promise<string> {
   try {
     const build = await currentBuild();
     cpSync(build, join(context, 'skep/command'), { recursive: true });
-    cpSync('/usr/bin/etcd', join(context, 'usr/bin/etcd'));
+    for (const path of ['/usr/bin/etcd', '/usr/bin/etcdctl']) cpSync(path, join(context, path));
     const input = `FROM ${productImage()}\nCOPY . /\nLABEL skep.test=image`;
     const image = `skep-test-lab:${createHash('sha256')
       .update(input + build)
