@@ -1,4 +1,7 @@
-/** The examples with programs that we did not write. They need etcd and Redis, and npm installs libp2p and WebTorrent. */
+/**
+ * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing and curl. npm installs
+ * libp2p and WebTorrent, and pip installs PySyncObj.
+ */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +40,7 @@ async function copyExample(name: string) {
 it('cuts off the leader of etcd, which interrupts the writes', async () => {
   const { faults, metrics } = await run(join(examples, 'etcd/scenario.yaml'));
   expect(faults).toMatchObject([{ kind: 'partition', nodes: [expect.any(String)] }]);
-  expect(metrics['client.outageMs']).toBeGreaterThan(800);
+  expect(metrics.longestOutage).toBeGreaterThan(800);
 }, 120_000);
 
 it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', {
@@ -47,14 +50,22 @@ it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write',
   const { scenario, runWith } = await copyExample('redis-sentinel');
   const lostWith = async (MIN_REPLICAS: number) => {
     scenario.cluster.groups.redis.env = { MIN_REPLICAS };
-    // The run ends as soon as the client has moved, when Redis may still have two primaries.
-    const ofClient = scenario.expect.metrics.filter(({ metric }: { metric: string }) =>
-      metric.startsWith('client.'),
-    );
-    const { metrics } = await runWith({ for: '1s', expect: { metrics: ofClient } });
-    return metrics['client.lost'];
+    const { metrics } = await runWith({ expect: undefined });
+    return metrics.lost;
   };
   expect(await lostWith(1)).toBeLessThan((await lostWith(0)) / 2);
+});
+
+it('makes PySyncObj lose acknowledged writes', { tags: ['soak'], timeout: 240_000 }, async () => {
+  const { scenario, runWith } = await copyExample('pysyncobj');
+  const { metrics } = await runWith({ workload: { ...scenario.workload, promises: [] } });
+  expect(metrics.lost).toBeGreaterThan(0);
+});
+
+it('finds every file on every node of Syncthing', { tags: ['soak'], timeout: 240_000 }, async () => {
+  const { runWith } = await copyExample('syncthing');
+  const { metrics } = await runWith({});
+  expect(metrics.acknowledged).toBeGreaterThan(0);
 });
 
 it('delays the messages of gossipsub', { tags: ['soak'], timeout: 240_000 }, async () => {

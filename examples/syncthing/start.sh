@@ -1,0 +1,35 @@
+#!/bin/sh
+# Starts Syncthing, which shares the folder $SKEP_DATA/shared with the other nodes.
+set -e
+home=$SKEP_DATA/syncthing
+mkdir -p "$home" "$SKEP_DATA/shared/.stfolder"
+cp "keys/$SKEP_SLOT/cert.pem" "keys/$SKEP_SLOT/key.pem" "$home"
+
+devices=
+for key in keys/*; do
+  node=$(basename "$key")
+  devices="$devices<device id=\"$(cat "$key/id")\"><address>tcp://$node:22000</address></device>"
+done
+
+cat >"$home/config.xml" <<END
+<configuration version="36">
+  <folder id="shared" path="$SKEP_DATA/shared" rescanIntervalS="2" fsWatcherEnabled="false">$devices</folder>
+  $devices
+  <gui enabled="false"/>
+  <options>
+    <listenAddress>tcp://$SKEP_ADDRESS:22000</listenAddress>
+    <reconnectionIntervalS>5</reconnectionIntervalS>
+    <startBrowser>false</startBrowser>
+    <!-- The nodes talk only to each other: no discovery, relays, STUN, upgrades, usage reports or crash reports. -->
+    <globalAnnounceEnabled>false</globalAnnounceEnabled>
+    <localAnnounceEnabled>false</localAnnounceEnabled>
+    <relaysEnabled>false</relaysEnabled>
+    <natEnabled>false</natEnabled>
+    <stunKeepaliveStartS>0</stunKeepaliveStartS>
+    <autoUpgradeIntervalH>0</autoUpgradeIntervalH>
+    <urAccepted>-1</urAccepted>
+    <crashReportingEnabled>false</crashReportingEnabled>
+  </options>
+</configuration>
+END
+exec syncthing serve --home "$home" --no-browser --no-restart --no-upgrade
