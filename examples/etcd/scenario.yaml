@@ -20,19 +20,17 @@ cluster:
 
 workload:
   nodes: store
-  # A write that went to the old leader hangs. Without the short timeout, such writes would keep new ones from
-  # starting, and the outage would seem longer.
-  add: etcdctl --endpoints $SKEP_ADDRESS:2379 --command-timeout 500ms put k/$SKEP_VALUE 1
+  add: etcdctl --endpoints $SKEP_ADDRESS:2379 put k/$SKEP_VALUE 1
   read: etcdctl --endpoints $SKEP_ADDRESS:2379 get --prefix k/ --keys-only
   promises: [durable, linearizable]
-  recovery: 4s
+  recovery: 8s
 
 timeline:
   - at: 3s
     when: { metric: store.isLeader.sum, atLeast: 1, atMost: 1 }
     fault: { kind: partition, nodes: { highest: store.isLeader }, from: store, for: 8s }
 
-limit: 1m
+limit: 2m
 sampleInterval: 250ms
 expect:
   metrics:

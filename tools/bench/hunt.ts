@@ -17,7 +17,7 @@ const known = [
   'etcd-watch',
   'memberlist-rejoin',
   'redis-sentinel/hunt.yaml',
-  'pysyncobj',
+  'pysyncobj/hunt.yaml',
 ];
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -44,10 +44,7 @@ const readBy = ({ slot, beganMs }: Read) => `the read of ${slot} at ${time(began
 const capitalised = (text: string) => text[0]!.toUpperCase() + text.slice(1);
 
 /** A line with the end and the output of an operation. The output is the user's, so it may not control the terminal. */
-function describeOperation(
-  { kind, slot, beganMs, code, output }: Add | Read,
-  withTime = true,
-): string {
+function describeOperation({ kind, slot, beganMs, code, output }: Add | Read, withTime = true): string {
   const ending = code === null ? 'got no answer' : `exited with ${code}`;
   const printed = output === '' ? 'nothing' : JSON.stringify(output).replace(/\p{C}/gu, '?');
   return `${kind} on ${slot}${withTime ? ` at ${time(beganMs)}` : ''} ${ending}, and printed ${printed}`;
@@ -136,7 +133,7 @@ const converges: Check = ({ hasSeparateClients }, { finals, unanswered }) => {
   if (missing.length > 0) {
     const holder = finals.find((each) => each.values.has(missing[0]!))!.read.slot;
     const lack = `${read.slot} lacks ${countOf(missing.length, 'value')} that other nodes have`;
-    const sentence = `At the end, ${lack}. For example, ${holder} has ${missing[0]}.`;
+    const sentence = `${lack} at the end, such as ${missing[0]} on ${holder}.`;
     return { problem: 'diverged', sentence, shown: [read], atMs: read.beganMs, slot: read.slot };
   }
   if (unanswered.length > 0) return undefined;

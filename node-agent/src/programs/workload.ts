@@ -14,10 +14,11 @@ import type { ProgramSpec } from './programs.ts';
 
 type Kind = 'add' | 'read';
 
-/** A node starts no operation while this many of its kind are open. */
-const maxOpen = { add: 4, read: 2 };
-/** Outside of faults, a node starts one more after this time anyway. The open ones may never get an answer. */
+/** While this many operations of a kind are open, a node starts only one more per `OVERDUE_MS`. */
+const busyAt = { add: 3, read: 1 };
 const OVERDUE_MS = 1_000;
+/** The limit during faults. It ends with them, because the open operations may never get an answer. */
+const maxOpen = { add: 10, read: 4 };
 const ADDS_PER_READ = 3;
 const FINAL_READ_MS = 500;
 const FLUSH_MS = 500;
@@ -123,10 +124,9 @@ export class Workload {
 
   #hasRoom(kind: Kind): boolean {
     const open = [...this.#open].filter((each) => each.kind === kind);
-    if (open.length < maxOpen[kind]) return true;
-    return (
-      this.#state.phase !== 'faults' && this.#context.host.clock.now() - open.at(-1)!.sinceMs > OVERDUE_MS
-    );
+    if (open.length < busyAt[kind]) return true;
+    if (open.length >= maxOpen[kind] && this.#state.phase === 'faults') return false;
+    return this.#context.host.clock.now() - open.at(-1)!.sinceMs > OVERDUE_MS;
   }
 
   async #perform({ kind, sinceMs, kill }: Operation): Promise<void> {

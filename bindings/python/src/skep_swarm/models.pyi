@@ -39,7 +39,7 @@ class ClusterFileGroupsReady(TypedDict):
     """
     within: NotRequired[Literal[0] | str]
     """
-    Max time to become ready. Default: 1m.
+    Max time to become ready, from the start or from the end of the last fault. Default: 1m.
     """
 
 
@@ -179,7 +179,7 @@ class ClusterSpecGroupsReady(TypedDict):
     """
     withinMs: int
     """
-    Max time to become ready.
+    Max time to become ready, from the start or from the end of the last fault.
     """
 
 
@@ -1370,6 +1370,7 @@ class ReasonReason8(TypedDict):
         'silent-nodes',
         'silent-cluster',
         'sampled-sum',
+        'finished-nodes',
         'no-sample',
         'empty-samples',
         'near-deadline',
