@@ -5,11 +5,16 @@ import { HuntReport } from './report.ts';
 
 it('does not count the faults of a run that could not be completed', () => {
   const run = (verdict: string, kind: string) => ({
-    ...{ phase: 'single', bundle: 'run', faults: [{ fault: { kind } }] },
+    ...{ phase: 'long', bundle: 'run', timeline: [{ fault: { kind } }] },
     record: { verdict },
   });
   const results = [run('passed', 'stop'), run('inconclusive', 'crash')];
-  const hunt = { findings: [], broken: [], results, targets: { plan: { name: 'app' } } } as unknown as Hunt;
+  const hunt = {
+    findings: [],
+    dismissed: [],
+    results,
+    targets: { plan: { name: 'app' } },
+  } as unknown as Hunt;
   const lines: string[] = [];
   const output = { line: (text: string) => lines.push(text), result() {} } as unknown as Output;
   new HuntReport(hunt, { file: 'app.yaml', text: '', flags: {}, runner: 'kubernetes' }).print(output, true);

@@ -136,7 +136,7 @@ export class WorkloadRun {
     });
   }
 
-  /** The figures of the workload, from the start of the timeline. A run that ended early has none. */
+  /** The figures of the workload. Its times count from the start of the timeline. A run that ended early has none. */
   metrics(): RunRecord['metrics'] {
     if (this.#outcomes === undefined) return {};
     const acknowledged = acknowledgedIn(this.#history).filter(({ endedMs }) => endedMs >= 0);
@@ -148,7 +148,7 @@ export class WorkloadRun {
     const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
     const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
     return withoutUndefined({
-      acknowledged: acknowledged.length,
+      acknowledged: acknowledgedIn(this.#history).length,
       lost: this.#lost?.length,
       stale: staleReads(this.#history).length,
       longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
