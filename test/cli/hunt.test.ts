@@ -13,9 +13,9 @@ const at = (name: string) => join(directory, name);
 const read = (name: string) => readFileSync(at(name), 'utf8');
 const skep = (...args: string[]) => runCli([...args, '--out', at('runs')], at('state'));
 
-function swarm(name: string, expectation: string): string {
+function swarm(name: string, expectation: string, faults = ''): string {
   const text = `name: ${name}
-hunt: { nodes: peer, recovery: 10s, longest: 8s }
+hunt: { nodes: peer, recovery: 10s, longest: 8s${faults} }
 cluster: { bootstrap: 1, peers: 2 }
 expect: { metrics: [${expectation}] }`;
   writeFileSync(at(`${name}.yaml`), text);
@@ -42,7 +42,8 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
 });
 
 it.concurrent('shrinks and confirms a failure in the simulator, and keeps only failing runs', async () => {
-  const file = swarm('fragile', '{ metric: serving, atLeast: 3, holds: always }');
+  // A restart is so short that a sample sees it only by luck, which leaves nothing to shrink.
+  const file = swarm('fragile', '{ metric: serving, atLeast: 3, holds: always }', ', faults: [pause]');
   const { code, stdout } = await skep('hunt', file, '--json', '--jobs', '1', '--junit', at('hunt.xml'));
   expect(code).toBe(1);
   const [finding] = JSON.parse(stdout).findings;

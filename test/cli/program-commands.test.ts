@@ -10,7 +10,8 @@ const directory = mkdtempSync(join(tmpdir(), 'skep-commands-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
 const read = (pattern: string) => readFileSync(globSync(at(pattern))[0]!, 'utf8');
-const command = `echo '{"metrics":{"rank":'$SKEP_INDEX'}}'; echo I am $SKEP_SLOT; exec sleep 600`;
+const command = `rank() { echo '{"metrics":{"rank":'$SKEP_INDEX'}}'; }
+rank; echo I am $SKEP_SLOT; while sleep 1; do rank; done`;
 const cluster = { reportInterval: '200ms', groups: { app: { count: 2, command, ready: { log: 'I am' } } } };
 
 async function skep(...args: string[]) {
