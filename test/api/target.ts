@@ -117,7 +117,7 @@ export class Target {
     const { world, clusterApi, seedboxApi, programApi } = this.#fixture;
     const handler = seedboxPaths.test(pathname)
       ? seedboxApi
-      : route?.name === 'changeProgram'
+      : route?.name === 'changeProgram' || route?.name === 'setWorkload'
         ? programApi
         : clusterApi;
     const translated = await withRealValues(request, route, this.#fixture);
