@@ -70,7 +70,7 @@ function* reductions(timeline: readonly Timed[]): Generator<Step> {
       forMs = 0,
       lossRate,
     } = each.fault as { nodes: string[]; forMs?: number; lossRate?: number };
-    // Two of three nodes would include the leader in most runs, and look reliable. One node shows the truth sooner.
+    // Two of three nodes would include the leader in most runs, and look reliable. So this tries only one node.
     // A loss of 100 % cuts the links among the fault's own nodes, so it needs them all.
     if (nodes.length > 1 && lossRate !== 1) yield changed(each, 'one node', { nodes: nodes.slice(0, 1) });
     // A short fault stays as it is, and a long one is halved only once. The shortest time that fails would rarely fail.

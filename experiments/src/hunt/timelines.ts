@@ -205,7 +205,7 @@ export function timelineOf(
   if (phase === 'series') timeline = seriesOf(targets, seed, number);
   if (phase === 'long') timeline = longFaults(targets, seed).slice(number, number + 1);
   if (timeline.length > 0) return { phase, timeline };
-  // A random timeline also takes the place of a style that has nothing more to offer.
+  // A random timeline also takes the place of a style that has no timelines left.
   return {
     phase: 'random',
     timeline: randomTimeline(targets, seed, phase === 'random' ? number + 1 : -index),

@@ -93,7 +93,7 @@ export class Expiry {
     const { metric, missing } = this.#plan;
     const { name, percent } = partsOf(metric);
     if (!isOwnMetric(metric) || isTrafficMetric(name) || missing === 'ignore') return Infinity;
-    // A program that has finished owes its final metrics. Observations do not replace them.
+    // A program that has finished must have printed its final metrics. Observations do not count for that.
     return (life === 'finished' && !percent ? metricsAtMs : printedAtMs) ?? Infinity;
   }
 }

@@ -8,7 +8,7 @@ export type Add = AddEntry & { readonly slot: string };
 export type Read = ReadEntry & { readonly slot: string };
 export type History = readonly HistoryEntry[];
 
-/** The operation certainly began at or after this time, whatever the clock of its node said. */
+/** The earliest time at which the operation can have begun. It allows for the error of the node's clock. */
 const earliest = ({ beganMs, clockErrorMs }: HistoryEntry) => beganMs - clockErrorMs;
 /** The operation had certainly taken effect by this time. An add with an unknown result may do so at any time. */
 const latest = (each: Add | Read) => (each.code === 0 ? each.endedMs + each.clockErrorMs : Infinity);
