@@ -24,23 +24,50 @@ export function jobsFor({ busyShare, memoryShare }: Load): number {
   return Math.max(1, Math.min(MAX_JOBS, fitting));
 }
 
-function processorTimes() {
+/** Milliseconds, summed over all cores. */
+interface ProcessorTimes {
+  readonly idle: number;
+  readonly total: number;
+}
+
+function processorTimes(): ProcessorTimes {
   const all = cpus().map(({ times }) => times);
   const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
   return { idle: sum(all.map(({ idle }) => idle)), total: sum(all.flatMap(Object.values)) };
 }
 
-/** Returns a function that gives the load since now. Call it often, because it sees the memory only then. */
-export function watchLoad(): () => Load {
-  const start = processorTimes();
-  const freeBytes = process.availableMemory();
-  let leastBytes = freeBytes;
-  return () => {
-    const end = processorTimes();
-    leastBytes = Math.min(leastBytes, process.availableMemory());
+/**
+ * Measures the load of one run. The start and the end of a cluster keep all cores busy for a few seconds, whatever
+ * the program does. So only the timeline counts for `busyShare`, unless the run has not come that far.
+ */
+export class LoadMeter {
+  readonly #readTimes: typeof processorTimes;
+  readonly #freeBytes = process.availableMemory();
+  #leastBytes = this.#freeBytes;
+  #hasTimeline = false;
+  #from: ProcessorTimes;
+  #to: ProcessorTimes | undefined;
+
+  constructor(readTimes = processorTimes) {
+    this.#readTimes = readTimes;
+    this.#from = readTimes();
+  }
+
+  /** Call this with each progress of the run, because the meter sees the memory only then. */
+  observe(phase: string | undefined): void {
+    this.#leastBytes = Math.min(this.#leastBytes, process.availableMemory());
+    if (phase === 'running' && !this.#hasTimeline) {
+      this.#hasTimeline = true;
+      this.#from = this.#readTimes();
+    }
+    if (phase === 'ending' && this.#hasTimeline) this.#to ??= this.#readTimes();
+  }
+
+  get load(): Load {
+    const to = this.#to ?? this.#readTimes();
     return {
-      busyShare: 1 - (end.idle - start.idle) / (end.total - start.total),
-      memoryShare: 1 - leastBytes / freeBytes,
+      busyShare: 1 - (to.idle - this.#from.idle) / Math.max(1, to.total - this.#from.total),
+      memoryShare: 1 - this.#leastBytes / this.#freeBytes,
     };
-  };
+  }
 }

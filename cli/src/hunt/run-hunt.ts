@@ -35,7 +35,7 @@ import { saving } from '../study/conclusion.ts';
 import { hasOtherCode } from '../study/resume.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatDuration, printable } from '../terminal/format.ts';
-import { isOverload, jobsFor, MAX_JOBS, watchLoad } from './load.ts';
+import { isOverload, jobsFor, LoadMeter, MAX_JOBS } from './load.ts';
 import { HuntReport } from './report.ts';
 
 export interface HuntFlags extends RunnerFlags {
@@ -135,10 +135,10 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
     const bundle = new BundleWriter(join(folder, name), scenario);
     const onProgress = ({ phase, atMs = 0 }: { phase?: string; atMs?: number }) => {
       running.set(trial, phase === 'starting' ? 0 : atMs);
-      load();
+      meter.observe(phase);
       show();
     };
-    const load = watchLoad();
+    const meter = new LoadMeter();
     const jobsAtStart = jobs;
     const roles = new Roles();
     running.set(trial, 0);
@@ -163,8 +163,9 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
           if (trial.phase === 'baseline') throw error;
           return inconclusiveRecord(planned, planned.runs[0]!, error.message);
         });
-      const wasOverloaded = isLocal && isOverload(load());
-      if (adaptsJobs && trial.phase === 'baseline') jobs = jobsFor(load());
+      const { load } = meter;
+      const wasOverloaded = isLocal && isOverload(load);
+      if (adaptsJobs && trial.phase === 'baseline') jobs = jobsFor(load);
       // The runs that share an overload end at about the same time, and must lower the number only once.
       else if (adaptsJobs && wasOverloaded) jobs = Math.min(jobs, Math.max(1, jobsAtStart - 1));
       const result = { ...trial, record, roles, wasOverloaded, wasShared: shared.has(trial) };
