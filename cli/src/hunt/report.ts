@@ -177,6 +177,10 @@ export class HuntReport {
     );
     const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
     const runs = `1 without faults, ${count('series')} with a series of short faults, ${count('long')} with a long fault and ${count('random')} with random timelines`;
+    const withActions = results
+      .filter(({ phase, record }) => phase !== 'baseline' && record.verdict !== 'inconclusive')
+      .filter(({ timeline }) => timeline.some((each) => 'action' in each));
+    const actions = `  actions       among the faults of ${countOf(withActions.length, 'run')}`;
     const outcome = findings.length > 0 ? countOf(findings.length, 'finding') : 'No finding';
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
@@ -184,6 +188,7 @@ export class HuntReport {
     return [
       `${outcome} in ${countOf(results.length, 'run')}: ${runs}.`,
       ...(faults ? [`  faults        ${faults}`] : []),
+      ...(this.#hunt.targets.plan.hunt.actions ? [actions] : []),
       ...advice,
     ];
   }
