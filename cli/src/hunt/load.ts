@@ -37,8 +37,8 @@ function processorTimes(): ProcessorTimes {
 }
 
 /**
- * Measures the load of one run. The start and the end of a cluster keep all cores busy for a few seconds, whatever
- * the program does. So only the timeline counts for `busyShare`, unless the run has not come that far.
+ * Measures the load of one run. Even a light program keeps all cores busy while its cluster starts and ends. So
+ * `busyShare` covers only the timeline. If the run ends before its timeline starts, it covers the whole run.
  */
 export class LoadMeter {
   readonly #readTimes: typeof processorTimes;
