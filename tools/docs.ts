@@ -146,7 +146,10 @@ function runnerTable(): string {
     readsImages: ['Images without a `command`'],
     losesDisks: ['Restarts that keep the disk of a BitTorrent node', ({ losesDisks }) => yesIf(!losesDisks)],
     hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],
-    simulates: ['The policy `eigentrust`, and power cuts'],
+    simulates: ['The policy `eigentrust`, and power cuts for BitTorrent nodes'],
+    cutsPower: ['[Power cuts](programs.md#power-cuts) for programs'],
+    spareNetwork: ['[New addresses](programs.md#new-addresses) for programs'],
+    switchesUsers: ['Another user for a program'],
     placesMachines: ['Instance types and zones'],
   };
   const unlisted = allRules.find(({ ability }) => ability && !rows[ability]);

@@ -17,7 +17,7 @@ cat >"$home/config.xml" <<END
   $devices
   <gui enabled="false"/>
   <options>
-    <listenAddress>tcp://$SKEP_ADDRESS:22000</listenAddress>
+    <listenAddress>tcp://0.0.0.0:22000</listenAddress>
     <reconnectionIntervalS>5</reconnectionIntervalS>
     <startBrowser>false</startBrowser>
     <!-- The nodes talk only to each other: no discovery, relays, STUN, upgrades, usage reports or crash reports. -->

@@ -7,13 +7,11 @@ import { AgentConfig } from '@skep/contract/cluster/agent';
 import { type Files, HostError } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
-import { startAgent } from './agent.ts';
+import { type AgentComponents, startAgent } from './agent.ts';
 import { awaitConfig } from './await-config.ts';
 import { clusterAddressGroups } from './cluster-network.ts';
 import { createLog } from './log.ts';
 import { removeEphemeralData } from './orphan.ts';
-import { imagePrograms } from './programs/image-programs.ts';
-import { nodePrograms } from './programs/node-programs.ts';
 /**
  * Runs an agent as a process.
  *
@@ -28,6 +26,9 @@ import { nodePrograms } from './programs/node-programs.ts';
  * - 1: the agent failed or was denied access.
  * - 17: another process has claimed this launch, or the launch was cancelled.
  */
+import { loopDisk } from './programs/disk.ts';
+import { imagePrograms } from './programs/image-programs.ts';
+import { giveTo, localPrograms } from './programs/node-programs.ts';
 import { unpack } from './programs/unpack.ts';
 
 const ALREADY_CLAIMED_EXIT_CODE = 17;
@@ -83,6 +84,25 @@ function hostsWriter(path: string): (lines: string) => void {
   };
 }
 
+/** The parts of the agent that run the user's commands and hold their files. */
+async function programParts({
+  image,
+  user,
+  powerCuts,
+  dataDirectory,
+}: AgentConfig): Promise<Partial<AgentComponents>> {
+  // The container of an image already runs as the group's user.
+  if (image) return { programs: localPrograms(), groupPrograms: imagePrograms(), unpack };
+  const parts = { programs: localPrograms(user), disk: powerCuts && loopDisk(`${dataDirectory}/disk`) };
+  if (user === undefined) return { ...parts, unpack };
+  await giveTo(user, dataDirectory);
+  const unpackForUser: typeof unpack = async (pack, id, folder) => {
+    await unpack(pack, id, folder);
+    await giveTo(user, folder, '--recursive');
+  };
+  return { ...parts, unpack: unpackForUser };
+}
+
 async function main(): Promise<void> {
   const configPath = process.env.SKEP_CONFIG;
   if (configPath === undefined) {
@@ -98,7 +118,8 @@ async function main(): Promise<void> {
       socketFile: { origin: new URL(config.apiUrl).origin, path: config.apiSocket },
     }),
     // Network conditions and other clients know a machine by its listen address, so connect from there.
-    outgoingHost: config.listen.host,
+    // A machine with its own network has only one address, which a move can change.
+    ...(!config.shapesInKernel && { outgoingHost: config.listen.host }),
     // The peers of a magnet link may be on other computers, which a loopback address cannot reach.
     mayLeaveLoopback: true,
   });
@@ -108,13 +129,13 @@ async function main(): Promise<void> {
   const attacks = config.attack && (await import('./attacking-node.ts'));
   const startStrategy =
     (config.strategy ?? config.baseStrategy) && (await import('./strategy/index.ts')).strategyStarter();
-  const programs = { programs: nodePrograms, groupPrograms: config.image ? imagePrograms() : nodePrograms };
+  const programs = await programParts(config);
   const setHosts = config.hostsFile === undefined ? undefined : hostsWriter(config.hostsFile);
   const device = process.env.SKEP_INSTANCE_DEVICE;
   const instance = device ? await (await import('./instance-counters.ts')).watchInstance(device) : undefined;
   const addressGroupOf = clusterAddressGroups(config.listen.host);
   const agent = await startAgent(
-    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, setHosts, unpack, ...programs },
+    { host, log, kernel, instance, addressGroupOf, ...attacks, startStrategy, setHosts, ...programs },
     config,
   );
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());

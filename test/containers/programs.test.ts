@@ -74,6 +74,24 @@ it('runs an image unchanged, also after a crash, and removes it', async () => {
   expect(owners).not.toContain(`command.${child.pid}.`);
 }, 240_000);
 
+it.each([
+  [undefined, 1234],
+  ['nobody', 65534],
+])(
+  'gives SKEP_DATA to the user of an image, with the user %s',
+  async (user, id) => {
+    const check = `[ "$(id -u) $(stat -c %u $SKEP_DATA)" = '${id} ${id}' ] && chmod 700 $SKEP_DATA`;
+    const app = { image: OWN_IMAGE, user, command: `${check} && sleep 999`, ready: { command: check } };
+    const fields = {
+      cluster: { groups: { app } },
+      timeline: [{ at: '0s', script: { nodes: 'app', command: check } }],
+    };
+    const { code, stdout, stderr } = await runCli(runArguments(OWN_IMAGE, fields), at('state'));
+    expect(code, stdout + stderr).toBe(0);
+  },
+  240_000,
+);
+
 it('refuses a missing image before the start', async () => {
   expect(await runCli(runArguments('skep-absent:1'), at('state'))).toMatchObject({
     code: 2,

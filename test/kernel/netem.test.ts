@@ -31,7 +31,7 @@ const openNode = (node: string) =>
         return { sent: {}, received: {}, output: 'mtu 1500' };
       },
     },
-    { system: { release: '', congestionControl: '' }, device: 'eth0', apiHosts: [API] },
+    { system: { release: '', congestionControl: '' }, address: '', device: 'eth0', apiHosts: [API] },
   );
 
 const ping = (count: number, intervalS: number, host = OTHER) =>

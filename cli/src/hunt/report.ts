@@ -1,7 +1,7 @@
 /** Writes the scenario file of each finding, and reports the result of a hunt. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
-import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
+import { cutsPower, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { assertionWarnings, shellCommand } from '@skep/experiments';
 import {
   type Finding,
@@ -29,6 +29,8 @@ interface Source {
 
 const OVERLOAD =
   'This computer was overloaded during that run, which can cause a failure. Repeat it on an idle one.';
+
+const UNSYNCED = 'Unsynced writes survived every crash. To lose them, add `power` to hunt.faults.';
 
 export class HuntReport {
   readonly #hunt: Hunt;
@@ -173,7 +175,7 @@ export class HuntReport {
       results.flatMap(({ record, timeline }) =>
         record.verdict === 'inconclusive' ? [] : faultsIn(timeline),
       ),
-      ({ fault }) => fault.kind,
+      ({ fault }) => (cutsPower(fault) ? 'power' : fault.kind),
     );
     const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
     const runs = `1 without faults, ${count('series')} with a series of short faults, ${count('long')} with a long fault and ${count('random')} with random timelines`;
@@ -185,10 +187,12 @@ export class HuntReport {
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
       : [];
+    const sparesWrites = this.#hunt.targets.arePrograms && kinds.has('crash') && !kinds.has('power');
     return [
       `${outcome} in ${countOf(results.length, 'run')}: ${runs}.`,
       ...(faults ? [`  faults        ${faults}`] : []),
       ...(this.#hunt.targets.plan.hunt.actions ? [actions] : []),
+      ...(sparesWrites ? [UNSYNCED] : []),
       ...advice,
     ];
   }

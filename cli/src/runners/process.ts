@@ -1,5 +1,5 @@
 import type { NodeView } from '@skep/contract';
-import { execInProcess, namespaceNeeds, namespaceProblem } from '@skep/control-api/namespaces';
+import { execInProcess, namespaceNeeds, namespaceProblem, rootProblem } from '@skep/control-api/namespaces';
 import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -36,6 +36,7 @@ export const processRunner = localRunner({
   requirements: () => requirements,
   choice: () => ({ name: 'process' }),
   kernelProblem: namespaceProblem,
+  rootProblem,
   clientPlace: () => ({
     shell: ['sh'],
     advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,

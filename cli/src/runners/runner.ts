@@ -38,6 +38,7 @@ export interface Runner {
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
   requirements(flags: RunnerFlags & AwsFlags): readonly Requirement[];
   readonly kernelProblem?: Abilities['kernelProblem'];
+  readonly rootProblem?: Abilities['rootProblem'];
   /** Implemented by runners that can look for other BitTorrent clients before a run. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Whether the image of a group is known to be missing. */

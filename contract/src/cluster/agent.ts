@@ -84,6 +84,10 @@ export const AgentConfig = z
     shapesInKernel: z.literal(true).optional(),
     /** The group of a peer that runs a program. The peer waits for `run-program`. */
     programGroup: z.string().optional(),
+    /** The user of the peer's group. */
+    user: z.string().optional(),
+    /** Set if the program keeps its data on a disk whose power a fault can cut. The agent then needs root. */
+    powerCuts: z.literal(true).optional(),
     /** Set if `image` must run as Skep's user instead of its own. */
     replacesUser: z.boolean().optional(),
     /** A file that the launcher mounts at /etc/hosts. The agent keeps the names of all peers in it. */

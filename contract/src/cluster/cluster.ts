@@ -99,6 +99,12 @@ export const ClusterSpec = z
       .enum(['on-failure', 'never'])
       .optional()
       .describe('Whether a program that fails starts again. By default, `on-failure`.'),
+    powerCuts: z
+      .boolean()
+      .optional()
+      .describe(
+        'Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.',
+      ),
     shaping: Shaping.optional().describe(
       '`kernel` applies the network and its faults to every program of a node. It is the default for programs, ' +
         "NAT and a mix of clients that needs it. `client` uses the clients' own rate limits instead.",

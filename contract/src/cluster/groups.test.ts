@@ -74,7 +74,10 @@ it.each([
   ],
   [fault({ kind: 'crash', nodes: 'peer-1' }), 'no peer-1'],
   [fault({ kind: 'crash', nodes: 'app', disk: 'lose' }), 'add for'],
-  [fault({ kind: 'crash', nodes: 'app', power: true }), 'Remove `power`'],
+  [
+    { ...fault({ kind: 'move', nodes: 'peer' }), cluster: { peers: 2, groups: { app: program } } },
+    'Only programs can move',
+  ],
   [fault({ kind: 'clock', nodes: 'app-1', skew: '1s' }), 'would not reach a program'],
   [
     { ...fault({ kind: 'stop', nodes: 'peer' }), cluster: { peers: 2, groups: { app: program } } },

@@ -94,7 +94,7 @@ const Group = z
       ],
       [group.env && !command && !image, 'env', 'there is no command to pass these to: add command or image'],
       [group.files && !command && !image, 'files', 'no command would use these: add command or image'],
-      ...(['ready', 'scrape', 'after'] as const).map(
+      ...(['ready', 'scrape', 'after', 'user'] as const).map(
         (field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const,
       ),
       [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],

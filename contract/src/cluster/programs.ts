@@ -106,6 +106,11 @@ export const commandFields = {
 
 /** The fields of a group that only a program has. */
 export const programFields = {
+  user: z
+    .string({ error: 'Write the name of a user, such as postgres.' })
+    .regex(/^\w[\w.-]{0,31}$/, 'Write the name of a user, such as postgres.')
+    .optional()
+    .describe('The user that owns `SKEP_DATA` and runs all commands of the group.'),
   after: z
     .array(z.string().max(30), { error: 'Write a list of groups, such as [redis].' })
     .max(20)
@@ -133,15 +138,16 @@ export const ProgramChange = z
   .meta({ id: 'ProgramChange' });
 export type ProgramChange = z.infer<typeof ProgramChange>;
 
-/** A fault that acts on the processes of a program. The agent applies each `id` once. */
+/** A fault that acts on the processes or the address of a program. The agent applies each `id` once. */
 const ProgramFault = z.object({
   id: FaultId,
-  kind: z.enum(['crash', 'stop', 'pause', 'restart']),
+  kind: z.enum(['crash', 'stop', 'pause', 'restart', 'move']),
   /** Missing for a fault without a duration. The program comes back or resumes when this becomes false. */
   isActive: z.boolean().optional(),
   /** The shortest time for which the fault lasts once it has taken effect. Missing if it was cancelled. */
   forMs: z.number().optional(),
   losesDisk: z.boolean(),
+  cutsPower: z.literal(true).optional(),
 });
 export type ProgramFault = z.infer<typeof ProgramFault>;
 
@@ -167,6 +173,10 @@ export const RunProgram = z.object({
   faults: z.array(ProgramFault),
   /** Whether any node has a fault now. The time of `ready.within` does not run out meanwhile. */
   hasActiveFaults: z.boolean(),
+  /** Set after a move: the address at which other nodes reach this one. */
+  movedTo: Address.shape.host.optional(),
+  /** Set in a cluster with `powerCuts`, once its first nodes are ready. A power cut spares what they have written so far. */
+  isSetUp: z.literal(true).optional(),
   /** Set if this node runs the commands of a workload. */
   workload: WorkloadState.optional(),
 });

@@ -1,5 +1,6 @@
 /** The abilities of each runner, and how it shapes a cluster's network. See also scenario/support.ts. */
 
+import { cutsPower } from '../faults/fault.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
@@ -22,21 +23,39 @@ export interface Abilities {
   /** Whether a machine's disk always ends with it. */
   readonly losesDisks?: boolean;
   readonly placesMachines?: boolean;
+  /** Whether a program can get a disk that loses its unsynced writes. */
+  readonly cutsPower?: boolean;
+  /** Whether a group can choose the user that runs its program. */
+  readonly switchesUsers?: boolean;
+  /** The first two numbers of the addresses to which nodes can move. Each cluster has this /16 for itself. */
+  readonly spareNetwork?: string;
   /** Whether machines have loopback addresses. With kernel shaping, this computer cannot reach them. */
   readonly loopback?: boolean;
   /** Whether kernel shaping needs rights that users often lack. A cluster then gets it only if it must. */
   readonly kernelNeedsRights?: boolean;
   /** Says why the kernel of this computer cannot shape the network, and what to do. */
   readonly kernelProblem?: (() => string | undefined) | undefined;
+  /** Says why Skep cannot act as root on this computer, or cannot switch to `user`, and what to do. */
+  readonly rootProblem?: ((user?: string) => string | undefined) | undefined;
 }
+
+/** The abilities that are known only on the computer that runs the nodes. */
+export type LocalAbilities = Pick<Abilities, 'kernelProblem' | 'rootProblem'>;
 
 const containers = { runsPrograms: true, runsImages: true };
 
 /** A runner that is not listed has none of the abilities. */
 export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   sim: { hasExtraAddresses: true, simulates: true },
-  process: { runsPrograms: true, hasExtraAddresses: true, loopback: true },
-  docker: { ...containers, readsImages: true },
+  process: {
+    runsPrograms: true,
+    hasExtraAddresses: true,
+    loopback: true,
+    cutsPower: true,
+    switchesUsers: true,
+    spareNetwork: '10.78',
+  },
+  docker: { ...containers, readsImages: true, switchesUsers: true },
   kubernetes: { ...containers, losesDisks: true, kernelNeedsRights: true },
   aws: {
     ...containers,
@@ -47,9 +66,10 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   },
 };
 
-type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network'>;
+type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts'>;
 
-export const isNetworkFault = (kind: unknown) => kind === 'partition' || kind === 'degrade';
+export const isNetworkFault = (kind: unknown) =>
+  kind === 'partition' || kind === 'degrade' || kind === 'move';
 /** Whether some peers run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
 
@@ -65,13 +85,15 @@ export function countsTraffic({ measure = [], expect, timeline }: ScenarioPlan):
   );
 }
 
-/** The scenario's cluster. It asks for kernel shaping if only that can carry out its faults or count its traffic. */
+/** The scenario's cluster. It asks for kernel shaping and for disks if its faults or its metrics need them. */
 export function plannedCluster(plan: ScenarioPlan) {
   const { cluster, network, timeline, sources } = plan;
   const hasNetworkFaults = timeline.some(({ fault }) => isNetworkFault(fault?.kind));
   const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
+  const needsDisks = hasPrograms(cluster) && timeline.some(({ fault }) => cutsPower(fault));
   return {
     ...cluster,
+    ...(needsDisks && { powerCuts: true }),
     ...(network && { network }),
     ...(sources && { sources }),
     ...(needsKernel && { shaping: cluster.shaping ?? ('kernel' as const) }),
@@ -91,6 +113,7 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
 export function kernelNeed(spec: Spec, { loopback }: Abilities): string | undefined {
   const { network } = spec;
   if (spec.shaping === 'kernel') return 'This cluster needs kernel shaping.';
+  if (spec.powerCuts) return 'A power cut needs kernel shaping.';
   if (hasGroupWith(spec, 'nat')) return 'NAT needs kernel shaping.';
   if (network && hasPrograms(spec)) return 'A `network` for programs needs kernel shaping.';
   if (hasGroupWith(spec, 'client') && (network?.latencyMs || network?.jitterMs || network?.lossRate))

@@ -55,6 +55,8 @@ export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
   for (const { slot = '', kind, data, atMs } of events) {
     const [row, label] = [rows.get(slot), outageAfter[kind]];
     if (kind === 'program-event') row?.events.push({ atMs, text: data.message });
+    if (kind === 'power-cut') row?.events.push({ atMs, text: 'power cut' });
+    if (kind === 'node-moved') row?.events.push({ atMs, text: `moved to ${data.address}` });
     if (row === undefined || label === undefined) continue;
     const last = row.outages.at(-1)!;
     if (last.untilMs === Infinity && [label, 'gone'].includes(last.label)) continue;

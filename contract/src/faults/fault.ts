@@ -29,6 +29,12 @@ const MAX_DURATION_MS = 86_400_000;
 const ForMs = z.int().min(1).max(MAX_DURATION_MS).describe('Duration of the fault.');
 
 const Disk = z.enum(['keep', 'lose']);
+const Power = z
+  .boolean()
+  .optional()
+  .describe(
+    'If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.',
+  );
 
 /** The fields of a fault after which a program can come back. */
 const returnFields = {
@@ -47,10 +53,7 @@ const CrashFault = z
     kind: z.literal('crash').describe('Kills a machine, or all processes of a program, immediately.'),
     nodes: Nodes,
     ...returnFields,
-    power: z
-      .boolean()
-      .optional()
-      .describe('If true, also discards writes that were not synced to disk. Only the simulator can.'),
+    power: Power,
   })
   .refine(...returnRule);
 
@@ -77,6 +80,16 @@ const RestartFault = z.strictObject({
     ),
   nodes: Nodes,
   disk: Disk.describe('Whether the node keeps or loses its data.'),
+  power: Power,
+});
+
+const MoveFault = z.strictObject({
+  kind: z
+    .literal('move')
+    .describe(
+      'Gives the node of a program a new IP address. The old one is silent, and the program is not told.',
+    ),
+  nodes: Slots,
 });
 
 const PartitionFault = z.strictObject({
@@ -146,6 +159,7 @@ export const Fault = z
     DegradeFault,
     ClockFault,
     DiskFault,
+    MoveFault,
   ])
   .meta({
     id: 'Fault',
@@ -159,6 +173,16 @@ export function isProcessFault<F extends Pick<Fault, 'kind'>>(
 ): fault is Extract<F, { kind: 'crash' | 'stop' | 'pause' | 'restart' }> {
   return ['crash', 'stop', 'pause', 'restart'].includes(fault.kind);
 }
+
+/** Whether the agent of a program applies a fault once, instead of keeping conditions up for some time. */
+export function isProgramFault<F extends Pick<Fault, 'kind'>>(
+  fault: F,
+): fault is Extract<F, { kind: 'crash' | 'stop' | 'pause' | 'restart' | 'move' }> {
+  return fault.kind === 'move' || isProcessFault(fault);
+}
+
+export const cutsPower = (fault: object | undefined): boolean =>
+  fault !== undefined && 'power' in fault && fault.power === true;
 
 /** Whether a fault lists the control API on either side. Only then does it affect the reports of a program. */
 export function namesControlApi(fault: Fault): boolean {

@@ -106,7 +106,17 @@ const SimulationPlan = z.strictObject({
 });
 
 /** In the order in which a hunt tries them. */
-export const huntFaultKinds = ['crash', 'partition', 'pause', 'one-way', 'partial', 'loss', 'stop'] as const;
+export const defaultHuntFaults = [
+  'crash',
+  'partition',
+  'pause',
+  'one-way',
+  'partial',
+  'loss',
+  'stop',
+] as const;
+/** A power cut needs root, and many servers do not promise to survive a move. So the user must ask for these. */
+export const huntFaultKinds = [...defaultHuntFaults, 'power', 'move'] as const;
 export type HuntFaultKind = (typeof huntFaultKinds)[number];
 
 export const HuntSettings = z.strictObject({
@@ -127,7 +137,7 @@ export const HuntSettings = z.strictObject({
     .array(z.enum(huntFaultKinds))
     .min(1)
     .optional()
-    .describe('The kinds of faults to try. By default, all.'),
+    .describe('The kinds of faults to try. By default, all except `power` and `move`.'),
   longestMs: z.int().min(1_000).max(3_600_000).default(40_000).describe('Max duration of a fault.'),
   actions: z
     .array(Actions.pick({ script: true, upgrade: true, join: true, leave: true }))

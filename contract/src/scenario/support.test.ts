@@ -95,6 +95,13 @@ it.each([
   ],
   [{}, powerCut, 'docker', 'timeline.0.fault.power'],
   [{}, powerCut, 'sim', undefined],
+  [{}, powerCut, 'process', 'timeline.0.fault.power'],
+  [app, at({ fault: { kind: 'crash', nodes: 'app', power: true } }), 'process', undefined],
+  [app, at({ fault: { kind: 'crash', nodes: 'app', power: true } }), 'docker', 'timeline.0.fault.power'],
+  [app, at({ fault: { kind: 'move', nodes: 'app' } }), 'process', undefined],
+  [app, at({ fault: { kind: 'move', nodes: 'app' } }), 'docker', 'timeline.0.fault.kind'],
+  [{ groups: { app: { command: 'app', user: 'nobody' } } }, {}, 'docker', 'cluster.groups.app.user'],
+  [{ groups: { app: { image: 'app', user: 'nobody' } } }, {}, 'docker', undefined],
   [{ placement }, {}, 'kubernetes', 'cluster.placement'],
   [{ placement }, {}, 'aws', undefined],
 ])('judges %j with %j on %s: refuses %s', (cluster, rest, runner, field) => {
@@ -107,6 +114,14 @@ it.each([
   const { data, error } = Scenario.safeParse({ ...file, ...rest });
   const issues = error ? scenarioIssues(error) : runnerLimits(data, runner);
   expect(issues.map(({ path }) => path.join('.'))).toEqual(field ? [field] : []);
+});
+
+it('refuses a power cut without root, and in a cluster without disks for it', () => {
+  const spec = ClusterSpec.parse(withProgramDefaults({ name: 'bees', ...app }));
+  const cut = { kind: 'crash', nodes: 'app', power: true } as const;
+  expect(faultRefusal(cut, spec, runnerAbilities.process)).toContain('`powerCuts: true`');
+  const withoutRoot = { ...runnerAbilities.process, rootProblem: () => 'Run Skep as root.' };
+  expect(faultRefusal(cut, { ...spec, powerCuts: true }, withoutRoot)).toContain('Run Skep as root.');
 });
 
 it('applies the same rules to the clusters and faults of the API', () => {

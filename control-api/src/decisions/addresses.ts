@@ -20,8 +20,11 @@ export function isKept(addresses: SlotPlace): addresses is SlotAddresses {
 }
 
 /** The IP address of the slot's current machine. Undefined while it is not known. */
-export function hostOf({ machines }: Rows, { slot, generation, addresses }: SlotRow): string | undefined {
-  return addresses.listen.host ?? ownHost(machines.get(machineKey(slot, generation)));
+export function hostOf(
+  { machines }: Rows,
+  { slot, generation, addresses, movedTo }: SlotRow,
+): string | undefined {
+  return movedTo ?? addresses.listen.host ?? ownHost(machines.get(machineKey(slot, generation)));
 }
 
 /** One port of the slot's current machine, by default that of BitTorrent and the DHT. */
@@ -56,6 +59,19 @@ export function completeRing({ ring, slots }: ClusterState, machine: MachineRow)
   const address = { host, port: slots.get(machine.slot)!.addresses.ringPort };
   const members = ring.members.map((member) => (isIt(member) ? { ...member, address } : member));
   return [put.ring({ version: ring.version + 1, members })];
+}
+
+const HOSTS_PER_SUBNET = 250;
+
+/** Gives each of the slots the next unused address of `network`. See `Abilities.spareNetwork`. */
+export function moveSlots({ about, slots }: ClusterState, names: readonly string[], network: string) {
+  const { moves = 0 } = about;
+  const changes = names.map((name, at) => {
+    const subnet = Math.floor((moves + at) / HOSTS_PER_SUBNET) % HOSTS_PER_SUBNET;
+    const movedTo = `${network}.${subnet + 1}.${((moves + at) % HOSTS_PER_SUBNET) + 1}`;
+    return put.slot({ ...slots.get(name)!, movedTo });
+  });
+  return { changes, moves: moves + names.length };
 }
 
 function ownHost(machine: MachineRow | undefined): string | undefined {

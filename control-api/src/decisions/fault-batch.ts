@@ -2,6 +2,7 @@
  * Turns crash, pause and restart faults, and the end of a pause, into effects on machines. Machines that do
  * not fit in one commit stay in `FaultRow.left` for the next decision.
  */
+import { cutsPower } from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -86,10 +87,8 @@ export class FaultBatch {
       return { changes, events: [] };
     }
     const kills = isRunning(this.#state, machine);
-    if (fault.kind === 'crash') {
-      const power = fault.power === true ? { power: true as const } : {};
-      return kills ? { changes: [this.#effect('kill', machine, power)], events: [] } : nothing;
-    }
+    const kill = this.#effect('kill', machine, cutsPower(fault) ? { power: true } : {});
+    if (fault.kind === 'crash') return kills ? { changes: [kill], events: [] } : nothing;
     const slot = this.#state.slots.get(machine.slot);
     if (fault.kind !== 'restart' || slot?.generation !== machine.generation || slot.leaving) return nothing;
     const ask = {
@@ -104,7 +103,7 @@ export class FaultBatch {
     };
     const current = currentMachine(this.#state, slot);
     const { changes, events } = replace(this.#state, slot, current, ask, this.#now, this.#ring);
-    return { changes: [...(kills ? [this.#effect('kill', machine)] : []), ...changes], events };
+    return { changes: [...(kills ? [kill] : []), ...changes], events };
   }
 
   /** The ring, with this batch's replacements applied. */

@@ -10,12 +10,12 @@ import {
   type Fault,
   type FaultNode,
   faultRefusal,
-  isProcessFault,
+  isProgramFault,
   MAX_FAULTS,
   namesControlApi,
   nodesHitIn,
 } from '@skep/contract';
-import { isKept } from './addresses.ts';
+import { isKept, moveSlots } from './addresses.ts';
 import {
   type Change,
   type ClusterState,
@@ -46,6 +46,8 @@ const REMEMBERED_FAULTS = 200;
 const MAX_PRUNED = 8;
 /** Max nodes in a crash, pause or restart fault. The list of their machines must fit in the fault's row. */
 const MAX_TARGETS = 2_000;
+/** Max nodes in a move. Their rows must fit in one commit. */
+const MAX_MOVED = 50;
 /** Max node names in a journal event. */
 const NAMED_NODES = 20;
 
@@ -57,7 +59,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
   const id = String(about.nextFault ?? 1);
   const forMs = ('forMs' in fault && fault.forMs) || 0;
   const left = targetsOf(state, fault);
-  const programSlots = isProcessFault(fault) ? nodesHitIn('program', fault.nodes) : [];
+  const programSlots = isProgramFault(fault) ? nodesHitIn('program', fault.nodes) : [];
   const programs = programSlots.map((slot) => machineKey(slot, state.slots.get(slot)!.generation));
   const row: FaultRow = {
     id,
@@ -70,7 +72,13 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
     ...(programs.length === 0 ? {} : { programs }),
   };
   const batch = new FaultBatch(state, input.reportedTerm, now);
-  batch.add([put.about({ ...about, nextFault: Number(id) + 1 }), ...pruneFaults(state)]);
+  const moved =
+    fault.kind === 'move' ? moveSlots(state, fault.nodes, input.abilities!.spareNetwork!) : undefined;
+  batch.add([
+    put.about({ ...about, nextFault: Number(id) + 1, ...(moved && { moves: moved.moves }) }),
+    ...(moved?.changes ?? []),
+    ...pruneFaults(state),
+  ]);
   batch.applyFault(row);
   return {
     answer: row,
@@ -181,6 +189,9 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
         return impossible('the machines of this runner cannot be paused');
       }
       return undefined;
+    case 'move':
+      if (fault.nodes.length <= MAX_MOVED) return undefined;
+      return impossible(`A move can name at most ${MAX_MOVED} nodes. Split it into several faults.`);
     default: {
       if ((fault.kind === 'partition' || fault.kind === 'degrade') && sharesHost(state)) {
         return impossible(

@@ -31,6 +31,8 @@ export interface AboutRow {
   readonly nextIndex?: number;
   /** Missing before the first fault. */
   readonly nextFault?: number;
+  /** The number of addresses that moves have used. Missing before the first move. */
+  readonly moves?: number;
   /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
   readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
   readonly workload?: WorkloadState;
@@ -54,6 +56,8 @@ export interface SlotRow {
   readonly ordinal: number;
   /** Use addresses.ts to find the address of the slot's current machine. */
   readonly addresses: SlotPlace;
+  /** The IP address after the latest move. `addresses` keeps the first one, so that no other slot gets that. */
+  readonly movedTo?: string;
   /** The current generation. Older ones are fenced: they can no longer act for the slot. */
   readonly generation: number;
   /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */

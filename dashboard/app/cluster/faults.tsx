@@ -12,7 +12,7 @@ import { amend } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
 
-type Kind = Exclude<Fault['kind'], 'stop'>;
+type Kind = Exclude<Fault['kind'], 'stop' | 'move'>;
 
 interface Form {
   readonly action: string;

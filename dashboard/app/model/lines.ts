@@ -35,6 +35,7 @@ export const faultWords: Readonly<Record<string, string>> = {
   degrade: 'slowed down',
   clock: 'given a wrong clock',
   disk: 'given a bad disk',
+  move: 'given a new address',
 };
 
 type Words = readonly [SignName, string];

@@ -1,5 +1,12 @@
 /** Turns a scenario with `hunt` and some faults into a plain scenario. */
-import { fileField, hasOnlyPrograms, isOwnMetric, isRunMetric, parseOwnMetric } from '@skep/contract';
+import {
+  fileField,
+  hasOnlyPrograms,
+  hasPrograms,
+  isOwnMetric,
+  isRunMetric,
+  parseOwnMetric,
+} from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import { isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
 import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
@@ -59,6 +66,9 @@ export function scenarioWith(
       );
   }
   document.delete('hunt');
+  // The runs without a power cut get the same disks, so that a control differs only in its faults.
+  if (plan.hunt.faults?.includes('power') && hasPrograms(plan.cluster))
+    document.setIn(['cluster', 'powerCuts'], true);
   for (const each of timeline) {
     if ('fault' in each) append(['timeline'], entryOf(each));
     else {

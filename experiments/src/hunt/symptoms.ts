@@ -1,5 +1,6 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
 import {
+  cutsPower,
   type ExpectationOutcome,
   memberOf,
   prefixOf,
@@ -79,6 +80,8 @@ function effectInWords(fault: TimedFault['fault'], targets: Targets): string {
   if (fault.kind === 'partition') return `${cuts[fault.way]} ${nodesInWords(fault.from!, targets)}`;
   if (fault.kind === 'degrade' && fault.lossRate === 1) return 'were cut off from each other';
   if (fault.kind === 'degrade') return `lost ${Math.round(fault.lossRate! * 100)} % of the packets`;
+  if (cutsPower(fault)) return 'lost power';
+  if (fault.kind === 'move') return 'changed address';
   return { crash: 'crashed', stop: 'stopped', restart: 'restarted' }[fault.kind as string] ?? `${was} paused`;
 }
 

@@ -5,7 +5,7 @@
  * - A *long* fault outlasts the timeouts of a program, and lets a node fall far behind.
  * - A *random* timeline mixes the kinds, lets them overlap, and has the user's own actions.
  */
-import { Fault, type HuntFaultKind, huntFaultKinds } from '@skep/contract';
+import { defaultHuntFaults, Fault, type HuntFaultKind, huntFaultKinds } from '@skep/contract';
 import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/p2p-core/host';
 import { allNodes, candidatesOf, type Targets, type Timed, type TimedFault } from './targets.ts';
 
@@ -62,6 +62,13 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
     case 'stop':
       if (!targets.arePrograms) return parse({ kind: 'restart', disk: losing ? 'lose' : 'keep' });
       return parse({ kind, forMs, ...(losing && { disk: 'lose' }) });
+    case 'power':
+      return parse({
+        ...(targets.arePrograms ? { kind: 'crash', forMs } : { kind: 'restart', disk: 'keep' }),
+        power: true,
+      });
+    case 'move':
+      return parse({ kind });
     case 'pause':
       return parse({ kind, forMs });
     case 'loss':
@@ -101,7 +108,7 @@ function drawLosing({ plan, nodes }: Targets, random: Random): string[] | undefi
 }
 
 const kindsOf = ({ plan }: Targets) =>
-  huntFaultKinds.filter((kind) => plan.hunt.faults?.includes(kind) ?? true);
+  huntFaultKinds.filter((kind) => new Set(plan.hunt.faults ?? defaultHuntFaults).has(kind));
 
 /** The kinds of faults, and a crash with the loss of disks if the scenario allows that. */
 function variantsOf(targets: Targets, random: Random): Pick<Recipe, 'kind' | 'losing'>[] {

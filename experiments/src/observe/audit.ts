@@ -8,6 +8,7 @@ import {
   faultDurationMs,
   formatMetric,
   isProcessFault,
+  isProgramFault,
   kindOf,
   type NodeView,
   namesControlApi,
@@ -103,7 +104,7 @@ export class Audit {
   /** Agents apply network, disk and clock faults and all faults of programs. They confirm each by its `id`. */
   expectConfirmation(fault: Fault, id: string, nodes: readonly NodeView[], nowMs: number): void {
     const deadlineMs = nowMs + (('forMs' in fault && fault.forMs) || 0) + MACHINE_TIMEOUT_MS;
-    if (isProcessFault(fault)) {
+    if (isProgramFault(fault)) {
       const isSeen = ({ program }: NodeView) => program?.appliedFaults.includes(id) === true;
       for (const slot of nodesHitIn('program', fault.nodes))
         this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
@@ -182,6 +183,7 @@ export class Audit {
   /** How the fault shows in a node's state. Undefined if samples cannot show it. */
   #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
     if (isProcessFault(fault) && kindOf(before.slot).faultTarget === 'program') return undefined;
+    if (fault.kind === 'move') return undefined;
     const isNamed = fault.nodes.includes(before.slot);
     const isReplaced = (node: NodeView) =>
       node.generation > before.generation || node.attempt > before.attempt;

@@ -228,6 +228,10 @@ export class Observer {
       slots.add(slot);
       this.unusualExits.set(data.exitCode, slots);
     }
+    if (kind === 'power-cut' && data.wasEmpty)
+      this.audit.flagCause(
+        `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
+      );
     if (kind === 'assertion-failed')
       this.failure ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)

@@ -21,6 +21,7 @@ export async function connectKernel({ apiUrl, nat, listen }: AgentConfig): Promi
   const congestionControl = readFileSync('/proc/sys/net/ipv4/tcp_congestion_control', 'utf8').trim();
   return openKernelNetwork(helper, {
     system: { release: release(), congestionControl },
+    address: listen.host,
     device: deviceOf(listen.host),
     // The control link also needs the name servers.
     apiHosts: [

@@ -125,6 +125,42 @@ export function natRules(link: string, kind: NatKind): string {
   }`;
 }
 
+/** Gives the node's NAT a public address that differs from the node's own, and empties its lists of open ports. */
+export function publicAddressRules(link: string, kind: NatKind, own: string, outside: string): string {
+  const ports = kind === 'symmetric' ? 'fully-random' : '';
+  // The first NAT rule for a connection wins, so `outgoing` comes before the chain `rewrite` of `natRules`.
+  return `table ip skep_public
+  delete table ip skep_public
+  table ip skep_public {
+    ${chain('incoming', ['type nat hook prerouting priority -100', `ip daddr ${outside} dnat to ${own}`])}
+    ${chain('outgoing', ['type nat hook postrouting priority 90', `oifname "${link}" snat to ${outside} ${ports}`])}
+    ${chain('unmapped', ['type filter hook postrouting priority 105', `oifname "${link}" ip saddr ${own} drop`])}
+  }
+  flush set ip skep_nat opened
+  flush set ip skep_nat contacted`;
+}
+
+/**
+ * Makes the node silent. The kernel keeps the connections of a killed process, and would close them properly when the
+ * power is back. So each of them gets a local reset, which ends it without a packet to the other side.
+ */
+export function powerOffRules(link: string): string {
+  return `table ip skep_power {
+    ${chain('incoming', ['type filter hook prerouting priority -320', `iifname "${link}" drop`])}
+    ${chain('outgoing', [
+      'type filter hook output priority 0',
+      `oifname != "${link}" accept`,
+      'tcp flags & fin == fin reject with tcp reset',
+      // Only a socket that a process still holds has a user. That process must not see a reset.
+      'meta skuid >= 0 drop',
+      'meta l4proto tcp reject with tcp reset',
+      'drop',
+    ])}
+  }`;
+}
+
+export const POWER_ON_RULES = 'delete table ip skep_power';
+
 function chain(name: string, rules: readonly unknown[]): string {
   return `chain ${name} { ${rules.flatMap((rule) => (rule ? `${rule};` : [])).join(' ')} }`;
 }

@@ -16,10 +16,11 @@ export function imagePrograms(): Programs {
   process.umask(0);
   return guardedPrograms({
     isLocal: false,
-    run(script, mark, { command, args = [], env = {}, startIn } = {}) {
+    run(script, mark, { command, args = [], env = {}, directory, startIn } = {}) {
       const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
       const lines = [
         ...exportsOf(env),
+        directory ? `${TOOLS}/busybox mkdir -p ${quote(directory)} || exit` : '',
         startIn ? `cd ${quote(startIn)} || exit` : '',
         `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
       ];

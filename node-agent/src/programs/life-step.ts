@@ -10,7 +10,9 @@ export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'rest
 export type Task =
   | { readonly kind: 'fetch-files' | 'launch' | 'pause' | 'resume' | 'empty-disk' }
   /** Ends all processes. It sends SIGTERM first if `graceMs` is above 0. There may be none left to end. */
-  | { readonly kind: 'stop'; readonly graceMs: number };
+  | { readonly kind: 'stop'; readonly graceMs: number }
+  /** Silences the node, kills all processes, and discards unsynced writes. The next launch brings the power back. */
+  | { readonly kind: 'cut-power' };
 
 /** Why a start of the program failed. */
 export interface Failure {

@@ -259,6 +259,12 @@ export class ProgramLife {
 
   #applyFault(nowMs: number, fault: ProgramFault, outputs: LifeOutput[]): void {
     const faults = this.#faults;
+    if (fault.kind === 'move') {
+      // The service has set the address before it passed on the command, so no task is left.
+      this.#markApplied(fault);
+      this.#chooseTask(nowMs, outputs);
+      return;
+    }
     if (fault.kind === 'pause') {
       // A pause of a program that is down has no effect, and must not delay its next start.
       if (this.#phase.name === 'running') faults.holding.push(fault);
@@ -279,7 +285,8 @@ export class ProgramLife {
   ): void {
     const killAtMs = this.#phase.name === 'running' ? nowMs + graceMs : undefined;
     this.#phase = { name: 'down', state, startAtMs: nowMs, needsStop: false };
-    this.#begin({ task: { kind: 'stop', graceMs }, fault, killAtMs }, outputs);
+    const task: Task = fault?.cutsPower ? { kind: 'cut-power' } : { kind: 'stop', graceMs };
+    this.#begin({ task, fault, killAtMs }, outputs);
   }
 
   /** Resumes or starts the program, unless a fault still holds it. */
@@ -324,16 +331,20 @@ export class ProgramLife {
       this.#phase = { name: 'down', state: 'starting', startAtMs: nowMs, needsStop: false };
     // The program may have ended by itself during the task.
     if (this.#phase.name === 'running') this.#updateRunning(nowMs, this.#phase, task, outputs);
-    if (task.kind === 'stop' && fault !== undefined) outputs.push({ kind: 'drop-values', start: this.start });
+    const hasStopped = task.kind === 'stop' || task.kind === 'cut-power';
+    if (hasStopped && fault !== undefined) outputs.push({ kind: 'drop-values', start: this.start });
     if (killAtMs !== undefined) outputs.push(endOfStop(nowMs < killAtMs ? 'SIGTERM' : 'SIGKILL', exit));
     this.#faults.holding = this.#faults.holding.map((each) =>
       each === fault ? { ...each, sinceMs: nowMs } : each,
     );
     // A task that went wrong makes the agent close, and its fault must not count as applied.
     if (fault === undefined || this.#closing !== undefined) return;
-    if (task.kind === 'stop' && fault.losesDisk)
-      this.#begin({ task: { kind: 'empty-disk' }, fault }, outputs);
-    else this.#faults.applied = [...this.#faults.applied, fault.id].slice(-MAX_FAULTS);
+    if (hasStopped && fault.losesDisk) this.#begin({ task: { kind: 'empty-disk' }, fault }, outputs);
+    else this.#markApplied(fault);
+  }
+
+  #markApplied({ id }: ProgramFault): void {
+    this.#faults.applied = [...this.#faults.applied, id].slice(-MAX_FAULTS);
   }
 
   #updateRunning(nowMs: number, running: Running, finished: Task, outputs: LifeOutput[]): void {

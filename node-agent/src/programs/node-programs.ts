@@ -2,7 +2,7 @@
  * Starts programs as child processes. Each has a guard, which signals all of its processes and kills them when the
  * agent dies. skep-guard.sh explains how it finds them. Needs a POSIX shell.
  */
-import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ChildProcess, type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { mkdir } from 'node:fs/promises';
 import { delimiter, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import {
   MAX_OUTPUT_BYTES,
   type Program,
@@ -18,6 +19,7 @@ import {
   type ProgramSpec,
   type Programs,
 } from './programs.ts';
+import { asUser } from './user-command.ts';
 
 /** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
 const DRAIN_MS = 1_000;
@@ -43,7 +45,8 @@ export interface Shell {
 export function guardedPrograms(shell: Shell): Programs {
   return {
     async start(spec) {
-      await mkdir(spec.directory, { recursive: true });
+      // Another container creates the folder itself, so that its user owns it.
+      if (shell.isLocal) await mkdir(spec.directory, { recursive: true });
       const mark = randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
       const guard = new Guard(await spawned(shell.run('skep-guard.sh', mark)));
       try {
@@ -63,23 +66,33 @@ export function guardedPrograms(shell: Shell): Programs {
   };
 }
 
-export const nodePrograms = guardedPrograms({
-  isLocal: true,
-  run(script, mark, { command, args = [], directory, startIn, env: given } = {}) {
-    const home = directory && resolve(directory);
-    const cwd = startIn !== undefined && existsSync(startIn) ? startIn : (home ?? '/');
-    const env = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8', ...given };
-    const words = command === undefined ? [] : [command === 'node' ? process.execPath : command, ...args];
-    const folders = words[0]?.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
-    if (command !== undefined && !folders.some((folder) => existsSync(resolve(cwd, folder, words[0]!))))
-      throw new ProgramNotFound(command);
-    return spawn('/bin/sh', [join(import.meta.dirname, script), String(mark), ...words], {
-      cwd,
-      env,
-      detached: true,
-    });
-  },
-});
+/** Runs programs on this machine. With a `user`, that user runs them and owns their folders, which needs root. */
+export const localPrograms = (user?: string) =>
+  guardedPrograms({
+    isLocal: true,
+    run(script, mark, { command, args = [], directory, startIn, env: given } = {}) {
+      const home = directory && resolve(directory);
+      const cwd = startIn !== undefined && existsSync(startIn) ? startIn : (home ?? '/');
+      const env = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8', ...given };
+      const words = command === undefined ? [] : [command === 'node' ? process.execPath : command, ...args];
+      const folders = words[0]?.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
+      if (command !== undefined && !folders.some((folder) => existsSync(resolve(cwd, folder, words[0]!))))
+        throw new ProgramNotFound(command);
+      const prefix = user === undefined || command === undefined ? [] : asUser(user);
+      return spawn('/bin/sh', [join(import.meta.dirname, script), String(mark), ...prefix, ...words], {
+        cwd,
+        env,
+        detached: true,
+      });
+    },
+  });
+
+export const nodePrograms = localPrograms();
+
+/** Makes `user` the owner of a path. */
+export async function giveTo(user: string, path: string, ...options: '--recursive'[]): Promise<void> {
+  await promisify(execFile)('chown', [...options, `${user}:`, path]);
+}
 
 async function spawned(child: ChildProcessWithoutNullStreams): Promise<ChildProcessWithoutNullStreams> {
   await once(child, 'spawn');

@@ -13,6 +13,8 @@ const MAX_SCRAPE_BYTES = 8 * 2 ** 20;
 export interface ProbeTarget {
   readonly context: MachineContext;
   readonly command: RunProgram;
+  /** The node's current IP address. */
+  readonly address: string;
   /** Aborts when the start of the program ends. */
   readonly signal: AbortSignal;
   /** Returns a command with the variables and the folders of the program. */
@@ -23,7 +25,7 @@ export interface ProbeTarget {
 
 /** Says why the program is not ready, or returns undefined if it is. life.ts checks `ready.log` itself. */
 export async function missingSign(target: ProbeTarget): Promise<string | undefined> {
-  const { host } = target.context.config.listen;
+  const { address: host } = target;
   const { tcp, http, command } = target.command.ready ?? {};
   const endpoint = target.command.scrape;
   if (tcp !== undefined && !(await accepts(target, tcp)))
@@ -57,10 +59,10 @@ async function problemOf(target: ProbeTarget, command: RunProgram['command']): P
   return `its ready command ${ending}. ${probe.output().slice(-200)}`.trim();
 }
 
-function accepts({ context: { host, config } }: ProbeTarget, port: number): Promise<boolean> {
+function accepts({ context: { host }, address }: ProbeTarget, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = host.net.connectTcp(
-      { host: config.listen.host, port },
+      { host: address, port },
       {
         onOpen: () => {
           resolve(true);
@@ -74,9 +76,12 @@ function accepts({ context: { host, config } }: ProbeTarget, port: number): Prom
 }
 
 /** Returns the body at a port and path of this machine, or undefined after any error. */
-async function get({ context, signal }: ProbeTarget, portAndPath: string): Promise<string | undefined> {
+async function get(
+  { context, address, signal }: ProbeTarget,
+  portAndPath: string,
+): Promise<string | undefined> {
   try {
-    const url = `http://${context.config.listen.host}${portAndPath}`;
+    const url = `http://${address}${portAndPath}`;
     const response = await context.host.http.fetch(url, { signal, timeoutMs: HTTP_TIMEOUT_MS });
     const body = await readAtMost(response.body, MAX_SCRAPE_BYTES);
     return response.ok ? body && new TextDecoder().decode(body) : undefined;

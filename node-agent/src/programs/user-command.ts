@@ -1,5 +1,5 @@
 /** Turns the `command` and `env` of a group into a program to start. */
-import type { RunProgram } from '@skep/contract';
+import type { AgentConfig, RunProgram } from '@skep/contract';
 import type { ProgramSpec } from './programs.ts';
 
 /**
@@ -25,14 +25,29 @@ export const quote = (word: string) => `'${word.replaceAll("'", `'\\''`)}'`;
 export const exportsOf = (env: ProgramSpec['env'] = {}): string[] =>
   Object.entries(env).map(([name, value]) => `export ${quote(`${name}=${value}`)}`);
 
+/** The start of a command line that gives HOME to `user`, and then runs a command as that user. */
+export const asUser = (user: string): string[] => [
+  'sh',
+  '-c',
+  'chown "$0:" "$HOME" && exec setpriv --reuid "$0" --regid "$(id -g "$0")" --init-groups "$@"',
+  user,
+];
+
 /** The text of `EXEC_SCRIPT`. An image has its own working directory and home, and may have no shell. */
-export function execScript({ env, directory, startIn }: ProgramSpec, isImage: boolean): string {
+export function execScript(
+  { env, directory, startIn }: ProgramSpec,
+  { image, user }: Pick<AgentConfig, 'image' | 'user'>,
+): string {
+  const isImage = image !== undefined;
+  const prefix = user === undefined ? [] : asUser(user).map(quote);
   return [
     ...(isImage ? [] : exportsOf({ HOME: directory, TMPDIR: directory, LANG: 'C.UTF-8' })),
     ...exportsOf(env),
     isImage ? '' : `cd ${quote(directory)}`,
     startIn ? `cd ${quote(startIn)} 2>/dev/null` : '',
     '[ $# -gt 0 ] || set -- "$(command -v bash || echo sh)"',
-    isImage ? 'exec /.skep/busybox sh /.skep/start.sh unlimited "$@"\n' : 'exec "$@"\n',
+    isImage
+      ? 'exec /.skep/busybox sh /.skep/start.sh unlimited "$@"\n'
+      : ['exec', ...prefix, '"$@"\n'].join(' '),
   ].join('\n');
 }

@@ -48,6 +48,7 @@ export class Workload {
   #command: RunProgram;
   #lastRead: ReadonlySet<string> = new Set();
   #valuesUsed = 0;
+  #hasPower = true;
   /** Lines of the history that are not in an event yet. */
   #unsent = '';
 
@@ -68,6 +69,14 @@ export class Workload {
   update(command: RunProgram): void {
     this.#command = command;
     if (this.#state.phase === 'done') this.#closing.abort();
+  }
+
+  /** Without power, the node runs no commands. Resolves when the open ones have been killed. */
+  async setPower(hasPower: boolean): Promise<void> {
+    this.#hasPower = hasPower;
+    if (hasPower) return;
+    await this.#killOpen();
+    await this.#pool.clear();
   }
 
   /** Kills the open operations. Resolves when their results are in the outbox. */
@@ -115,7 +124,7 @@ export class Workload {
     while ((await this.#sleep(Math.min(FLUSH_MS, dueMs - clock.now()))) && goesOn()) {
       if (clock.now() < dueMs) continue;
       dueMs = nextMs();
-      if (!this.#hasRoom(kind)) continue;
+      if (!this.#hasPower || !this.#hasRoom(kind)) continue;
       const operation: Operation = { kind, sinceMs: clock.now(), kill: new AbortController() };
       this.#open.add(operation);
       operation.finished = this.#perform(operation).finally(() => this.#open.delete(operation));

@@ -21,6 +21,10 @@ export interface KernelTarget {
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
   counters(): Promise<Counters>;
+  /** Without power, the node sends and receives nothing. */
+  setPower(hasPower: boolean): Promise<void>;
+  /** Replaces the address at which other nodes reach this one. */
+  moveTo(address: string): Promise<void>;
 }
 
 /** The bytes since the machine started, by the address of the other end. */

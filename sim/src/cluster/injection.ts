@@ -66,7 +66,7 @@ export class Injection {
         break;
       case 'restart':
         for (const node of this.#targets(fault.nodes)) {
-          this.#crash(node, false);
+          this.#crash(node, fault.power === true);
           if (fault.disk !== 'lose' || node === CONTROL_API_NODE) continue;
           for (const address of cluster.addressesOf(node)) cluster.fleet.eraseDisk(address);
         }

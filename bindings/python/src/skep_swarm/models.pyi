@@ -802,6 +802,10 @@ class ClusterFileGroups(TypedDict):
     """
     More environment variables for the command.
     """
+    user: NotRequired[str]
+    """
+    The user that owns `SKEP_DATA` and runs all commands of the group.
+    """
     after: NotRequired[list[str]]
     """
     Groups of programs. This group first starts when all their nodes are ready.
@@ -934,6 +938,10 @@ class ClusterFile(TypedDict):
     """
     Whether a program that fails starts again. By default, `on-failure`.
     """
+    powerCuts: NotRequired[bool]
+    """
+    Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.
+    """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
     `kernel` applies the network and its faults to every program of a node. It is the default for programs, NAT and a mix of clients that needs it. `client` uses the clients' own rate limits instead.
@@ -1044,6 +1052,10 @@ class ClusterSpecGroups(TypedDict):
     env: NotRequired[dict[str, str | float | bool]]
     """
     More environment variables for the command.
+    """
+    user: NotRequired[str]
+    """
+    The user that owns `SKEP_DATA` and runs all commands of the group.
     """
     after: NotRequired[list[ClusterSpecGroupsAfterItem]]
     """
@@ -1224,6 +1236,21 @@ class FaultFault7(TypedDict):
     corruptReadRate: NotRequired[float]
     """
     Fraction of payload reads that return corrupt data, from 0 to 1.
+    """
+
+
+class FaultFault8(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['move']
+    """
+    Gives the node of a program a new IP address. The old one is silent, and the program is not told.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
     """
 
 
@@ -1638,6 +1665,10 @@ class ClusterSpec(TypedDict):
     """
     Whether a program that fails starts again. By default, `on-failure`.
     """
+    powerCuts: NotRequired[bool]
+    """
+    Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.
+    """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
     `kernel` applies the network and its faults to every program of a node. It is the default for programs, NAT and a mix of clients that needs it. `client` uses the clients' own rate limits instead.
@@ -1729,7 +1760,7 @@ class FaultFault(TypedDict):
     """
     power: NotRequired[bool]
     """
-    If true, also discards writes that were not synced to disk. Only the simulator can.
+    If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.
     """
 
 
@@ -1768,6 +1799,10 @@ class FaultFault3(TypedDict):
     disk: Literal['keep', 'lose']
     """
     Whether the node keeps or loses its data.
+    """
+    power: NotRequired[bool]
+    """
+    If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.
     """
 
 
@@ -1810,6 +1845,7 @@ Fault: TypeAlias = (
     | FaultFault5
     | FaultFault6
     | FaultFault7
+    | FaultFault8
 )
 """
 A fault to inject into a running cluster. Times are in milliseconds.

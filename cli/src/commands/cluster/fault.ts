@@ -15,13 +15,14 @@ const MAX_FAULT_BYTES = 1_000_000;
 
 const FAULT_HELP = `
 <fault> is inline YAML or JSON in braces, or a file name. Write it as in a scenario. Examples:
-  {kind: crash, nodes: {some: 30%, of: leech}}        \`power: true\` cuts the power, only in the simulator
+  {kind: crash, nodes: {some: 30%, of: leech}}        \`power: true\` also loses the writes that were not synced
   {kind: crash, nodes: redis-1, for: 5s}              kills a program, which comes back; also: \`disk: lose\`
   {kind: stop, nodes: {lowest: redis.offset}}         sends SIGTERM to a program; without \`for\`, it stays down
   {kind: pause, nodes: bootstrap-2, for: 5s}          freezes the node
   {kind: restart, nodes: peer-1, disk: lose}          \`disk\` is lose or keep
   {kind: partition, nodes: leader, for: 3s}           also: \`way: in\`, \`way: out\`, and \`from\` for the other side
   {kind: degrade, nodes: seeder, for: 20s, delay: 100ms, lossRate: 5%, up: 1 Mbit/s}
+  {kind: move, nodes: redis-1}                        gives a program's node a new IP address
   {kind: clock, nodes: [peer-1, peer-2], skew: -1m, for: 20s}
   {kind: disk, nodes: peer-1, full: true, for: 20s}   also: delay, readErrorRate, corruptReadRate, ...
 \`nodes\` takes a slot, a group, bootstrap, index, peer, seeder, leech, leader, control-api, a random choice,

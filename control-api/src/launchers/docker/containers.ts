@@ -89,7 +89,7 @@ export async function companionsOf(
   request: LaunchRequest,
   disk: string,
 ): Promise<Companion[]> {
-  const { image, shapesInKernel } = request.config;
+  const { image, user, shapesInKernel } = request.config;
   const companions: Companion[] = [];
   if (shapesInKernel) {
     const container = {
@@ -104,6 +104,7 @@ export async function companionsOf(
   if (image !== undefined) {
     const container = {
       Image: image,
+      ...(user && { User: user }),
       Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
       Cmd: await engine.commandOf(image),
       HostConfig: {

@@ -37,7 +37,7 @@ import { fixedAddresses, ProcessAddresses } from './addresses.ts';
 import { type MachineName, ProcessDirectories } from './directories.ts';
 import { isStartedWith } from './environments.ts';
 import { rotateLog, tailOfLog } from './logs.ts';
-import { Namespaces, namespaceProblem } from './namespaces.ts';
+import { Namespaces, namespaceProblem, rootProblem } from './namespaces.ts';
 import { signalDescendants } from './tree.ts';
 
 export interface ProcessLauncherOptions {
@@ -79,7 +79,7 @@ const OWNER_ONLY = 0o600;
 const agentFlags = ['--max-semi-space-size=2'];
 
 export class ProcessLauncher implements Launcher {
-  readonly abilities = { ...runnerAbilities.process, kernelProblem: namespaceProblem };
+  readonly abilities = { ...runnerAbilities.process, kernelProblem: namespaceProblem, rootProblem };
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
@@ -178,7 +178,7 @@ export class ProcessLauncher implements Launcher {
   async forget(clusterUid: string): Promise<void> {
     await this.#namespaces.forget(this.#directories.cluster(clusterUid));
     for (const machine of this.#directories.machines(clusterUid))
-      await rm(this.#directories.shortData(machine), { force: true });
+      await rm(this.#directories.shortData(machine), { recursive: true, force: true });
     await rm(this.#directories.cluster(clusterUid), { recursive: true, force: true });
   }
 
@@ -191,7 +191,10 @@ export class ProcessLauncher implements Launcher {
   /** Creates the machine's directories and configuration file. Idempotent. */
   async #prepare({ machine, config, ephemeral, emptyDisk }: LaunchRequest): Promise<void> {
     const path = this.#directories.config(machine);
-    const dataDirectory = this.#directories.data(machine);
+    // Another user could not follow a link into the launcher's private directory.
+    const dataDirectory = config.user
+      ? this.#directories.shortData(machine)
+      : this.#directories.data(machine);
     // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
     // process may be using it.
     if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
@@ -217,9 +220,7 @@ export class ProcessLauncher implements Launcher {
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn({ machine, config }: LaunchRequest): Promise<ProcessIdentity> {
     const cluster = this.#directories.cluster(machine.clusterUid);
-    const hostName = config.programGroup && machine.slot;
-    const own =
-      config.shapesInKernel && (await this.#namespaces.enter(cluster, config.listen.host!, hostName));
+    const own = config.shapesInKernel && (await this.#namespaces.enter(cluster, config));
     const [command, ...args] = [
       ...(own?.prefix ?? []),
       process.execPath,

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Usage: namespaces.sh FUNCTION ARGUMENT...
-# Builds the networks that namespaces.ts describes. Each function runs as root of a user namespace.
+# Builds the networks that namespaces.ts describes. Each function runs as root, usually of a user namespace.
 set -e
 user_path=$PATH
 # The system's Python starts much faster than the shim of a version manager.
@@ -15,6 +15,11 @@ become_user() {
   PATH=$user_path exec unshare --map-user="$uid" --map-group="$gid" "$@" 3>&-
 }
 
+# Runs a command as the real root, but without rights over the network.
+stay_root() {
+  PATH=$user_path exec setpriv --bounding-set=-net_admin "$@" 3>&-
+}
+
 # Forwards packets between the machines until stdin closes.
 run_router() {
   ip link set lo up
@@ -24,10 +29,10 @@ run_router() {
   exec cat >/dev/null 2>&1
 }
 
-# Usage: run_machine ROUTER_PID ADDRESS HELPER HOST_NAME UID GID COMMAND...
+# Usage: run_machine ROUTER_PID ADDRESS HELPER HOST_NAME (become_user UID GID | stay_root) COMMAND...
 # Connects this new network namespace to the router, and then becomes the agent. Only programs have a host name.
 run_machine() {
-  in_router="nsenter --target $1 --net" address=$2 helper=$3 name=$4
+  router_pid=$1 in_router="nsenter --target $1 --net" address=$2 helper=$3 name=$4
   shift 4
   link=to$(echo "$address" | cut -d. -f3,4)
   # The link of the slot's previous machine can outlive it, while the kernel still closes its connections.
@@ -35,7 +40,7 @@ run_machine() {
   # Both ends of the link have the same hardware address, so they need no ARP.
   hardware='address 02:00:00:00:00:01'
   printf '%s\n' "link add $link $hardware arp off up type veth peer name eth0 $hardware netns $$" \
-    "route add $address dev $link" | $in_router ip -batch -
+    "route replace $address dev $link" | $in_router ip -batch -
   printf '%s\n' 'link set lo up' 'link set eth0 arp off up' "address add $address/32 dev eth0" \
     "route add default via $router dev eth0 onlink" | ip -batch -
   if [ -n "$name" ]; then
@@ -46,8 +51,8 @@ run_machine() {
     mount --bind hosts /etc/hosts
   fi
   # The helper is not the agent's child, so a pause does not stop it.
-  (env -i PATH="$PATH" python3 -IS "$helper" &)
-  become_user "$@"
+  (env -i PATH="$PATH" python3 -IS "$helper" "$router_pid" "$link" &)
+  "$@"
 }
 
 # Usage: run_alone UID GID COMMAND...

@@ -5,20 +5,22 @@
  *
  * The router's process reads a FIFO, which the launcher and each machine's network helper hold open. So it
  * ends with the last of them, however they end, and the kernel then removes all devices and rules.
+ *
+ * A user namespace cannot switch to other users or mount a disk. So a machine that does that stays outside it.
  */
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EXEC_SCRIPT } from '@skep/contract';
+import { type AgentConfig, EXEC_SCRIPT } from '@skep/contract';
 import {
   identifyProcess,
   isAlive,
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
-import { LaunchError } from '../../ports/launcher.ts';
+import { LaunchError, type LaunchRequest } from '../../ports/launcher.ts';
 
 /** namespaces.sh has the same addresses. */
 export const NAMESPACE_NETWORK = '10.77';
@@ -61,6 +63,19 @@ export function namespaceProblem(): string | undefined {
   return unmet && `This computer lacks ${unmet.name}. Run \`${unmet.fix}\`.`;
 }
 
+/** See `Abilities.rootProblem`. */
+export function rootProblem(user?: string): string | undefined {
+  if (process.platform !== 'linux' || process.getuid!() !== 0)
+    return 'That needs root on Linux. Run Skep as root.';
+  const isUnknown = user !== undefined && spawnSync('id', [user]).status !== 0;
+  return isUnknown
+    ? `This computer has no user ${user}. Add it with \`useradd --system ${user}\`.`
+    : undefined;
+}
+
+const needsRoot = ({ user, powerCuts }: Pick<AgentConfig, 'user' | 'powerCuts'>) =>
+  Boolean(user ?? powerCuts);
+
 /**
  * Returns the start of a command line that runs a program in a new network without a way out. The machine's address is
  * `host`. The program can also listen on each address whose first three numbers are `others`. Returns undefined if this computer
@@ -76,12 +91,13 @@ export function privateNetwork(): { prefix: string[]; host: string; others: stri
 export function execInProcess(pid: string): string[] {
   // The agent works in its machine's directory. See directories.ts.
   const read = (path: string) => JSON.parse(readFileSync(`/proc/${pid}/cwd/${path}`, 'utf8'));
-  const { shapesInKernel, dataDirectory } = read('agent.json');
-  const run = ['sh', join(dataDirectory, EXEC_SCRIPT)];
-  if (!shapesInKernel) return run;
+  const config: AgentConfig = read('agent.json');
+  const run = ['sh', join(config.dataDirectory, EXEC_SCRIPT)];
+  if (!config.shapesInKernel) return run;
+  const enter = ['nsenter', `--target=${pid}`, '--preserve-credentials'];
+  if (needsRoot(config)) return [...enter, '--net', '--uts', '--mount', ...run];
   // The router's user namespace owns the others, so only it gives the right to enter them.
   const router = `--user=/proc/${read('../../network/router.json').pid}/ns/user`;
-  const enter = ['nsenter', `--target=${pid}`, '--preserve-credentials'];
   return [...enter, router, '--net', '--uts', '--mount', ...enter, '--user', ...run];
 }
 
@@ -96,17 +112,25 @@ export class Namespaces {
   readonly #routers = new Map<string, Promise<Router>>();
 
   /**
-   * Returns the start of a command line that runs a program at `host`. It needs `lifeline` as descriptor 3. With a
-   * `hostName`, the program also gets the file `hosts` in its working directory as its /etc/hosts.
+   * Returns the start of a command line that runs an agent at its address. It needs `lifeline` as descriptor 3. The
+   * agent of a program also gets a host name, and the file `hosts` in its working directory as its /etc/hosts.
    */
-  async enter(cluster: string, host: string, hostName = ''): Promise<{ prefix: string[]; lifeline: number }> {
+  async enter(
+    cluster: string,
+    config: LaunchRequest['config'],
+  ): Promise<{ prefix: string[]; lifeline: number }> {
     const opening = this.#routers.get(cluster) ?? openRouter(join(cluster, 'network'));
     this.#routers.set(cluster, opening);
     opening.catch(() => this.#routers.delete(cluster));
     const { process: router, lifeline } = await opening;
-    const enter = `nsenter --target ${router.pid} --user --preserve-credentials unshare --net${hostName && ' --uts --mount'}`;
+    const hostName = config.programGroup === undefined ? '' : config.slot;
+    const unshare = `unshare --net${hostName && ' --uts --mount'}`;
+    const enter = needsRoot(config)
+      ? unshare
+      : `nsenter --target ${router.pid} --user --preserve-credentials ${unshare}`;
+    const become = needsRoot(config) ? ['stay_root'] : ['become_user', ...userIds()];
     const helper = join(import.meta.dirname, 'skep-network-helper.py');
-    const values = [String(router.pid), host, helper, hostName, ...userIds()];
+    const values = [String(router.pid), config.listen.host!, helper, hostName, ...become];
     return { prefix: [...enter.split(' '), ...script, 'run_machine', ...values], lifeline };
   }
 

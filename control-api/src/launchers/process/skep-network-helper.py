@@ -4,14 +4,16 @@ It sets the agent's rules, reads their counters, and delays packets on kernels w
 because Node has no netlink sockets.
 
 It accepts one connection, which the agent makes before it starts any program, and exits when that closes.
+On the process runner, its arguments are the router's process ID and the router's link to this node.
 Each request and each answer is a line of JSON. An answer has the field `error` if the request failed.
 """
-import heapq, json, os, random, select, socket, struct, subprocess, threading, time  # noqa: I001
+import heapq, json, os, random, select, socket, struct, subprocess, sys, threading, time  # noqa: I001
 
 TOOLS = {'ip': ['-batch', '-'], 'tc': ['-batch', '-'], 'nft': ['-f', '-'], 'iptables-restore': ['--noflush']}
 NETFILTER, SO_RCVBUFFORCE, SOL_NETLINK, NO_ENOBUFS = 12, 33, 270, 5
 PACKET, VERDICT, CONFIG = 0x300, 0x301, 0x302
 GET_SET_ELEMENTS, DUMP, ERROR, DONE = 0xa0d, 0x301, 2, 3
+DELETE_CONNECTIONS, WITH_ANSWER = 0x102, 5
 ACCEPT, BIND, COPY_META, GSO, HEADER, MARK = 1, 1, 1, 4, 1, 3
 word = struct.Struct('>I').pack
 # An abstract socket belongs to the network namespace. connect.ts has the same name.
@@ -85,7 +87,29 @@ def counters(name):
                 found[socket.inet_ntoa(nested(element, 1, 1))] = int.from_bytes(nested(element, 7, 2, 1), 'big')
             data = data[length:]
 
+def forget_connections():
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER) as link:
+        link.send(message(DELETE_CONNECTIONS, family=socket.AF_INET, flags=WITH_ANSWER))
+        error = -struct.unpack_from('=i', link.recv(4096), 16)[0]
+    if error:
+        raise OSError(f'Cannot delete the mappings of the NAT: {os.strerror(error)}')
+
+def run(tool, text, prefix=()):
+    done = subprocess.run([*prefix, tool, *TOOLS[tool]], input=text, text=True, capture_output=True, check=False)
+    return {'error': ' '.join([f'{tool}:', *done.stderr.split()])} if done.returncode else {'output': done.stdout}
+
+# Without any route, the router would tell the senders that the old address is unreachable.
+def reroute(old, new):
+    router, link = sys.argv[1:]
+    routes = f'route replace {new} dev {link}\nroute replace blackhole {old}\n'
+    return run('ip', routes, ['nsenter', '--target', router, '--net'])
+
 def handle(request):
+    if 'reroute' in request:
+        return reroute(*request['reroute'])
+    if 'forgetConnections' in request:
+        forget_connections()
+        return {}
     if 'counters' in request:
         return {'sent': counters(b'sent'), 'received': counters(b'received')}
     if 'delays' in request:
@@ -93,9 +117,7 @@ def handle(request):
             open_queue()
         delays.update((word(at + 1), each) for at, each in enumerate(request['delays']))
         return {}
-    tool = request['tool']
-    done = subprocess.run([tool, *TOOLS[tool]], input=request['input'], text=True, capture_output=True, check=False)
-    return {'error': ' '.join([f'{tool}:', *done.stderr.split()])} if done.returncode else {'output': done.stdout}
+    return run(request['tool'], request['input'])
 
 # Without the delay thread, the kernel would drop packets unnoticed.
 threading.excepthook = lambda failure: (print(repr(failure.exc_value), flush=True), os._exit(1))

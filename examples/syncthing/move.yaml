@@ -1,0 +1,20 @@
+name: syncthing-move
+question: How long does Syncthing need to recover, after a node has got a new address?
+setup: sh make-keys.sh
+
+cluster:
+  groups:
+    store:
+      count: 3
+      files: [start.sh, keys, report.sh]
+      command: sh report.sh & exec sh start.sh
+      ready: { log: Ready to synchronize }
+
+timeline:
+  - { at: 15s, fault: { kind: move, nodes: store-1 } }
+
+for: 7m
+limit: 9m
+expect:
+  metrics:
+    - { metric: store.ageMs, atMost: 20s }

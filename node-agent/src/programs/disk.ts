@@ -1,0 +1,47 @@
+/** A disk for a program's data, whose power a fault can cut. skep-disk.py does the work, and needs root. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { Semaphore } from '@skep/p2p-core/timing';
+
+/** The operations run in the order of their calls. Each rejects with the message of the tool that failed. */
+export interface Disk {
+  /** The folder for the program's data. It is on the disk. */
+  readonly dataFolder: string;
+  /** Formats the disk if the slot has none yet. */
+  mount(): Promise<void>;
+  sync(): Promise<void>;
+  /** Discards all writes that were not synced, and kills the processes that still use the disk. */
+  cutPower(): Promise<{ wasEmpty: boolean }>;
+  /** Does nothing if the disk is not mounted. */
+  unmount(): Promise<void>;
+}
+
+/** An ext4 file system in a loop device, mounted at `mountPoint`. Its image lies beside that folder. */
+export function loopDisk(mountPoint: string): Disk {
+  const script = join(import.meta.dirname, 'skep-disk.py');
+  const turn = new Semaphore(1);
+  // The system's Python starts much faster than the shim of a version manager.
+  const env = { PATH: `/usr/sbin:/usr/bin:/sbin:/bin:${process.env.PATH}` };
+
+  async function run(operation: 'mount' | 'sync' | 'cut' | 'unmount'): Promise<string> {
+    const start = () => promisify(execFile)('python3', ['-IS', script, operation, mountPoint], { env });
+    const { stdout } = await turn.run(start).catch((error) => {
+      throw new Error(
+        `Cannot ${operation} the disk for power cuts: ${error.stderr?.trim() || error.message}`,
+      );
+    });
+    return stdout.trim();
+  }
+
+  const perform = (operation: 'mount' | 'sync' | 'unmount') => async () => {
+    await run(operation);
+  };
+  return {
+    dataFolder: `${mountPoint}/program`,
+    mount: perform('mount'),
+    sync: perform('sync'),
+    cutPower: async () => ({ wasEmpty: (await run('cut')) === 'empty' }),
+    unmount: perform('unmount'),
+  };
+}

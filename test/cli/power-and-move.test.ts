@@ -1,0 +1,163 @@
+/** Power cuts, new addresses and `user`, seen from inside the nodes. Power cuts and `user` need root. */
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCli } from 'skep/testing';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+
+const directory = mkdtempSync(join(tmpdir(), 'skep-power-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const at = (name: string) => join(directory, name);
+const PATIENCE = { timeout: 30_000, interval: 200 };
+
+/** An echo server, which also prints the address of each client. */
+const server = `import socketserver
+class Echo(socketserver.StreamRequestHandler):
+    def handle(self):
+        print('client at', self.client_address[0])
+        for line in self.rfile: self.wfile.write(line)
+socketserver.ThreadingTCPServer.allow_reuse_address = True
+socketserver.ThreadingTCPServer(('', 7000), Echo).serve_forever()`;
+
+/** Keeps asking server-1 over one connection, and resolves its name again after a failure. */
+const caller = `import socket, time
+while True:
+    try:
+        with socket.create_connection(('server-1', 7000), timeout=2) as link:
+            print('connected to', link.getpeername()[0])
+            while link.sendall(b'hello\\n') or link.recv(99): time.sleep(0.1)
+    except OSError as error: print('broken:', type(error).__name__)
+    time.sleep(0.1)`;
+
+/** Holds a connection without sending anything. */
+const waiter = `import socket, time
+link = socket.create_connection(('server-1', 7000))
+print('waiting')
+link.recv(1)
+print('closed')
+time.sleep(999)`;
+
+const python = (source: string, ready: object) => ({ command: ['/usr/bin/python3', '-c', source], ready });
+
+async function skep(...args: string[]) {
+  const { code, stdout, stderr } = await runCli(args, at('state'));
+  return { code, stdout, said: stdout + stderr };
+}
+
+async function succeed(...args: string[]): Promise<string> {
+  const { code, stdout, said } = await skep(...args);
+  expect(code, said).toBe(0);
+  return stdout.trim();
+}
+
+function file(fields: object): string {
+  writeFileSync(at('lab.yaml'), JSON.stringify({ name: 'lab', ...fields }));
+  return at('lab.yaml');
+}
+
+async function up(cluster: object): Promise<void> {
+  onTestFinished(async () => void (await skep('down')));
+  await succeed('up', file({ for: '1s', cluster: { reportInterval: '200ms', ...cluster } }));
+}
+
+const inject = (fault: object) => succeed('fault', JSON.stringify(fault));
+const inNode = (node: string, script: string) => succeed('exec', node, 'sh', '-c', script);
+const expectLog = (node: string, text: string | RegExp) =>
+  expect.poll(() => succeed('logs', node), PATIENCE).toMatch(text);
+const tryConnection = (host: string) =>
+  `/usr/bin/python3 -c "import socket; socket.create_connection(('${host}', 7000), timeout=1)" 2>&1 | tail -n 1`;
+
+describe.runIf(process.getuid?.() === 0)('a power cut', { timeout: 180_000 }, () => {
+  const loopDevices = () =>
+    globSync('/sys/devices/virtual/block/loop*/loop/backing_file').filter((path) =>
+      /skep-\w+-server-1\/disk/.test(readFileSync(path, 'utf8')),
+    );
+
+  it('loses only unsynced writes, tells no peer, and leaves no loop device', async () => {
+    const groups = {
+      server: { ...python(server, { tcp: 7000 }), user: 'nobody' },
+      waiter: { ...python(waiter, { log: 'waiting' }), after: ['server'] },
+    };
+    await up({ powerCuts: true, groups });
+    expect(loopDevices()).toHaveLength(1);
+    expect(await inNode('server-1', 'id -un; stat -c %U $SKEP_DATA; ls -A $SKEP_DATA')).toBe(
+      'nobody\nnobody',
+    );
+    await inNode('server-1', 'cd $SKEP_DATA; echo kept >synced; sync synced .; echo lost >unsynced');
+    await inject({ kind: 'crash', nodes: 'server-1', power: true });
+    await expectLog('server-1', 'power-cut');
+    expect(await inNode('waiter-1', tryConnection('server-1'))).toContain('timed out');
+    await inject({ kind: 'restart', nodes: 'server-1', disk: 'keep' });
+    await expect.poll(() => inNode('waiter-1', tryConnection('server-1')), PATIENCE).toBe('');
+    expect(await inNode('server-1', 'cat $SKEP_DATA/*')).toBe('kept');
+    expect(await succeed('logs', 'waiter-1')).not.toContain('closed');
+    await succeed('down');
+    await expect.poll(loopDevices, PATIENCE).toEqual([]);
+  });
+
+  const runWith = (store: object, fields: object = {}) => {
+    const timeline = [{ at: '2s', fault: { kind: 'restart', nodes: 'store', disk: 'keep', power: true } }];
+    return skep('run', file({ cluster: { groups: { store } }, timeline, ...fields }), '--out', at('runs'));
+  };
+
+  it.each([
+    ['always', 0, /durable/],
+    ['no', 1, /No node has them/],
+  ])('judges Redis with appendfsync %s', async (mode, code, message) => {
+    const command = `exec redis-server --dir $SKEP_DATA --appendonly yes --appendfsync ${mode}`;
+    const workload = {
+      nodes: 'store',
+      add: 'redis-cli -e sadd values $SKEP_VALUE',
+      read: 'redis-cli -e smembers values',
+      recovery: '3s',
+    };
+    const result = await runWith({ command, ready: { tcp: 6379 } }, { workload });
+    expect(result).toMatchObject({ code, said: expect.stringMatching(message) });
+  });
+
+  it('is inconclusive for a program that keeps its data elsewhere', async () => {
+    const result = await runWith({ command: 'sleep 999' }, { for: '3s' });
+    expect(result).toMatchObject({
+      code: 9,
+      said: expect.stringContaining('SKEP_DATA was empty on store-1'),
+    });
+  });
+});
+
+describe('a move', { timeout: 180_000 }, () => {
+  const upWith = (fields: object) =>
+    up({
+      groups: {
+        server: python(server, { tcp: 7000 }),
+        caller: { ...python(caller, { log: 'connected' }), after: ['server'], ...fields },
+      },
+    });
+
+  it('breaks a connection, and a program that resolves the name again reconnects', async () => {
+    await upWith({});
+    const oldAddress = await inNode('server-1', 'echo $SKEP_ADDRESS');
+    await inject({ kind: 'move', nodes: 'server-1' });
+    await expectLog('caller-1', /broken: TimeoutError.*connected to 10\.78\.1\.1/s);
+    expect(await inNode('server-1', 'echo $SKEP_ADDRESS $SKEP_GENERATION')).toBe('10.78.1.1 1');
+    expect(await inNode('caller-1', 'cat $SKEP_NODES')).toContain('10.78.1.1');
+    expect(await inNode('caller-1', tryConnection(oldAddress))).toContain('timed out');
+
+    await inject({ kind: 'partition', nodes: 'server-1', for: '10m' });
+    await inject({ kind: 'move', nodes: ['server-1', 'caller-1'] });
+    await expect
+      .poll(() => inNode('caller-1', 'getent hosts server-1'), PATIENCE)
+      .toMatch(/^10\.78\.1\.[23] /);
+    await expectLog('server-1', /node-moved.*node-moved/s);
+    expect(await inNode('caller-1', tryConnection('server-1'))).toContain('timed out');
+  });
+
+  it.each(['full-cone', 'symmetric'])('changes only the public address behind a %s NAT', async (nat) => {
+    await upWith({ nat });
+    const ownAddress = () => inNode('caller-1', 'echo $SKEP_ADDRESS');
+    const before = await ownAddress();
+    await inject({ kind: 'move', nodes: 'caller-1' });
+    await expectLog('server-1', 'client at 10.78.1.1');
+    await expectLog('caller-1', /broken.*connected/s);
+    expect(await ownAddress()).toBe(before);
+  });
+});
