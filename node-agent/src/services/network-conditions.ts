@@ -17,7 +17,7 @@ export interface ConditionsTarget {
 /** The rules in the node's own network namespace. */
 export interface KernelTarget {
   readonly facts: KernelFacts;
-  /** Resolves if the rules stop working. */
+  /** Resolves if the rules stop working, or if any call below fails. */
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
   counters(): Promise<Counters>;

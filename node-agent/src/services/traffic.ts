@@ -26,7 +26,8 @@ export function createTrafficService(context: MachineContext, kernel: KernelTarg
       await sleep(clock, context.reportIntervalMs() / 2, closed.signal);
     }
   }
-  read().catch((error) => closed.signal.aborted || context.onFailed(`cannot count the traffic: ${error}`));
+  // `kernel.lost` reports a failure. If this service ended the agent first, nobody would learn the reason.
+  read().catch(() => undefined);
 
   return {
     apply(commands: readonly Command[]) {
