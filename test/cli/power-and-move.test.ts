@@ -62,6 +62,8 @@ async function up(cluster: object): Promise<void> {
 
 const inject = (fault: object) => succeed('fault', JSON.stringify(fault));
 const inNode = (node: string, script: string) => succeed('exec', node, 'sh', '-c', script);
+const nodeOf = async (name: string) =>
+  JSON.parse(await succeed('nodes', '--json')).find(({ slot }: { slot: string }) => slot === name);
 const expectLog = (node: string, text: string | RegExp) =>
   expect.poll(() => succeed('logs', node), PATIENCE).toMatch(text);
 const tryConnection = (host: string) =>
@@ -70,7 +72,7 @@ const tryConnection = (host: string) =>
 describe.runIf(process.getuid?.() === 0)('a power cut', { timeout: 180_000 }, () => {
   const loopDevices = () =>
     globSync('/sys/devices/virtual/block/loop*/loop/backing_file').filter((path) =>
-      /skep-\w+-server-1\/disk/.test(readFileSync(path, 'utf8')),
+      /server-1\/(data\/)?disk\.img/.test(readFileSync(path, 'utf8')),
     );
 
   it('loses only unsynced writes, tells no peer, and leaves no loop device', async () => {
@@ -92,6 +94,14 @@ describe.runIf(process.getuid?.() === 0)('a power cut', { timeout: 180_000 }, ()
     expect(await inNode('server-1', 'cat $SKEP_DATA/*')).toBe('kept');
     expect(await succeed('logs', 'waiter-1')).not.toContain('closed');
     await succeed('down');
+    await expect.poll(loopDevices, PATIENCE).toEqual([]);
+  });
+
+  it('leaves no loop device when the control API and the agent are killed', async () => {
+    await up({ powerCuts: true, groups: { server: python(server, { tcp: 7000 }) } });
+    expect(loopDevices()).toHaveLength(1);
+    const api = JSON.parse(readFileSync(at('state/control-api.json'), 'utf8'));
+    for (const pid of [api.pid, (await nodeOf('server-1')).machine]) process.kill(Number(pid), 'SIGKILL');
     await expect.poll(loopDevices, PATIENCE).toEqual([]);
   });
 
@@ -149,6 +159,19 @@ describe('a move', { timeout: 180_000 }, () => {
       .toMatch(/^10\.78\.1\.[23] /);
     await expectLog('server-1', /node-moved.*node-moved/s);
     expect(await inNode('caller-1', tryConnection('server-1'))).toContain('timed out');
+  });
+
+  it('lets a crashed program return at another address, and keeps counting its traffic', async () => {
+    await upWith({});
+    await inject({ kind: 'crash', nodes: 'server-1' });
+    await inject({ kind: 'move', nodes: 'server-1' });
+    await expectLog('server-1', 'node-moved');
+    await inject({ kind: 'restart', nodes: 'server-1', disk: 'keep' });
+    await expectLog('caller-1', 'connected to 10.78.1.1');
+    expect(await inNode('server-1', 'echo $SKEP_ADDRESS $SKEP_GENERATION')).toBe('10.78.1.1 2');
+    const received = async () => (await nodeOf('caller-1')).traffic.receivedBytes;
+    const before = await received();
+    await expect.poll(received, PATIENCE).toBeGreaterThan(before + 1_000);
   });
 
   it.each(['full-cone', 'symmetric'])('changes only the public address behind a %s NAT', async (nat) => {

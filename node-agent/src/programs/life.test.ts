@@ -19,6 +19,7 @@ class World {
   readonly checks: number[] = [];
   processes: 'none' | 'running' | 'frozen' = 'none';
   emptiedDisks = 0;
+  powerCuts = 0;
   isClosed = false;
   readonly #settings: Settings;
   #lastStart = 0;
@@ -59,7 +60,8 @@ class World {
     const { task } = this;
     if (task === undefined) return;
     this.task = undefined;
-    if (task.kind === 'stop') this.processes = 'none';
+    if (task.kind === 'stop' || task.kind === 'cut-power') this.processes = 'none';
+    if (task.kind === 'cut-power') this.powerCuts += 1;
     if (task.kind === 'empty-disk') this.emptiedDisks += 1;
     if (task.kind === 'pause' && this.processes !== 'none') this.processes = 'frozen';
     if (task.kind === 'resume' && this.processes !== 'none') this.processes = 'running';
@@ -143,7 +145,7 @@ class World {
     const lastRestart = this.faults.findLastIndex(({ kind }) => kind === 'restart');
     return this.faults
       .slice(lastRestart + 1)
-      .filter((each) => each.kind !== 'pause' && each.isActive !== false);
+      .filter((each) => ['crash', 'stop'].includes(each.kind) && each.isActive !== false);
   }
 }
 
@@ -340,7 +342,9 @@ it('stays safe and then settles, with faults, exits and output in any order', ()
       forMs,
       losesDisk: fc.boolean(),
     }),
-    fc.record({ kind: fc.constantFrom('crash', 'stop') }),
+    fc.record({ kind: fc.constantFrom('crash', 'stop', 'move') }),
+    fc.record({ kind: fc.constant('restart'), cutsPower: fc.constant(true), losesDisk: fc.boolean() }),
+    fc.record({ kind: fc.constant('crash'), cutsPower: fc.constant(true), isActive: fc.boolean(), forMs }),
   ) as fc.Arbitrary<NewFault>;
   const news = fc.constantFrom<StartNews>(
     { kind: 'printed-ready' },
@@ -396,6 +400,7 @@ function expectToSettle(world: World): void {
   const { state, appliedFaults } = world.run(500).life.status();
   expect(appliedFaults).toEqual(world.faults.map(({ id }) => id));
   expect(world.emptiedDisks).toBe(world.faults.filter(({ losesDisk }) => losesDisk).length);
+  expect(world.powerCuts).toBe(world.faults.filter(({ cutsPower }) => cutsPower).length);
   if (world.holdingDown().length > 0) expect(state).toBe('stopped');
   else expect(['starting', 'ready', 'exited', 'failed']).toContain(state);
 }
