@@ -8,13 +8,13 @@ cluster:
       count: 3
       files: [start.sh, keys, report.sh]
       command: sh report.sh & exec sh start.sh
-      ready: { log: Ready to synchronize }
+      ready: { log: has all files, within: 2m }
 
 timeline:
   - { at: 15s, fault: { kind: move, nodes: store-1 } }
 
-for: 7m
-limit: 9m
+for: 10m
+limit: 12m
 expect:
   metrics:
     - { metric: store.ageMs, atMost: 20s }

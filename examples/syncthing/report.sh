@@ -6,7 +6,11 @@ worst=0
 while sleep 1; do
   now=$(date +%s)
   echo "$now" >"$SKEP_DATA/time" && mv "$SKEP_DATA/time" "$SKEP_DATA/shared/$SKEP_SLOT"
-  oldest=$(sort -n "$SKEP_DATA"/shared/store-* | head -n 1)
+  set -- "$SKEP_DATA"/shared/store-*
+  # The move must wait until the nodes are connected, or it would break nothing.
+  [ $# -eq 3 ] || continue
+  [ -n "$age" ] || echo 'has all files'
+  oldest=$(sort -n "$@" | head -n 1)
   age=$(((now - oldest) * 1000))
   [ "$age" -le "$worst" ] || worst=$age
   echo "{\"metrics\": {\"ageMs\": $age, \"worstAgeMs\": $worst}}"
