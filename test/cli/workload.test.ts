@@ -50,7 +50,7 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
       const { failed, said, record, history } = await test({ bug: 'amnesia', groups, workload });
       expect(failed, said).toEqual(['durable', 'linearizable', 'ordered']);
       expect(said).toMatch(
-        /client-1 acknowledged \d+ values between .* No node has them\.\n +\| add on client-1 .* printed "ok"/,
+        /client-1 acknowledged \d+ values between .* No node has them\.\n +\| add of v\w+ on client-1 .* printed "ok"/,
       );
       expect(said).toContain('this compares clients, and not replicas');
       expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);

@@ -61,7 +61,7 @@ function outcomeOf({ verdict, expectations, problem }: RunRecord) {
 export function rehearsalLines(rehearsals: readonly Rehearsal[], runner: string): string[] {
   const lines = rehearsals.flatMap(({ variant, verdict, reasons }) => [
     `  rehearsal     ${printable(variant)}: ${verdict}${verdict === 'skipped' ? '' : ` in the simulator, at the estimated speeds of ${runner}`}`,
-    ...reasons.map((reason) => `                  ${printable(reason)}`),
+    ...reasons.flatMap((reason) => reason.split('\n')).map((line) => `                  ${printable(line)}`),
   ]);
   if (rehearsals.every(({ verdict }) => verdict === 'passed' || verdict === 'skipped')) return lines;
   return [

@@ -21,3 +21,21 @@ it('corrects the prediction for all variants by the time that the first run took
   board.finish(first, inconclusiveRecord(study, first, ''));
   expect(status()).toBe(`6 done, 0 running, 3 left, ~${formatDuration(42_000)}`);
 });
+
+it('prints each line of a problem on a line of its own', () => {
+  const study = planStudy('name: ab\nexpect: { invariants: true }', {
+    seed: '1',
+    runner: 'sim',
+    version: '1',
+  });
+  const print = vi.fn();
+  const board = new StudyBoard({
+    board: { show() {}, print, settle() {} },
+    ...{ now: () => 0, todo: study.runs, reused: 0, jobs: 1, predictMs: () => 1_000 },
+  });
+  board.finish(
+    study.runs[0]!,
+    inconclusiveRecord(study, study.runs[0]!, 'No add worked.\nThe command is: false'),
+  );
+  expect(print.mock.calls.slice(1).flat()).toEqual(['    No add worked.', '    The command is: false']);
+});

@@ -63,7 +63,7 @@ export class StudyBoard {
     this.#done += 1;
     const { board } = this.#options;
     board.print(`  ${runLabel(run)}: ${verdict} in ${formatDuration(tookMs)} (${this.#status()})`);
-    if (problem !== undefined) board.print(`    ${printable(problem)}`);
+    for (const line of problem?.split('\n') ?? []) board.print(`    ${printable(line)}`);
     this.#show();
   }
 

@@ -44,7 +44,9 @@ const readBy = ({ slot, beganMs }: Read) => `the read of ${slot} at ${time(began
 const capitalised = (text: string) => text[0]!.toUpperCase() + text.slice(1);
 
 /** A line with the end and the output of an operation. The output is the user's, so it may not control the terminal. */
-function describeOperation({ kind, slot, beganMs, code, output }: Add | Read, withTime = true): string {
+function describeOperation(operation: Add | Read, withTime = true): string {
+  const { slot, beganMs, code, output } = operation;
+  const kind = operation.kind === 'add' ? `add of ${operation.value}` : 'read';
   const ending = code === null ? 'got no answer' : `exited with ${code}`;
   const printed = output === '' ? 'nothing' : JSON.stringify(output).replace(/\p{C}/gu, '?');
   return `${kind} on ${slot}${withTime ? ` at ${time(beganMs)}` : ''} ${ending}, and printed ${printed}`;

@@ -150,8 +150,7 @@ export class Workload {
       })
       .catch((error): CommandResult => ({ code: null, stdout: '', stderr: messageOf(error) }));
     timeout.cancel();
-    const output = `${stdout.slice(0, OUTPUT_CHARACTERS)}${stderr.slice(0, OUTPUT_CHARACTERS)}`.trim();
-    const result = { ...this.#timing(beganMs, clock.now()), code, output };
+    const result = { ...this.#timing(beganMs, clock.now()), code, output: excerptOf(stdout, stderr) };
     if (kind === 'add') {
       this.counts[code === 0 ? 'acknowledged' : 'unknown'] += 1;
       this.#record({ kind, value, ...result });
@@ -216,4 +215,11 @@ export class Workload {
     await sleep(this.#context.host.clock, Math.max(1, ms), signal).catch(() => undefined);
     return !signal.aborted;
   }
+}
+
+/** The start of stdout and the end of stderr, because a program prints the reason for its failure last. */
+function excerptOf(stdout: string, stderr: string): string {
+  const start = stdout.length > OUTPUT_CHARACTERS ? `${stdout.slice(0, OUTPUT_CHARACTERS)}…` : stdout;
+  const end = stderr.length > OUTPUT_CHARACTERS ? `…${stderr.slice(-OUTPUT_CHARACTERS)}` : stderr;
+  return `${start}${end}`.trim();
 }
