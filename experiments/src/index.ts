@@ -13,7 +13,7 @@ export { renderReport } from './report/page.ts';
 export { renderFigures } from './report/standalone.ts';
 export { metricsTable } from './report/tables.ts';
 export { analyse, assertionWarnings } from './statistics/analyse.ts';
-export { estimate } from './statistics/bootstrap.ts';
+export { estimate, ratio } from './statistics/bootstrap.ts';
 export { describeChanges } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { describeFirstFailure } from './statistics/first-failure.ts';

@@ -13,7 +13,7 @@ interface Benchmark {
 const benchmarks: Readonly<Record<string, Benchmark>> = {
   bound: {
     description: 'download times of simulated swarms, divided by the minimum that their links allow',
-    options: '[SCENARIO...] [--repeats N] [--seed N] [--json] | --random N [--against FILE] [--json]',
+    options: '([SCENARIO...] [--repeats N] | --random N) [--seed N] [--against COMMIT] [--json]',
   },
   'control-api': {
     description: 'processor time, memory and answer times of the control API with 10,000 synthetic agents',
