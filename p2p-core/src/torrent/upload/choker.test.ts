@@ -101,6 +101,20 @@ test('a seed without a limit opens more slots once it has sent a copy', () => {
 });
 
 test.each([
+  ['stays', 600_000, 11],
+  ['rises', 900_000, 45],
+])(
+  'if the rate of a seed %s after its first copy, at %d bytes per second, it has %d slots',
+  (_, measured, slots) => {
+    const { choker } = setUp([]);
+    const seed = { ...load, limit: Infinity, isSeeding: true };
+    choker.tick({ ...seed, measured: 590_000 }, 0);
+    choker.runRound({ ...seed, measured, hasSentCopy: true }, 1_000);
+    expect(choker.freeSlots(1_000)).toBe(slots);
+  },
+);
+
+test.each([
   [1_000, 3_000],
   [Infinity, 10_000],
 ])('with a limit of %d bytes per second, a round takes %d ms', (limit, roundMs) => {
