@@ -1,6 +1,6 @@
 // BitTorrent as BEP 3 and Cohen ("Incentives Build Robustness in BitTorrent", 2003) describe it, without Skep's
 // additions. `strategy: textbook` in a cluster selects it. It is an ordinary strategy file, so you can also copy it.
-import type { ChokePeer, ChokeRound, Strategy } from '@skep/p2p-core';
+import type { ChokePeer, ChokeRound, PieceChoice, Strategy } from '@skep/p2p-core';
 
 /** Three peers are chosen by their rate, and one optimistically. */
 const SLOTS = 4;
@@ -18,8 +18,32 @@ interface History {
   optimisticUntilMs: number;
 }
 
+function anyOf<T>(items: readonly T[], random: () => number): T | undefined {
+  return items[Math.floor(random() * items.length)];
+}
+
+function rarestOf(pieces: readonly number[], { availability, random }: PieceChoice): number | undefined {
+  const least = Math.min(...pieces.map(availability));
+  const rarest = pieces.filter((piece) => availability(piece) === least);
+  return anyOf(rarest, random);
+}
+
 export default function textbook(): Strategy {
   const histories = new WeakMap<ChokePeer, History>();
+  /** The pieces that we have requested from a seed. A choice does not name its torrent, so all torrents share this. */
+  const askedOfSeed = new Set<number>();
+
+  function nextPiece(choice: PieceChoice): number | undefined {
+    const started = choice.started();
+    // Strict priority: finish a piece before starting another. From a seed, the original client finishes only the
+    // pieces that it has asked a seed for. The seed would otherwise spend its upload on pieces that leeches have.
+    const urgent = choice.isFromSeed ? started.filter((piece) => askedOfSeed.has(piece)) : started;
+    if (urgent.length > 0) return rarestOf(urgent, choice);
+    // Random first piece: a rare piece would arrive slowly, and a newcomer needs something to trade.
+    if (choice.haveCount === 0) return anyOf(choice.candidates(), choice.random);
+    const unstarted = choice.rarest();
+    return rarestOf(unstarted === undefined ? started : [unstarted, ...started], choice);
+  }
 
   function historyOf(peer: ChokePeer, { random }: ChokeRound): History {
     const counts = [{ atMs: peer.connectedMs, downloadedBytes: 0, uploadedBytes: 0 }];
@@ -38,14 +62,10 @@ export default function textbook(): Strategy {
   }
 
   return {
-    pickPiece({ started, candidates, rarest, haveCount, random }) {
-      // Strict priority: finish a piece before starting another.
-      const [partial] = started();
-      if (partial !== undefined) return partial;
-      if (haveCount > 0) return rarest();
-      // Random first piece: a rare piece would arrive slowly, and a newcomer needs something to trade.
-      const pieces = candidates();
-      return pieces[Math.floor(random() * pieces.length)];
+    pickPiece(choice) {
+      const piece = nextPiece(choice);
+      if (piece !== undefined && choice.isFromSeed) askedOfSeed.add(piece);
+      return piece;
     },
 
     choosePeers(round) {
@@ -59,7 +79,7 @@ export default function textbook(): Strategy {
       const tickets = ranked
         .slice(SLOTS - 1)
         .flatMap((peer) => (nowMs - peer.connectedMs < NEW_MS ? [peer, peer, peer] : [peer]));
-      const optimistic = kept ?? tickets[Math.floor(random() * tickets.length)];
+      const optimistic = kept ?? anyOf(tickets, random);
       if (optimistic !== undefined && kept === undefined)
         of(optimistic).optimisticUntilMs = nowMs + OPTIMISTIC_MS;
       const queue = ranked.filter((peer) => peer !== optimistic);
