@@ -23,5 +23,7 @@ export {
   type ChokePolicy,
   type ChokeRound,
   defaultChokePolicy,
+  type PlaceReason,
+  placeReasons,
   type UploadPlan,
 } from './torrent/upload/choke-policy.ts';

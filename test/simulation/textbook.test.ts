@@ -22,7 +22,11 @@ async function run(cluster: object, source?: string) {
   });
   expect(record.verdict, record.problem).toBe('passed');
   const served = samples.flatMap(({ torrents }) => torrents.map(({ detail }) => detail?.served?.length ?? 0));
-  return { ...record, mostServed: Math.max(...served) };
+  const leechReasons = samples
+    .flatMap(({ torrents }) => torrents)
+    .filter(({ state }) => state === 'downloading')
+    .map(({ detail }) => detail?.served?.map(([, , reason]) => reason).join());
+  return { ...record, mostServed: Math.max(...served), leechReasons };
 }
 const everyPeer = { groups: { all: { count: 9, strategy: 'own.ts' } } };
 
@@ -30,6 +34,10 @@ test('textbook unchokes at most four peers, and a copy of its file acts the same
   const builtIn = await run({ strategy: 'textbook' });
   const copied = await run(everyPeer, read('node-agent/src/strategy/textbook.ts'));
   expect([builtIn.mostServed, copied.mostServed]).toEqual([4, 4]);
+  for (const { leechReasons } of [builtIn, copied]) {
+    expect(leechReasons).toContain('rate,rate,rate,optimistic');
+    expect(leechReasons.join()).not.toContain('strategy');
+  }
   // Without Skep's suggestions and its choice of blocks, the seeder sends more pieces twice.
   const { seederUpload } = (await run({})).metrics;
   expect(Math.min(builtIn.metrics.seederUpload!, copied.metrics.seederUpload!)).toBeGreaterThan(

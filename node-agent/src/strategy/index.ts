@@ -186,7 +186,7 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
         pickRequest: own.pickRequest ? pickRequest : defaults.pickRequest,
         suggestPieces: own.suggestPieces ? suggestPieces : defaults.suggestPieces,
       },
-      // Only Skep's own policy can explain its choices, so it stays unless another replaces it.
+      // The choker explains Skep's own policy only if it gets that very object, so it stays unless another replaces it.
       ...((own.choosePeers ?? base) && {
         chokePolicy: { choosePeers: own.choosePeers ? choosePeers : defaults.choosePeers },
       }),

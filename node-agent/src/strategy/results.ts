@@ -1,5 +1,11 @@
 /** Checks what a strategy reads and returns, because the engine trusts its policies. Each check returns a safe copy. */
-import type { ChokePeer, ChokeRound, UploadPlan } from '@skep/p2p-core';
+import {
+  type ChokePeer,
+  type ChokeRound,
+  type PlaceReason,
+  placeReasons,
+  type UploadPlan,
+} from '@skep/p2p-core';
 import type { Rating } from '@skep/p2p-core/reputation';
 
 /** Throws an error with this message unless the rule holds. */
@@ -46,11 +52,11 @@ export function checkPiece(index: number | undefined, candidates: readonly numbe
 export function checkPlan(plan: UploadPlan, round: ChokeRound): UploadPlan {
   demand(Array.isArray(plan?.queue), 'choosePeers returned no queue. Return { queue: [...] }.');
   const unknown = Object.keys(plan).find(
-    (key) => !['queue', 'slots', 'limits', 'roundMs', 'isStrict'].includes(key),
+    (key) => !['queue', 'slots', 'limits', 'roundMs', 'isStrict', 'reasons'].includes(key),
   );
   demand(
     unknown === undefined,
-    `choosePeers returned ${unknown}. Return only queue, slots, limits, roundMs and isStrict.`,
+    `choosePeers returned ${unknown}. Return only queue, slots, limits, roundMs, isStrict and reasons.`,
   );
   const [queue, { slots, roundMs, isStrict }] = [[...plan.queue], plan];
   demand(
@@ -78,7 +84,23 @@ export function checkPlan(plan: UploadPlan, round: ChokeRound): UploadPlan {
     demand(peers.has(peer) && typeof rate === 'number' && rate > 0, advice);
     limits.set(peers.get(peer)!, rate);
   }
-  return { queue: queue.map((peer) => peers.get(peer)!), slots, limits, roundMs, isStrict };
+  const reasons = checkReasons(plan.reasons ?? new Map(), peers);
+  return { queue: queue.map((peer) => peers.get(peer)!), slots, limits, roundMs, isStrict, reasons };
+}
+
+/** `peers` maps each guarded view to its peer. */
+function checkReasons(
+  reasons: ReadonlyMap<ChokePeer, PlaceReason>,
+  peers: ReadonlyMap<ChokePeer, ChokePeer>,
+): Map<ChokePeer, PlaceReason> {
+  const advice = `choosePeers returned invalid reasons. Return a Map from objects of round.peers to one of: ${placeReasons.join(', ')}.`;
+  demand(Symbol.iterator in Object(reasons), advice);
+  const copy = new Map<ChokePeer, PlaceReason>();
+  for (const [peer, reason] of reasons) {
+    demand(peers.has(peer) && placeReasons.includes(reason), advice);
+    copy.set(peers.get(peer)!, reason);
+  }
+  return copy;
 }
 
 /** Returns the position of the request, or -1 for undefined. */

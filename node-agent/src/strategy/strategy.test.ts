@@ -56,6 +56,11 @@ it.each([
   [returning('choosePeers: () => ({ queue: [{}] })'), 'invalid queue'],
   [returning('choosePeers: () => ({ queue: [], slots: 1.5 })'), '1.5 slots'],
   [returning('choosePeers: () => ({ queue: [], limits: {} })'), 'invalid limits'],
+  [returning('choosePeers: () => ({ queue: [], reasons: {} })'), 'invalid reasons'],
+  [
+    returning('choosePeers: ({ peers }) => ({ queue: [], reasons: new Map([[peers[0], "luck"]]) })'),
+    'invalid reasons',
+  ],
   [returning('choosePeers: () => ({ queue: [], slot: 2 })'), 'returned slot.'],
   [
     returning('choosePeers: ({ peers }) => peers[0].downloadrate'),

@@ -1,6 +1,6 @@
 // BitTorrent as BEP 3 and Cohen ("Incentives Build Robustness in BitTorrent", 2003) describe it, without Skep's
 // additions. `strategy: textbook` in a cluster selects it. It is an ordinary strategy file, so you can also copy it.
-import type { ChokePeer, ChokeRound, PieceChoice, Strategy } from '@skep/p2p-core';
+import type { ChokePeer, ChokeRound, PieceChoice, PlaceReason, Strategy } from '@skep/p2p-core';
 
 /** Three peers are chosen by their rate, and one optimistically. */
 const SLOTS = 4;
@@ -84,7 +84,13 @@ export default function textbook(): Strategy {
         of(optimistic).optimisticUntilMs = nowMs + OPTIMISTIC_MS;
       const queue = ranked.filter((peer) => peer !== optimistic);
       if (optimistic !== undefined) queue.splice(SLOTS - 1, 0, optimistic);
-      return { queue, slots: SLOTS, roundMs: ROUND_MS, isStrict: true };
+
+      const reasons = new Map<ChokePeer, PlaceReason>();
+      // No reason describes a seed that prefers fast downloaders.
+      if (!round.isSeeding)
+        for (const [peer, rate] of rates) reasons.set(peer, rate > 0 ? 'rate' : 'no-data');
+      if (optimistic !== undefined) reasons.set(optimistic, 'optimistic');
+      return { queue, slots: SLOTS, roundMs: ROUND_MS, isStrict: true, reasons };
     },
 
     // The unchoked peers take turns. The requested piece plays no part.

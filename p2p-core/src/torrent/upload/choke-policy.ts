@@ -42,6 +42,18 @@ export interface ChokeRound {
   readonly optimistic: ChokePeer | undefined;
 }
 
+/** The reasons that a policy can give for a peer's place. contract/src/cluster/swarm-detail.ts describes each. */
+export const placeReasons = [
+  'rate',
+  'optimistic',
+  'turn',
+  'reputation',
+  'no-data',
+  'snubbed',
+  'subnet',
+] as const;
+export type PlaceReason = (typeof placeReasons)[number];
+
 /** Who may download until the next round. */
 export interface UploadPlan {
   /**
@@ -60,6 +72,8 @@ export interface UploadPlan {
    * finish its piece. @default false
    */
   readonly isStrict?: boolean;
+  /** Why each peer has its place. The dashboard shows this, and the clustering metric reads it. @default none */
+  readonly reasons?: ReadonlyMap<ChokePeer, PlaceReason>;
 }
 
 export interface ChokePolicy {
@@ -117,6 +131,19 @@ export function defaultReasons(round: Omit<ChokeRound, 'random'>) {
     return peer.priority > 0 ? 'reputation' : 'spare';
   }
   return new Map(queue.map((peer, place) => [peer, reasonOf(peer, place)] as const));
+}
+
+/**
+ * Returns the reason that a plan gives for a peer. Slots change hands during a round, so a reason to wait can belong
+ * to a peer that is served, and the other way round.
+ */
+export function plannedReason({ reasons }: Pick<UploadPlan, 'reasons'>, peer: ChokePeer) {
+  const reason = reasons?.get(peer);
+  if (reason === undefined) return 'strategy';
+  if (reason === 'rate' || reason === 'turn') return reason;
+  const isReasonToServe = reason === 'optimistic' || reason === 'reputation';
+  if (peer.isUnchoked) return isReasonToServe ? reason : 'spare';
+  return isReasonToServe ? 'strategy' : reason;
 }
 
 /** Sorts by points, and then by the time of waiting. */

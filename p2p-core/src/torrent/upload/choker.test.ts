@@ -378,4 +378,20 @@ describe('the reasons', () => {
     round(false);
     expect(reasons()).toEqual(['b served: strategy', 'a waits: strategy']);
   });
+
+  test('come from the plan, unless they contradict the state of the peer', () => {
+    const given = ['rate', 'optimistic', 'no-data', 'rate', 'no-data', 'optimistic'] as const;
+    const { round, reasons } = setUp(lettered('abcdef'), undefined, {
+      choosePeers: ({ peers }) => ({
+        queue: peers,
+        slots: 3,
+        reasons: new Map(peers.map((peer, place) => [peer, given[place]!])),
+      }),
+    });
+    round(false);
+    expect(reasons()).toEqual([
+      ...['a served: rate', 'b served: optimistic', 'c served: spare'],
+      ...['d waits: rate', 'e waits: no-data', 'f waits: strategy'],
+    ]);
+  });
 });
