@@ -4,8 +4,8 @@ name: clustering
 question: Do peers trade within their own class, and do fast uploaders finish sooner?
 description: >
   Legout, Liogkas, Kohler and Zhang (2007) measured this with 40 real leeches. Here 40 leeches run textbook BitTorrent, and
-  upload 80, 20 or 8 KiB/s. The seeder uploads 240, 80 or 20 KiB/s. Clustering is the share of a class's upload slots that
-  its own peers hold. By chance, it would be a third.
+  upload 80, 20 or 8 KiB/s. The seeder uploads 240, 80 or 20 KiB/s. Clustering is the share of a class's regular (not
+  optimistic) unchokes that go to its own peers. By chance, it would be a third.
 
 vary:
   - { name: fast-seeder, set: { cluster.upload: 240 KiB/s } }

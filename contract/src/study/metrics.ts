@@ -318,7 +318,7 @@ export function groupFigure(figure: string): Metric {
       'Clustering',
       'share',
       'neither',
-      'Share of the upload slots of the group’s leeches that its own peers held.',
+      'Share of the regular (not optimistic) unchokes of the group’s leeches that went to its own peers.',
     );
   const { name, combination = 'median', percent } = parseOwnMetric(figure as OwnMetric);
   const label = figure.slice(1) + (figure === `.${name}` ? ' (median of nodes)' : '');

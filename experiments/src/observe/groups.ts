@@ -1,5 +1,6 @@
 /** The figures of each group in a run. */
 import {
+  type ChokeReason,
   type ClusterView,
   type GroupMetricName,
   groupNames,
@@ -26,9 +27,12 @@ interface Sources {
 
 interface Group {
   client?: RunningClient;
-  /** The upload slots of its leeches in all samples, and those that its own peers held. */
+  /** The regular unchokes of its leeches in all samples, and those that its own peers held. */
   readonly slots: { all: number; own: number };
 }
+
+/** Legout and others (2007) count only regular unchokes. These slots go to peers that have not earned them. */
+const unearnedReasons: readonly unknown[] = ['optimistic', 'spare'] satisfies ChokeReason[];
 
 export class GroupWatch {
   readonly #sources: Sources;
@@ -62,8 +66,9 @@ export class GroupWatch {
         ({ state, detail }) => (state === 'downloading' && detail?.served) || [],
       );
       if (slots === undefined) continue;
-      slots.all += served.length;
-      slots.own += served.filter(
+      const regular = served.filter(([, , reason]) => !unearnedReasons.includes(reason));
+      slots.all += regular.length;
+      slots.own += regular.filter(
         ([peer]) => typeof peer === 'number' && memberOf(spec, `peer-${peer}`)?.group === group,
       ).length;
     }
