@@ -31,6 +31,7 @@ class Run {
   readonly clock = signal<Clock>({ nowMs: 0, startWallTimeMs: 0, traceHash: '' });
   readonly problem = signal<string | undefined>(undefined);
   readonly #setup = shownSetup.peek();
+  readonly #showsRing = !scenario.peek().isOnlyBitTorrent;
   readonly #seed = seed.peek();
   /** A change of the past, or of the setup, keeps the visitor's speed. */
   readonly #speed: Player['speed']['value'] = current.peek()?.player.peek()?.speed.peek() ?? 'auto';
@@ -135,6 +136,7 @@ class Run {
     const playheadMs = this.#playheadMs();
     const firstMs = playheadMs === undefined ? startMs : playheadMs + LOOK_AHEAD_MS;
     const source = new LiveSource(cluster, { nowMs: () => startWallTimeMs + nowMs() });
+    source.recording.showsRing = this.#showsRing;
     this.#source = source;
     await this.#advance(firstMs);
     if (this.#isClosed) return;

@@ -5,6 +5,8 @@ export interface Scenario {
   readonly title: string;
   /** The guided lessons come first in the menu, and are numbered. */
   readonly isLesson: boolean;
+  /** The page then hides the ring, its elections and “Kill the leader”. */
+  readonly isOnlyBitTorrent?: true;
   readonly setup: PlaygroundSetup;
   readonly opening: Opening;
   /** The first sentence must agree with the page's counters at the opening. */
@@ -85,8 +87,11 @@ const textbookSeed: PlaygroundSetup = { ...oneSeed, cluster: { ...oneSeed.cluste
 
 /** Like textbook, it finishes started pieces and starts with a random one. Only rarest first is replaced. */
 const inOrder = `export default ({ defaults }) => ({
-  pickPiece: (choice) =>
-    choice.haveCount === 0 || choice.started().length > 0 ? defaults.pickPiece(choice) : choice.candidates()[0],
+  pickPiece(choice) {
+    const started = choice.started();
+    const firstUnstarted = () => choice.candidates().find((piece) => !started.includes(piece));
+    return defaults.pickPiece({ ...choice, rarest: firstUnstarted });
+  },
 });`;
 const nearlyInOrder = `const WINDOW = 2;
 
@@ -105,6 +110,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   spread: {
     title: 'How a file spreads',
     isLesson: true,
+    isOnlyBitTorrent: true,
     opening: { seconds: 7, picture: 'swarm' },
     setup: {
       cluster: { ...textbook, peers: 19, uploadBytesPerSecond: 512 * KiB },
@@ -130,13 +136,14 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   rarest: {
     title: 'Rarest first',
     isLesson: true,
+    isOnlyBitTorrent: true,
     opening: { seconds: 22, picture: 'pieces' },
     setup: withStrategy(textbookSeed, inOrder),
     comparison: { labels: ['In order', 'Rarest first'], setup: textbookSeed, seconds: 100 },
     text: [
       'One seed has all 48 pieces, and 10 peers must choose which piece to ask for next.',
       'In order, all peers ask for the same pieces. The seed sends each piece several times, and the peers have little to trade.',
-      'With rarest first, a peer asks for the piece that the fewest of its neighbours have. Every peer then has something to give, and the swarm finishes in half the time.',
+      'With rarest first, a peer asks for the piece that the fewest of its neighbours have. Every peer then has something to give, and the swarm finishes in less than half the time.',
       'Both sides run BitTorrent as its specification describes it. Only this one rule differs.',
     ],
     tries: [
@@ -153,6 +160,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   choking: {
     title: 'What choking does',
     isLesson: true,
+    isOnlyBitTorrent: true,
     opening: { seconds: 50, picture: 'swarm' },
     setup: {
       cluster: {
@@ -228,6 +236,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   sybils: {
     title: 'What fake identities gain',
     isLesson: true,
+    isOnlyBitTorrent: true,
     opening: { seconds: 30, picture: 'swarm' },
     setup: sybilSetup('none'),
     comparison: { labels: ['No defence', 'Reputation'], setup: sybilSetup('shares'), seconds: 120 },
@@ -246,6 +255,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   lookup: {
     title: 'How a lookup finds a file',
     isLesson: true,
+    isOnlyBitTorrent: true,
     opening: { seconds: 12, picture: 'dht', node: 'peer-14' },
     setup: lookupSetup(false),
     comparison: { labels: ['No attack', '8 fakes'], setup: lookupSetup(true), seconds: 30 },
@@ -265,6 +275,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   strategy: {
     title: 'Write your own strategy',
     isLesson: true,
+    isOnlyBitTorrent: true,
     opening: { seconds: 22, picture: 'pieces' },
     code: nearlyInOrder,
     setup: withStrategy(oneSeed, nearlyInOrder),

@@ -108,6 +108,18 @@ it('shows fake identities, and why a peer serves some and makes others wait', {
   await vi.waitFor(async () => expect(await tab.flaws()).toEqual([]), { timeout: 20_000 });
 });
 
+it('hides the ring in a lesson that is only about BitTorrent', async () => {
+  const shown = async () => (await tab.texts('.tabs, .toolbar, .nodes, .feed')).join();
+  tab = await Tab.open(browser, `${url}#scenario=rarest&picture=ring&t=8`);
+  await tab.sees('.tabs [aria-current=true]', 'Swarm');
+  await tab.sees('.feed li', 'film was added');
+  expect(await shown()).not.toMatch(/Ring|bootstrap|Kill the leader/);
+
+  await tab.page.select('.which', 'silence');
+  await tab.sees('.feed li', 'votes for');
+  expect(await shown()).toMatch(/Ring.*Kill the leader/s);
+});
+
 it('kills the leader once if K is pressed twice', async () => {
   tab = await Tab.open(browser, `${url}#scenario=election&t=8`);
   await tab.sees('h1', 'All 12 nodes are well');

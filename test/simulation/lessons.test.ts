@@ -75,16 +75,18 @@ test('a slow seed slows the whole swarm down', async () => {
   const run = await open('spread');
   await run.at(20);
   run.inject({ kind: 'degrade', nodes: ['peer-1'], forMs: 30_000, delayMs: 200, upBytesPerSecond: 125_000 });
-  expect(mean((await run.sharesAt(40)).slice(1))).toBeLessThan(0.4);
+  const slowed = mean((await run.sharesAt(40)).slice(1));
+  const undisturbed = mean((await (await open('spread')).sharesAt(40)).slice(1));
+  expect(slowed / undisturbed).toBeLessThan(0.7);
 });
 
-test('in order, all peers have the same pieces, and rarest first takes half the time', async () => {
+test('in order, all peers have the same pieces, and rarest first takes less than half the time', async () => {
   const run = await open('rarest');
   expect(await run.opening()).toEqual({ seeds: 1, downloading: 10 });
   const shares = (await run.sharesAt(0)).slice(1);
   expect(Math.max(...shares) - Math.min(...shares)).toBeLessThan(0.1);
   const rarestFirst = await open('rarest', scenarios.rarest!.comparison!.setup);
-  expect((await rarestFirst.doneAt()) / (await run.doneAt())).toBeCloseTo(0.5, 1);
+  expect((await rarestFirst.doneAt()) / (await run.doneAt())).toBeCloseTo(0.4, 1);
 });
 
 test('without the seed, the downloads stop at less than half', async () => {

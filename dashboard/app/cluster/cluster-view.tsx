@@ -87,11 +87,12 @@ function Side({ player, view }: { player: Player; view: View }) {
 }
 
 /** The nodes that a fault can hit. The selected one comes first, so that dialogs propose it. */
-function targets({ actionMoment: { nodes } }: Player, role?: string): string[] {
+function targets({ actionMoment: { nodes }, recording }: Player, role?: string): string[] {
   const rank = ({ slot, leads }: NodeMoment) =>
     slot === selected.peek() ? 0 : leads || slot === 'peer-1' ? 2 : 1;
   return nodes
     .filter((node) => isRunning(node) && (role === undefined || node.role === role))
+    .filter((node) => recording.showsRing || node.role !== 'bootstrap')
     .sort((a, b) => rank(a) - rank(b))
     .map(({ slot }) => slot);
 }
@@ -108,8 +109,9 @@ function killLeader(player: Player): void {
 const cutOff = (player: Player) => askFault(player, 'partition', targets(player));
 
 function Toolbar({ player }: { player: Player }) {
-  const { name: cluster, kind } = player.recording;
-  const diagram = kind.electsLeader ? (
+  const { name: cluster, kind, showsRing } = player.recording;
+  const showsLeader = kind.electsLeader && showsRing;
+  const diagram = showsLeader ? (
     <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
   ) : null;
   if (!player.allowsActions) return diagram;
@@ -136,7 +138,7 @@ function Toolbar({ player }: { player: Player }) {
   );
   return (
     <>
-      {kind.electsLeader && (
+      {showsLeader && (
         <Action kind="harm" shortcut="K" onClick={() => killLeader(player)}>
           Kill the leader
         </Action>
@@ -172,7 +174,7 @@ export function useKeys(player: Player): void {
         arrowleft: () => player.step(-1),
         arrowright: () => player.step(1),
         escape: () => amend({ node: undefined }),
-        k: canAct && (() => killLeader(player)),
+        k: canAct && player.recording.showsRing && (() => killLeader(player)),
         c: canAct && (() => cutOff(player)),
       };
       const action = actions[event.key.toLowerCase()];

@@ -1,7 +1,7 @@
 /** The list of all nodes. It renders only the rows in view, because a cluster can have thousands. */
-import type { ClusterKind } from '@skep/contract/cluster/kinds';
 import { useMemo, useState } from 'preact/hooks';
 import { type Moment, type NodeMoment, states } from '../model/moment.ts';
+import type { Recording } from '../model/recording.ts';
 import { useSize } from '../shell/hooks.ts';
 import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';
@@ -14,9 +14,10 @@ const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
 
 type Heading = { readonly title: string; readonly summary: string };
 
-function rowsOf({ nodes, spread }: Moment, { hasEngine }: ClusterKind): (NodeMoment | Heading)[] {
+function rowsOf({ nodes, spread }: Moment, { kind, showsRing }: Recording): (NodeMoment | Heading)[] {
   let rows: (NodeMoment | Heading)[] = [];
-  for (const [wanted, title] of Object.entries(hasEngine ? titles : { peer: 'Programs' })) {
+  for (const [wanted, title] of Object.entries(kind.hasEngine ? titles : { peer: 'Programs' })) {
+    if (wanted === 'bootstrap' && !showsRing) continue;
     const group = nodes.filter(({ role }) => role === wanted);
     const summary =
       wanted === 'peer' && spread.leeches > 0
@@ -31,7 +32,7 @@ export function NodeList({ player }: { player: Player }) {
   const { ref, height } = useSize<HTMLElement>();
   const [scrolled, setScrolled] = useState(0);
   const rowHeight = isPhone.value ? 40 : 24;
-  const rows = rowsOf(player.moment.value, player.recording.kind);
+  const rows = rowsOf(player.moment.value, player.recording);
   const first = Math.max(0, Math.floor(scrolled / rowHeight) - SPARE_ROWS);
   const visible = rows.slice(first, first + Math.ceil(height / rowHeight) + 2 * SPARE_ROWS);
   return (

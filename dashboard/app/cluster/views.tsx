@@ -23,7 +23,7 @@ export interface View {
 
 /** By the name of the folder. */
 const tabs: Record<string, readonly [label: string, isOffered: (player: Player) => boolean]> = {
-  ring: ['Ring', () => true],
+  ring: ['Ring', ({ recording }) => recording.showsRing],
   programs: ['Programs', (player) => hasPrograms(player)],
   swarm: ['Swarm', ({ recording }) => recording.hasFiles],
   pieces: ['Pieces', ({ recording }) => recording.hasFiles],
@@ -32,8 +32,13 @@ const tabs: Record<string, readonly [label: string, isOffered: (player: Player) 
 
 const pictureName = computed(() => Object.keys(tabs).find((name) => name === route.value.picture));
 const hasPrograms = ({ recording }: Player) => runsProgram(recording.slots.at(-1) ?? 'peer-1');
-const openTab = (player: Player) =>
-  (player.recording.kind.hasEngine && pictureName.value) || (hasPrograms(player) ? 'programs' : 'ring');
+
+function openTab(player: Player): string {
+  const { kind, showsRing } = player.recording;
+  const name = (kind.hasEngine && pictureName.value) || (hasPrograms(player) ? 'programs' : 'ring');
+  return name === 'ring' && !showsRing ? 'swarm' : name;
+}
+
 const views = signal<Record<string, View>>({ ring: ringView });
 const requested = new Set(['ring']);
 

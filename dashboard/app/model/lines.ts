@@ -197,6 +197,8 @@ export function faultLabel({ slots, kind, hitLeader }: Story['faults'][number]):
 
 const electionSteps: readonly string[] = ['election-started', 'vote-granted', 'elected', 'lease-granted'];
 
+export const isAboutLeader = ({ kind }: StoryEvent) => electionSteps.includes(kind) || kind === 'lease-lost';
+
 /**
  * The steps of one election are milliseconds apart, and their times are not that exact. This sorts them by their Lamport
  * time, so that a vote never comes before the request for it. Each place in the list keeps its time.

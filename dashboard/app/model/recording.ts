@@ -15,7 +15,7 @@ import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
 import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
 import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { countWhile, Readings } from '@skep/contract/study/readings';
-import { type Line, linesOf } from './lines.ts';
+import { isAboutLeader, type Line, linesOf } from './lines.ts';
 import { Series } from './series.ts';
 
 export type RecordedTorrent = Pick<TorrentView, 'infoHash' | 'name' | 'lengthBytes'> & Partial<TorrentView>;
@@ -68,6 +68,8 @@ export class Recording {
   readonly leases: { readonly atMs: number; readonly untilMs: number }[] = [];
   /** Events are missing before these times. */
   readonly gapsMs: number[] = [];
+  /** False in a lesson that is only about BitTorrent. Set it before the page reads `lines`. */
+  showsRing = true;
   #events: StoryEvent[] = [];
   #details: Detail[] = [];
   #pointCount = 0;
@@ -220,7 +222,8 @@ export class Recording {
         prefixOf(a).localeCompare(prefixOf(b)) ||
         numberOf(a) - numberOf(b),
     );
-    this.#derived = { story, slots, lines: linesOf(this.#events, story, nameOf) };
+    const shown = this.showsRing ? this.#events : this.#events.filter((event) => !isAboutLeader(event));
+    this.#derived = { story, slots, lines: linesOf(shown, story, nameOf) };
     return this.#derived;
   }
 }
