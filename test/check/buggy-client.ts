@@ -78,6 +78,7 @@ const busy = new Set<number>();
 /** Each connection's function that looks for work. */
 const workers = new Set<() => void>();
 let highestIndex = 0;
+let isStuck = false;
 let info: Value;
 let content = Buffer.alloc(0);
 let files: { names: string[]; path: string; offset: number; length: number }[] = [];
@@ -154,7 +155,7 @@ function fetchBytes(url: string, headers = {}): Promise<Buffer> {
 const compactPeers = (bytes: Buffer) =>
   Array.from({ length: Math.floor(bytes.length / 6) }, (_, at) => ({
     host: bytes.subarray(at * 6, at * 6 + 4).join('.'),
-    port: bytes.readUint16BE(at * 6 + 4),
+    port: bug('swaps-port-bytes') ? bytes.readUint16LE(at * 6 + 4) : bytes.readUint16BE(at * 6 + 4),
   }));
 
 async function announceUdp({ hostname, port }: URL) {
@@ -191,10 +192,13 @@ async function announce(event: string): Promise<{ host: string; port: number }[]
     ...(!isBeginner && { event }),
   };
   const query = `info_hash=${escaped(infoHash)}&peer_id=${peerId}&${new URLSearchParams(fields as Value)}`;
-  for (const url of ((!isBeginner && torrent['announce-list']?.flat()) || [torrent.announce]).map(String)) {
+  const urls = (!isBeginner && torrent['announce-list']?.flat()) || [torrent.announce];
+  if (bug('announce-first')) urls.unshift(torrent.announce);
+  for (const url of urls.map(String)) {
     if (url.startsWith('udp:') && !isBeginner) return announceUdp(new URL(url));
     const base = bug('tracker/query-in-url') ? url.split('?')[0] : url;
     const { peers } = decode(await fetchBytes(`${base}${base.includes('?') ? '&' : '?'}${query}`));
+    if (peers === undefined && bug('crashes-on-failure')) throw new Error('no peers in the reply');
     if (peers === undefined && !bug('tracker/next-tier')) continue;
     if (bug('expects-compact') && Array.isArray(peers)) process.exit(1);
     if (bug('tracker/dictionary-peers') || !(Array.isArray(peers) || bug('tracker/compact-peers')))
@@ -221,7 +225,7 @@ function talk(socket: Socket): void {
     if (wanted.length > 0 && !isInterested) send(2);
     isInterested ||= wanted.length > 0;
     const index = wanted.find((each) => !busy.has(each)) ?? (hasEndgame ? wanted[0] : undefined);
-    if (index === undefined || isChoked || current) return;
+    if (index === undefined || isChoked || current || isStuck) return;
     if (bug('ignores-first-peer') && [...workers][0] === work) return;
     const isLast = index === pieces.length - 1 && bug('download/whole-last-piece');
     const length = isLast ? content.length % info['piece length'] : pieceOf(index).length;
@@ -236,9 +240,24 @@ function talk(socket: Socket): void {
     if (current?.index !== body.readUint32BE(0)) return;
     current.missing -= body.copy(current.bytes, body.readUint32BE(4), 8);
     if (current.missing > 0) return;
-    if (!store(current.index, current.bytes, bug('bad-peer/corrupt-piece'))) socket.destroy();
+    if (!store(current.index, current.bytes, bug('bad-peer/corrupt-piece'))) rejectPiece(current.index);
     else if (!bug('silent')) send(4, words(current.index));
     current = undefined;
+  }
+
+  function rejectPiece(index: number): void {
+    if (bug('gives-up-with-0')) process.exit(0);
+    if (bug('retries-0-bytes')) send(6, words(index, pieceOf(index).length, 0));
+    else socket.destroy();
+  }
+
+  /** Drops the peer, and leaves its piece to the others. */
+  function drop(): void {
+    socket.destroy();
+    if (current) busy.delete(current.index);
+    current = undefined;
+    workers.delete(work);
+    for (const each of workers) each();
   }
 
   function serve(body: Buffer): void {
@@ -273,7 +292,13 @@ function talk(socket: Socket): void {
   function receive(id: number | undefined, body: Buffer): void {
     if (id === undefined && bug('peer/keep-alive')) throw new Error('a message without an ID');
     if (id === 0 || id === 1) isChoked = id === 0;
+    if (id === 0 && bug('reconnects-at-choke')) {
+      talk(connect(socket.remotePort!, socket.remoteAddress));
+      drop();
+      return;
+    }
     if (id === 0 && !bug('peer/choke')) current = undefined;
+    if (id === 2 && bug('crashes-at-leech')) throw new Error('cannot upload');
     if (id === 2) send(1);
     if (id === 4 && bug('bad-peer/absurd-index')) info.pieces.readUint8(20 * body.readUint32BE(0));
     if (id === 4) highestIndex = Math.max(highestIndex, body.readUint32BE(0));
@@ -294,16 +319,23 @@ function talk(socket: Socket): void {
     for (const index of done) bits[index >> 3]! |= 128 >> (index & 7);
     if (done.size > 0 && !bug('no-bitfield')) send(5, bits);
     if (magnet) send(20, Buffer.of(0), encode({ m: { ut_metadata: OWN_METADATA_ID } }));
+    if (!bug('assumes-seed')) return;
+    for (const index of pieces) offered.add(index);
+    work();
   }
 
   socket.write(Buffer.concat([Buffer.from('\x13BitTorrent protocol\0\0\0\0\0\x10\0\0'), infoHash, peerId]));
   workers.add(work);
   socket.on('error', () => {});
+  socket.on('end', () => {
+    if (isChoked && bug('hangs-at-close')) isStuck = true;
+  });
   socket.on('data', (chunk: Buffer) => {
     chunks.push(chunk);
     if (needed > 2 ** 20 && bug('reads-slowly')) socket.pause();
     if (chunks.reduce((sum, { length }) => sum + length, 0) < needed) {
       if (bug('peer/split-messages')) throw new Error('a short read');
+      if (chunk.length === 1 && bug('drops-at-short-read')) drop();
       return;
     }
     let rest = Buffer.concat(chunks);

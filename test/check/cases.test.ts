@@ -111,12 +111,17 @@ it.concurrent.for([
   // A client that never meets the situation, or never shows its reaction, does not pass.
   ['bad-peer/absurd-length', 'bad-peer/absurd-length,reads-slowly', 'inconclusive', /did not reject/],
   ['bad-peer/disconnect', 'ignores-first-peer', 'inconclusive', /did not ask the first peer/],
+  ['bad-peer/slow', 'bad-peer/slow,drops-at-short-read', 'inconclusive', /dropped the slow peer/],
+  ['peer/choke', 'reconnects-at-choke', 'inconclusive', /another connection/],
+  ['peer/joined-messages', 'peer/joined-messages,assumes-seed', 'failed', /piece 1, which the bitfield/],
   ['peer/have', 'asks-blindly', 'failed', /piece 0 before/],
   ['seed/bitfield', 'no-bitfield', 'inconclusive', /no bitfield/],
   ['torrent/multiple-files', 'ignores-files', 'unsupported', /does not read the list of files/],
   ['torrent/multiple-files', 'joins-files', 'unsupported', /as one file/],
   ['bad-peer/disconnect', 'dials-in-turn', 'passed', /^$/],
   ['bad-peer/absurd-index', 'dials-in-turn', 'passed', /^$/],
+  ['bad-peer/absurd-index', 'hangs-at-close', 'passed', /^$/],
+  ['bad-peer/corrupt-piece', 'gives-up-with-0', 'inconclusive', /did not save.*exited with code 0/],
   ['bad-peer/absurd-index', 'breaks-at-next-bitfield', 'failed', /exited with code 1/],
   [
     'download/single-file',
@@ -131,6 +136,29 @@ it.concurrent.for([
     verdict,
     happened: expect.stringMatching(happened),
   });
+});
+
+it.concurrent.for([
+  ['tracker/next-tier', 'announce-first,crashes-on-failure', /only the tracker in "announce"/, 'no peers in'],
+  ['seed/upload', 'crashes-at-leech', /served no peer/, 'cannot upload'],
+] as const)('%s shows the crash of the client %s', async ([id, bug, observed, error], { expect }) => {
+  // Node's stack trace would push the error out of the last lines.
+  const before = 'NODE_OPTIONS=--stack-trace-limit=1 ';
+  const { happened, output } = await run(caseOf(id), bug, { before, timeoutMs: 30_000 });
+  expect(happened).toMatch(observed);
+  expect(happened).toMatch(/The client exited with code 1\.$/);
+  expect(output.join('\n')).toContain(error);
+});
+
+it.concurrent.for([
+  ['bad-peer/corrupt-piece', 'bad-peer/corrupt-piece', /announced it/, /^Check the hash/],
+  ['bad-peer/corrupt-piece', 'retries-0-bytes', /0 bytes, which is an empty block/, /^After a failed hash/],
+  // A beginner exits when its only connection fails, so the case needs no timeout.
+  ['download/single-file', 'beginner,swaps-port-bytes', /did not connect/, /misread the peer list/],
+] as const)('the hint of %s fits the client %s', async ([id, bug, happened, hint], { expect }) => {
+  const outcome = await run(caseOf(id), bug, { timeoutMs: 30_000 });
+  expect(outcome).toMatchObject({ verdict: 'failed', happened: expect.stringMatching(happened) });
+  expect(outcome.hint ?? caseOf(id).hint).toMatch(hint);
 });
 
 /** All variants take minutes. Run them with `npm run test:check-variants`. */
