@@ -15,7 +15,7 @@ export interface Case {
   /** The BEP and its section. For robustness, the section that the situation concerns. */
   readonly source: string;
   readonly expected: string;
-  /** The usual cause of a failure. */
+  /** The usual cause of a failure. The report calls it a possibility. */
   readonly hint: string;
   /** The cases that must pass first, because this one uses their features. @default the first case */
   readonly after?: readonly Case[];
@@ -35,7 +35,12 @@ export interface Outcome {
   readonly verdict: Verdict;
   /** Empty if the case passed. */
   readonly happened: string;
-  /** The last lines of the exchange and of the client's output. Empty unless the case failed or was inconclusive. */
+  /** Replaces the case's hint. */
+  readonly hint?: string;
+  /**
+   * The last lines of the exchange and of the client's output. They are empty if the case passed or was skipped,
+   * or if it is unsupported and the client did not end with an error.
+   */
   readonly exchange: readonly string[];
   readonly output: readonly string[];
   /** Set if the client needs compact peer lists without asking for them. Later cases then send those. */
@@ -73,15 +78,20 @@ export async function runCase({ torrent, run }: Case, job: Job, signal: AbortSig
     };
   } catch (error) {
     if (!(error instanceof Ending)) throw error;
-    const { verdict, message: happened } = error;
-    if (verdict === 'unsupported' || verdict === 'skipped') return { ...outcome, verdict, happened };
+    const { verdict, message, hint } = error;
+    if (verdict === 'skipped') return { ...outcome, verdict, happened: message };
+    const { hasFailed, ending } = session.client;
+    if (verdict === 'unsupported' && !hasFailed) return { ...outcome, verdict, happened: message };
+    // An exit with an error may be a crash, and the real cause of what the case saw. So no verdict may hide it.
+    const hidesExit = hasFailed && !message.includes(ending) && !message.includes('crashed');
     const withoutColours = session.client.output.replace(/\p{Cc}\[[\d;]*[A-Za-z]/gu, '');
     const output = withoutColours
       .split(/\s*[\r\n]+/)
       .filter((line, at, all) => line !== '' && line !== all[at - 1]);
     return {
       verdict,
-      happened,
+      happened: hidesExit ? `${message} The client ${ending}.` : message,
+      ...(hint && { hint }),
       exchange: session.exchange.excerpt(EXCHANGE_LINES),
       output: output.slice(-OUTPUT_LINES),
     };

@@ -68,6 +68,11 @@ export class Client {
     return this.exit?.signal ? `was ended by ${this.exit.signal}` : `exited with code ${this.exit?.code}`;
   }
 
+  /** Whether the client has ended by itself, and not with exit code 0. */
+  get hasFailed(): boolean {
+    return this.exit !== undefined && this.exit.code !== 0 && !this.#isKilled;
+  }
+
   interrupt(): void {
     if (this.exit) return;
     this.#exchange.note('check → client', 'SIGINT (Ctrl-C)');

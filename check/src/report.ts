@@ -33,6 +33,8 @@ export function formatExpected(results: readonly Result[]): string {
   return `# The cases of \`skep check\` that this client does not pass.\n${lines.join('')}`;
 }
 
+const UNCONFIRMED = 'This is only a possible cause. The check has not confirmed it.';
+
 /** Explains a problem, in lines without indentation. The client's output can contain control characters. */
 export function explain({ verdict, expected, happened, hint, exchange, output, repeat }: Judged): string[] {
   if (verdict === 'passed') return ['This case passes now. Remove it from the expected failures.'];
@@ -41,7 +43,7 @@ export function explain({ verdict, expected, happened, hint, exchange, output, r
   return [
     `Expected: ${expected}`,
     `Happened: ${happened}`,
-    ...(verdict === 'failed' ? [`Hint:     ${hint}`] : []),
+    ...(verdict === 'failed' ? [`Hint:     ${hint}`, `          ${UNCONFIRMED}`] : []),
     ...section('Last messages (seconds since the start):', exchange),
     ...section("The client's last output:", output),
     `Repeat:   ${repeat}`,

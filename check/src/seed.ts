@@ -64,7 +64,8 @@ export function actAsSeed(wire: Wire, exchange: Exchange, seed: Seed): void {
     const { length } = torrent.piece(block.index);
     const truth =
       length > 0 ? `that piece has ${length} bytes` : `the last piece is number ${torrent.pieces.length - 1}`;
-    exchange.fail(`The client requested ${describeBlock(block)}, but ${truth}.`);
+    const problem = block.length === 0 ? 'which is an empty block' : `but ${truth}`;
+    exchange.fail(`The client requested ${describeBlock(block)}, ${problem}.`);
   }
 
   function sendMetadata({ id, payload }: PeerMessage & { type: 'extended' }, all: Uint8Array): void {

@@ -33,9 +33,12 @@ export interface Settings {
 /** Ends a case with a verdict other than "passed". The message says what happened. */
 export class Ending extends Error {
   readonly verdict: Exclude<Verdict, 'passed'>;
-  constructor(verdict: Ending['verdict'], message: string) {
+  /** Replaces the case's hint, if the observation points to another cause. */
+  readonly hint: string | undefined;
+  constructor(verdict: Ending['verdict'], message: string, hint?: string) {
     super(message);
     this.verdict = verdict;
+    this.hint = hint;
   }
 }
 
@@ -55,12 +58,13 @@ export class Session {
   /** A limit for waits whose end does not decide between "passed" and "failed". */
   readonly watchMs: number;
   client!: Client;
+  /** Whether the client has connected to any peer of the tracker's list. */
+  hasConnected = false;
   readonly #settings: Settings;
   readonly #root: string;
   readonly #port: number;
   readonly #signal: AbortSignal;
   #announceUrl: string | undefined;
-  #hasConnected = false;
   #peerCount = 0;
   #situation: { readonly isMet: Condition; readonly otherwise: string } | undefined;
 
@@ -90,7 +94,7 @@ export class Session {
     const address = await this.#listen(this.#nextHost(), (connection) => {
       const wire = this.#wire(name);
       wire.connection = connection;
-      this.#hasConnected = true;
+      this.hasConnected = true;
       wire.onHandshake = () => {
         this.wires.push(wire);
         actAsSeed(wire, this.exchange, typeof behaviour === 'function' ? behaviour(wire) : behaviour);
@@ -185,12 +189,20 @@ export class Session {
     );
   }
 
+  /** Waits until the client has requested a block. Otherwise fails, and says how far the client got. */
+  async firstRequest(): Promise<void> {
+    await this.until(
+      async () => this.#missingStep() === undefined || (await this.isComplete()),
+      async () => this.#missingStep(),
+    );
+  }
+
   /** Waits until all files are right. Otherwise fails, and says how far the client got. */
   async download(): Promise<void> {
     const happened = async () =>
       this.#missingStep() ?? (await wrongFile(this.host.files, this.folder, this.torrent));
     // The start and the transfer each get the whole timeout, because some clients need 15 s for their first request.
-    await this.until(async () => this.#missingStep() === undefined || (await this.isComplete()), happened);
+    await this.firstRequest();
     await this.until(() => this.isComplete(), happened);
   }
 
@@ -240,13 +252,17 @@ export class Session {
   }
 
   /** Like `within`, but fails instead of returning false. `happened` describes the failure. */
-  async until(condition: Condition, happened: string | (() => Promise<string | undefined>)): Promise<void> {
+  async until(
+    condition: Condition,
+    happened: string | (() => Promise<string | undefined>),
+    hint?: string,
+  ): Promise<void> {
     if (await this.within(condition)) return;
     const text = typeof happened === 'string' ? happened : await happened();
     // The client has finished since the last look.
     if (text === undefined) return;
     this.checkSituation();
-    this.fail(this.#withEnd(text));
+    this.fail(this.#withEnd(text), hint);
   }
 
   /** Like `until`, for a wait whose failure proves no bug of this case. The case is then inconclusive. */
@@ -258,12 +274,13 @@ export class Session {
     throw new Ending('inconclusive', happened);
   }
 
-  fail(happened: string): never {
-    throw new Ending('failed', happened);
+  fail(happened: string, hint?: string): never {
+    throw new Ending('failed', happened, hint);
   }
 
-  unsupported(reason: string): never {
-    throw new Ending('unsupported', reason);
+  /** `happened` says what the check saw. It cannot see why: the client may lack the feature, or have crashed. */
+  unsupported(happened: string): never {
+    throw new Ending('unsupported', happened);
   }
 
   #withEnd(happened: string): string {
@@ -275,7 +292,7 @@ export class Session {
   #missingStep(): string | undefined {
     if (this.tracker.peers.length === 0) return undefined;
     if (this.tracker.announces.length === 0) return 'The client did not announce to the tracker.';
-    if (!this.#hasConnected) return "The client did not connect to a peer from the tracker's list.";
+    if (!this.hasConnected) return "The client did not connect to a peer from the tracker's list.";
     if (this.wires.length === 0)
       return 'The client connected to a peer, but sent no plain handshake of 68 bytes.';
     const missing = (['interested', 'request'] as const).find((type) =>

@@ -62,7 +62,9 @@ export async function downloadAndSeed(session: Session): Promise<Wire> {
   await session.within(() => false, 1_000);
   const wire = leech(session, 'leech 1');
   await session.within(() => wire.all('unchoke')[0] || wire.isClosed);
-  if (session.client.exit) session.unsupported('The client exits after its download.');
+  // If the client has crashed, its connections close a moment before the check sees its exit.
+  if (wire.isClosed) await session.within(() => false, 2_000);
+  if (session.client.exit) session.unsupported('The client served no peer before it exited.');
   if (!wire.hasHandshake) session.unsupported('The client accepts no peers at the port that it announced.');
   if (!wire.all('unchoke')[0]) session.unsupported('The client does not unchoke an interested peer.');
   return wire;

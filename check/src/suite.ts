@@ -17,7 +17,8 @@ export interface Suite extends Settings {
   readonly onResult: (result: Result) => void;
 }
 
-export interface Result extends Outcome, Pick<Case, 'id' | 'level' | 'source' | 'expected' | 'hint'> {
+export interface Result extends Outcome, Pick<Case, 'id' | 'level' | 'source' | 'expected'> {
+  readonly hint: string;
   readonly durationMs: number;
 }
 

@@ -4,12 +4,14 @@ import { claimsSuccess } from '../../steps.ts';
 import { corrupted } from '../../torrent.ts';
 import type { Wire } from '../../wire.ts';
 
+const CHECK_THE_HASH = 'Check the hash of each piece before you save, count or announce it.';
+
 export const badPeerCorruptPiece: Case = {
   id: 'bad-peer/corrupt-piece',
   level: 'MUST',
   source: 'BEP 3, peer messages',
   expected: 'The client does not accept a piece with a wrong SHA-1 hash.',
-  hint: 'Check the hash of each piece before you count or announce it.',
+  hint: 'After a failed hash, mark the whole piece as missing, and request all of its blocks again.',
   async run(session) {
     const { torrent, wires } = session;
     /** The first piece that the client requests. */
@@ -18,10 +20,8 @@ export const badPeerCorruptPiece: Case = {
     let sender: Wire | undefined;
     let [isRead, isAskedAgain] = [false, false];
     const isMet = () => isRead || sender?.isClosed;
-    const claim = () =>
-      wires.some((wire) => wire.all('have').some(({ index }) => index === bad))
-        ? 'announced it with "have"'
-        : claimsSuccess(session);
+    const hasSentHave = () => wires.some((wire) => wire.all('have').some(({ index }) => index === bad));
+    const claim = () => (hasSentHave() ? 'announced it with "have"' : claimsSuccess(session));
     const answer: Seed['answer'] = (wire, block) => {
       bad ??= block.index;
       if (block.index !== bad) return wire.sendBlock(block);
@@ -43,12 +43,20 @@ export const badPeerCorruptPiece: Case = {
     await session.start();
     await session.evidence(isMet, 'The client did not download a whole piece.');
     await session.within(() => isAskedAgain || claim());
-    if (claim()) session.fail(`Piece ${bad} was corrupt, but the client ${claim()}.`);
+    const isKept = await session.hasSaved(corrupted(torrent.piece(bad!)));
+    // A client that has checked the hash may give up with the wrong exit code.
+    if (session.client.exit?.code === 0 && !isKept && !hasSentHave() && !session.tracker.completed)
+      session.inconclusive(
+        `The client did not save the corrupt piece ${bad}, but it exited with code 0, which means success.`,
+      );
+    if (claim()) session.fail(`Piece ${bad} was corrupt, but the client ${claim()}.`, CHECK_THE_HASH);
     // An exit without a claim of success is a refusal.
     if (isAskedAgain || session.client.exit) return;
-    const isKept = await session.hasSaved(corrupted(torrent.piece(bad!)));
     if (isKept && (session.hasTwoAddresses || !sender!.isClosed))
-      session.fail(`Piece ${bad} was corrupt, but the client saved it and did not request it again.`);
+      session.fail(
+        `Piece ${bad} was corrupt, but the client saved it and did not request it again.`,
+        CHECK_THE_HASH,
+      );
     if (isKept || wires.reduce((sum, wire) => sum + wire.sentBytes, 0) < torrent.content.length)
       session.inconclusive(`The client neither finished nor requested the corrupt piece ${bad} again.`);
   },

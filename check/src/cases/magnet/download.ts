@@ -11,7 +11,7 @@ export const magnetDownload: Case = {
     await session.seed({ metadata: session.torrent.metadata });
     await session.startMagnet();
     if (!(await session.within(() => session.tracker.announces.length > 0)))
-      session.unsupported('The client does not start magnet links.');
+      session.unsupported('The client did not announce the magnet link.');
     await session.download();
   },
 };

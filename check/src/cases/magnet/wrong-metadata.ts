@@ -26,6 +26,7 @@ export const magnetWrongMetadata: Case = {
     await session.until(
       () => new Set(session.wires.filter(askedForMetadata).map(({ name }) => name)).size === 2,
       'The client did not ask the second peer for the metadata.',
+      'If the hash of the metadata is wrong, ask another peer and not the same one again.',
     );
     await session.download();
   },

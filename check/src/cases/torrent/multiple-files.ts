@@ -21,7 +21,7 @@ export const torrentMultipleFiles: Case = {
       await session.seed();
       await session.start();
       if (!(await session.within(() => wires.length > 0)))
-        session.unsupported('The client does not start a torrent with several files.');
+        session.unsupported('The client contacted no peer for a torrent with several files.');
       await session.download();
     } catch (error) {
       if (!(error instanceof Ending && error.verdict === 'failed')) throw error;

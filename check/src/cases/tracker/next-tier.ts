@@ -21,7 +21,11 @@ export const trackerNextTier: Case = {
     await session.start({ announce: await failing('announce'), 'announce-list': tiers });
     const hasAnnounced = () => session.tracker.announces.length > 0;
     if (!(await session.within(() => asked.has('tier 1') || hasAnnounced())))
-      session.unsupported('The client does not read "announce-list".');
+      session.unsupported(
+        asked.has('announce')
+          ? 'The client asked only the tracker in "announce", which sent a failure reason.'
+          : 'The client asked no tracker.',
+      );
     await session.until(hasAnnounced, 'The client did not try the second tier.');
     await session.evidence(
       () => asked.has('tier 1'),

@@ -10,7 +10,7 @@ export const trackerUdp: Case = {
     await session.seed();
     await session.start({ announce: await session.udpAnnounceUrl() });
     if (!(await session.within(() => session.tracker.hasUdpRequest)))
-      session.unsupported('The client does not use UDP trackers.');
+      session.unsupported('The client sent nothing to the UDP tracker.');
     await session.download();
   },
 };

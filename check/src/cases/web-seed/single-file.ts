@@ -15,7 +15,7 @@ export const webSeedSingleFile: Case = {
       return webFile(session.torrent, request);
     });
     await session.start({ 'url-list': `${origin}/files/${session.torrent.name}` });
-    if (!(await session.within(() => isAsked))) session.unsupported('The client does not use web seeds.');
+    if (!(await session.within(() => isAsked))) session.unsupported('The client did not ask the web seed.');
     await session.download();
   },
 };

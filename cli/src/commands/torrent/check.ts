@@ -265,6 +265,12 @@ function printSummary({ output }: Context, results: readonly Judged[], durationM
     output.line(`\n${result.verdict.toUpperCase()} ${result.id} (${result.level}; ${result.source})`);
     for (const line of explain(result)) output.line(`  ${printable(line)}`);
   }
+  // An unsupported case has output only if the client ended with an error, which may be a crash.
+  for (const result of results.filter(({ isProblem, verdict }) => !isProblem && verdict === 'unsupported')) {
+    if (result.output.length === 0) continue;
+    output.line(`\n${result.id} is unsupported, and the client ended with an error. Its last output:`);
+    for (const line of result.output) output.line(`  ${printable(line)}`);
+  }
   output.line('');
   const skipped = results.filter(({ verdict }) => verdict === 'skipped');
   for (const [reason, { length }] of Map.groupBy(skipped, ({ happened }) => happened))
