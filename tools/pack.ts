@@ -34,6 +34,8 @@ interface Workspace {
 
 const OUTPUT = './dist/package/';
 const SAVED_MANIFEST = 'package.source.json';
+/** Only the packed packages declare this. A clone installs its own Node, so npm's warnings would be wrong there. */
+const engines = { node: '>=24' };
 
 /**
  * Workspaces that a package must share with the user's code. A simulated Host throws p2p-core's errors, and
@@ -54,7 +56,7 @@ async function prepare(): Promise<void> {
     : await packLibrary(manifest, workspaces);
   cpSync(join(root, 'LICENSE'), 'LICENSE');
   cpSync('package.json', SAVED_MANIFEST);
-  writeJson('package.json', { ...manifest, dependencies, ...fields, files: ['dist/package'] });
+  writeJson('package.json', { ...manifest, engines, dependencies, ...fields, files: ['dist/package'] });
 }
 
 /** Returns the fields that change in package.json. The build contains most of the dependencies. */
