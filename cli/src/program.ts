@@ -4,6 +4,7 @@ import { version } from '@skep/p2p-core/version';
 import { Command } from 'commander';
 import type { Perform } from './context.ts';
 import { EXIT_CODE_HELP } from './exit-codes.ts';
+import { withNpx } from './terminal/output.ts';
 
 type Loader = () => Promise<(perform: Perform) => Command>;
 
@@ -86,6 +87,10 @@ function suggestSubcommands(program: Command, name: string): void {
 /** Applies the settings recursively, because commands added with `addCommand` do not inherit them. */
 function prepare(command: Command): void {
   command.exitOverride().showHelpAfterError('(use --help for usage)').allowExcessArguments(false);
-  command.configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'skep: ')) });
+  command.configureOutput({
+    writeOut: (text) => process.stdout.write(withNpx(text, process.env)),
+    writeErr: (text) => process.stderr.write(withNpx(text, process.env)),
+    outputError: (text, write) => write(text.replace(/^error: /, 'skep: ')),
+  });
   command.commands.forEach(prepare);
 }

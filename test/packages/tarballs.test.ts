@@ -162,6 +162,17 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     }
   });
 
+  it('declare the version of Node that they need', () => {
+    for (const name of ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'])
+      expect(JSON.parse(read(project, 'node_modules', name, 'package.json')).engines).toEqual({
+        node: '>=24',
+      });
+  });
+
+  it('suggest commands that work when pasted', async () => {
+    expect(await skep('kill', '--help')).toContain('  npx skep kill leader');
+  });
+
   it('bring no CDK, bundler or test tool with the command', () => {
     const { dependencies, devDependencies } = JSON.parse(read(root, 'package.json'));
     const unwanted = Object.keys({ ...dependencies, ...devDependencies });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createOutput } from './output.ts';
+import { createOutput, withNpx } from './output.ts';
 
 test.each([
   ['a terminal', true, {}, true],
@@ -9,4 +9,17 @@ test.each([
 ])('decides whether to use colour for %s', (_, isTTY, env, colour) => {
   const sink = { write: () => true, isTTY };
   expect(createOutput({ stdout: sink, stderr: sink }, { json: false, env }).colour).toBe(colour);
+});
+
+test.each([
+  ['skep', 'npx skep'],
+  ['"skep"', 'npx skep'],
+  ["'skep'", 'npx skep'],
+  ['node cli/src/main.ts demo', 'npx skep'],
+  ['vitest run', 'skep'],
+  [undefined, 'skep'],
+])('under the npm script %s, suggested commands begin with %s', (script, start) => {
+  const text = (skep: string) =>
+    `skep: No cluster. Run \`${skep} up\`, or: ${skep} demo\n  delete it  ${skep} down\n  npx skep check, and skep won`;
+  expect(withNpx(text('skep'), { npm_lifecycle_script: script })).toBe(text(start));
 });

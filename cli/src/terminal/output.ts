@@ -28,6 +28,15 @@ export interface OutputOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
+/** `skep` as the start of a suggested command: in backticks, after a colon, or in an indented line or column. */
+const SUGGESTED_COMMAND = /(?<=`|: | {2})skep (?=[a-z-])/g;
+
+/** Adds `npx` to the suggested commands if npm started Skep. In a clone, the user's shell does not find `skep`. */
+export function withNpx(text: string, env: OutputOptions['env']): string {
+  const isStartedByNpm = /^['"]?skep\b|^node cli\/src\/main\.ts /.test(env.npm_lifecycle_script ?? '');
+  return isStartedByNpm ? text.replace(SUGGESTED_COMMAND, 'npx skep ') : text;
+}
+
 /** Colour follows https://no-color.org and `TERM=dumb`. */
 export function createOutput(streams: { stdout: Sink; stderr: Sink }, options: OutputOptions): Output {
   const { json, env } = options;
@@ -38,10 +47,10 @@ export function createOutput(streams: { stdout: Sink; stderr: Sink }, options: O
     progress,
     colour: progress.isTTY === true && !env.NO_COLOR && env.TERM !== 'dumb',
     line(text) {
-      if (!json) streams.stdout.write(`${text}\n`);
+      if (!json) streams.stdout.write(`${withNpx(text, env)}\n`);
     },
     note(text) {
-      streams.stderr.write(`${text}\n`);
+      streams.stderr.write(`${withNpx(text, env)}\n`);
     },
     result(value) {
       if (!json) return;
