@@ -14,7 +14,8 @@ export interface Findings {
   /** The outcomes of the scenario's expectations, and of the study's goals. */
   readonly expectations?: readonly ExpectationOutcome[];
   readonly goals?: readonly ExpectationOutcome[];
-  /** A benchmark's figures, as Markdown. */
+  readonly question?: string | undefined;
+  /** A benchmark's figures or a study's answer, as Markdown. */
   readonly output?: string;
   /** The rows of a benchmark that prints a table. */
   readonly rows?: readonly Record<string, string | number>[];

@@ -1,5 +1,5 @@
 /** Writes the pages in docs/results, and the benchmark page. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { metricNamed } from '@skep/contract';
 import {
@@ -10,8 +10,8 @@ import {
   type StudyResults,
   type StudySummary,
 } from '@skep/experiments';
-import { type Findings, pagesFolder, readRecord, root, type StudyRecord } from './data.ts';
-import { type ScenarioStudy, studies } from './studies.ts';
+import { type Findings, pagesFolder, readRecord, readTable, root, type StudyRecord } from './data.ts';
+import { type ScenarioStudy, studies, topics } from './studies.ts';
 
 const NOTICE = '<!-- Written by npm run results. Do not edit. -->';
 const places = {
@@ -98,46 +98,67 @@ export function unmetGoalsOf({ goals = [], rows = [], output = '' }: Findings): 
   ].flat();
 }
 
-export function writeStudyPage(name: string, record: StudyRecord, results: StudyResults): void {
-  const { scenario, runner } = studies[name] as ScenarioStudy;
+/** Writes a study's figures, and returns its question and its answer as Markdown. */
+export function describeStudy(
+  name: string,
+  findings: Findings,
+  results: StudyResults,
+): Pick<Findings, 'question' | 'output'> {
   const summary = analyse(results);
-  const goals = record.goals?.map(({ expectation, outcome, detail }) =>
+  const goals = findings.goals?.map(({ expectation, outcome, detail }) =>
     wrap(`- **${goalOutcomes[outcome]}**: ${expectation}; ${detail}`),
   );
-  writePage(join(pagesFolder, `${name}.md`), [
-    `# ${summary.question}${places[runner]}`,
+  const unmet = summary.expectations
+    .filter(({ outcome }) => outcome !== 'passed')
+    .map(({ expectation, outcome, detail }) => wrap(`- **${outcome}**: ${expectation}; ${detail}`));
+  // The index says once for all studies that few runs give rough intervals.
+  const warnings = summary.warnings.filter((warning) => !warning.includes('--repeats'));
+  const blocks = [
     wrap(results.variants[0]!.plan.description ?? ''),
-    ...originOf(record, runner === 'sim'),
-    '## Answer',
-    wrap(`**${[summary.headline, ...unmetGoalsOf(record)].join(' ')}**`),
+    wrap(`**${[summary.headline, ...unmetGoalsOf(findings)].join(' ')}**`),
+    unmet.join('\n'),
     wrap(summary.sentence),
     tableOf(results, summary),
-    ...summary.warnings.map(wrap),
+    ...warnings.map(wrap),
     ...writeFigures(name, results, summary).map((figure) => `![Plot of the results](${figure})`),
-    summary.runs.planned > 1 ? `See the [table of runs](data/${name}.csv).` : '',
-    goals && '## Goals that the study does not enforce',
+    goals && 'Goals that the study does not enforce:',
     goals?.join('\n'),
-    `## Expectations in [${scenario}](../../${scenario})`,
-    summary.expectations
-      .map(({ expectation, outcome, detail }) => wrap(`- **${outcome}**: ${expectation}; ${detail}`))
-      .join('\n'),
-  ]);
+  ];
+  return { question: summary.question, output: blocks.filter(Boolean).join('\n\n') };
 }
 
-/** Lists the pages in the order of the studies. Pages that other tools write come last. */
-export function writeIndex(): void {
-  const present = readdirSync(pagesFolder).filter((file) => file.endsWith('.md') && file !== 'README.md');
-  const ordered = Object.keys(studies).map((name) => `${name}.md`);
-  const files = new Set([...ordered.filter((file) => present.includes(file)), ...present]);
-  const titleOf = (file: string) => /^# (.*)/m.exec(readFileSync(join(pagesFolder, file), 'utf8'))![1];
+function sectionOf(name: string, { scenario, runner }: ScenarioStudy): (string | undefined)[] {
+  const record = readRecord(name);
+  if (record === undefined) return [`## ${name}`, `Run \`npm run results -- ${name}\` to measure it.`];
+  const [command, origin] = originOf(record, runner === 'sim');
+  const table = readTable(name).length > 0 ? ` and [runs](data/${name}.csv)` : '';
+  return [
+    `## ${record.question}${places[runner]}`,
+    record.output,
+    command,
+    wrap(`${origin} See the [scenario](../../${scenario})${table}.`),
+  ];
+}
+
+/** Writes a page for each topic, and their index. */
+export function writeTopicPages(): void {
+  for (const [topic, title] of Object.entries(topics)) {
+    const sections = Object.entries(studies).flatMap(([name, study]) =>
+      'topic' in study && study.topic === topic ? sectionOf(name, study) : [],
+    );
+    writePage(join(pagesFolder, `${topic}.md`), [`# ${title}`, ...sections]);
+  }
+  // `npm run conformance` writes the last page.
+  const pages = Object.entries({ ...topics, conformance: 'Eight BitTorrent clients under `skep check`' });
   writePage(join(pagesFolder, 'README.md'), [
     '# Results',
     wrap(
-      'Each page answers one question, and names its command and the commit of its data. The tables show medians ' +
-        'over the runs, with [95 % intervals](../explanation/statistics.md) in brackets. The ' +
-        '[report](../report/README.md) and the [benchmark page](../../tools/bench/RESULTS.md) use the same data.',
+      'Each study answers one question, and names its command and the commit of its data. A run passes if it meets the ' +
+        "expectations in the study's scenario. The tables show medians over the runs, with " +
+        '[95 % intervals](../explanation/statistics.md) in brackets. With fewer than ten runs, the intervals are rough. ' +
+        'The [report](../report/README.md) and the [benchmark page](../../tools/bench/RESULTS.md) use the same data.',
     ),
-    [...files].map((file) => `- [${titleOf(file)}](${file})`).join('\n'),
+    pages.map(([topic, title]) => `- [${title}](${topic}.md)`).join('\n'),
     '`npm run results -- --help` explains how to measure them again.',
   ]);
 }

@@ -4,7 +4,20 @@ import type { VariantExpectation } from '@skep/contract';
 /** Only `simulated` gives the same results on a busy computer. */
 export const classes = ['simulated', 'real', 'benchmarks'] as const;
 
+/** The pages in docs/results, each with its title. */
+export const topics = {
+  speed: 'The speed of a swarm',
+  departures: 'Peers that leave or fail',
+  papers: 'Comparisons with published results',
+  healing: 'How a cluster heals',
+  attacks: 'Free riders and Sybil attacks',
+  runners: 'The simulator against real runners',
+  programs: 'Other clients and programs',
+};
+type Topic = keyof typeof topics;
+
 export interface ScenarioStudy {
+  readonly topic: Topic;
   readonly class: (typeof classes)[number];
   readonly scenario: string;
   readonly runner: 'sim' | 'process' | 'docker' | 'kubernetes';
@@ -28,26 +41,27 @@ export interface Benchmark {
 
 export type Study = ScenarioStudy | Benchmark;
 
-const simulated = (name: string, more: Partial<ScenarioStudy> = {}): Record<string, Study> => ({
-  [name]: { class: 'simulated', scenario: `scenarios/${name}.yaml`, runner: 'sim', ...more },
+const simulated = (topic: Topic, name: string, more: Partial<ScenarioStudy> = {}): Record<string, Study> => ({
+  [name]: { class: 'simulated', topic, scenario: `scenarios/${name}.yaml`, runner: 'sim', ...more },
 });
 const real = (
+  topic: Topic,
   scenario: string,
   runner: ScenarioStudy['runner'],
   more: Partial<ScenarioStudy> = {},
 ): Study => ({
-  ...{ class: 'real', scenario, runner },
+  ...{ class: 'real', topic, scenario, runner },
   ...more,
 });
 
 export const studies: Readonly<Record<string, Study>> = {
-  ...simulated('fidelity', { repeats: 10 }),
-  'fidelity-process': real('scenarios/fidelity.yaml', 'process'),
-  'fidelity-kubernetes': real('scenarios/fidelity.yaml', 'kubernetes'),
-  ...simulated('first-swarm'),
-  ...simulated('swarm-size'),
-  ...simulated('distribution-bound'),
-  ...simulated('large-file', { goals: [{ metric: 'lastOverBound', of: '1-gib', atMost: 1.15 }] }),
+  ...simulated('runners', 'fidelity', { repeats: 10 }),
+  'fidelity-process': real('runners', 'scenarios/fidelity.yaml', 'process'),
+  'fidelity-kubernetes': real('runners', 'scenarios/fidelity.yaml', 'kubernetes'),
+  ...simulated('speed', 'first-swarm'),
+  ...simulated('speed', 'swarm-size'),
+  ...simulated('speed', 'distribution-bound'),
+  ...simulated('speed', 'large-file', { goals: [{ metric: 'lastOverBound', of: '1-gib', atMost: 1.15 }] }),
   bound: {
     class: 'simulated',
     args: ['--json'],
@@ -56,7 +70,7 @@ export const studies: Readonly<Record<string, Study>> = {
       misses it. \`unfinished\` counts the runs in which a leech did not finish. \`seederCopies\` is the seeder's
       upload divided by the size of the file.`,
   },
-  clients: real('scenarios/clients.yaml', 'docker', { keepsDownloads: true }),
+  clients: real('programs', 'scenarios/clients.yaml', 'docker', { keepsDownloads: true }),
   transfer: {
     class: 'benchmarks',
     args: ['--rounds', '5', '--json'],
@@ -68,33 +82,33 @@ export const studies: Readonly<Record<string, Study>> = {
     args: ['--rounds', '5', '--json'],
     text: 'One seed sends 256 MiB to eight leeches over loopback, so the processor is the limit.',
   },
-  ...simulated('seeders-and-leeches'),
-  ...simulated('seeder-dies'),
-  ...simulated('leeches-die'),
-  ...simulated('leech-resumes'),
-  ...simulated('bad-links'),
-  ...simulated('churn'),
-  ...simulated('fluid-model'),
-  ...simulated('clustering', { scenario: 'examples/clustering/scenario.yaml' }),
-  ...simulated('kraken'),
-  ...simulated('two-hundred-peers'),
-  ...simulated('healing-steps', { example: 'leader-freezes' }),
-  ...simulated('false-alarms'),
-  ...simulated('leader-dies'),
-  ...simulated('bootstrap-dies'),
-  ...simulated('all-bootstraps-die'),
+  ...simulated('departures', 'seeders-and-leeches'),
+  ...simulated('departures', 'seeder-dies'),
+  ...simulated('departures', 'leeches-die'),
+  ...simulated('departures', 'leech-resumes'),
+  ...simulated('speed', 'bad-links'),
+  ...simulated('departures', 'churn'),
+  ...simulated('papers', 'fluid-model'),
+  ...simulated('papers', 'clustering', { scenario: 'examples/clustering/scenario.yaml' }),
+  ...simulated('papers', 'kraken'),
+  ...simulated('speed', 'two-hundred-peers'),
+  ...simulated('healing', 'healing-steps', { example: 'leader-freezes' }),
+  ...simulated('healing', 'false-alarms'),
+  ...simulated('healing', 'leader-dies'),
+  ...simulated('healing', 'bootstrap-dies'),
+  ...simulated('healing', 'all-bootstraps-die'),
   healing: {
     class: 'simulated',
     args: ['--members', '20', '--seeds', '10'],
     text: `A simulated ring with default settings and 50 ms round trips, and HashiCorp's memberlist with its LAN
       defaults. Times run from the fault. Traffic is what one node sends, including IP and UDP headers.`,
   },
-  ...simulated('partition', { example: 'for=30s' }),
-  ...simulated('control-api-away'),
-  ...simulated('full-disk'),
-  ...simulated('wrong-clock'),
-  ...simulated('index-heals'),
-  ...simulated('reputation', {
+  ...simulated('healing', 'partition', { example: 'for=30s' }),
+  ...simulated('healing', 'control-api-away'),
+  ...simulated('departures', 'full-disk'),
+  ...simulated('healing', 'wrong-clock'),
+  ...simulated('healing', 'index-heals'),
+  ...simulated('attacks', 'reputation', {
     goals: [
       { metric: 'lateDownload', of: 'late', atMost: 1.1, times: 'late-none' },
       // Without reputation, nobody reads reports, so colluders are plain free riders.
@@ -102,18 +116,18 @@ export const studies: Readonly<Record<string, Study>> = {
       { metric: 'attackerRate', of: 'whitewash', atMost: 1.2, times: 'free-ride' },
     ],
   }),
-  ...simulated('sybil-limits', {
+  ...simulated('attacks', 'sybil-limits', {
     goals: [
       { metric: 'attackerShare', of: '10-sybils', atMost: '10%' },
       { metric: 'attackerShare', of: '1000-sybils', atMost: '10%' },
       { metric: 'attackerShare', of: '1000-sybils', atMost: 1.1, times: '10-sybils' },
     ],
   }),
-  ...simulated('sybil-upload'),
-  ...simulated('sybil-policies'),
-  ...simulated('sybil-connections'),
-  ...simulated('dht-eclipse'),
-  etcd: real('examples/etcd/scenario.yaml', 'process', { repeats: 5, example: 'etcd-leader' }),
+  ...simulated('attacks', 'sybil-upload'),
+  ...simulated('attacks', 'sybil-policies'),
+  ...simulated('attacks', 'sybil-connections'),
+  ...simulated('attacks', 'dht-eclipse'),
+  etcd: real('programs', 'examples/etcd/scenario.yaml', 'process', { repeats: 5, example: 'etcd-leader' }),
   tiny: {
     class: 'benchmarks',
     args: ['--json'],
