@@ -3,12 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
+import { parse } from 'yaml';
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8');
 const readme = read('README.md');
 
 it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }, async () => {
-  const scenario = /```yaml\n(.+?)\n```/s.exec(readme)![1]!;
+  const scenario = /```yaml\n(name: cut\n.+?)\n```/s.exec(readme)![1]!;
   expect(scenario.split('\n')).toHaveLength(10);
   const folder = mkdtempSync(join(tmpdir(), 'skep-readme-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -19,7 +20,7 @@ it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }
   expect(stdout).toContain('All 3 runs passed');
 });
 
-it("the README's hunt is the end of the example that it runs", () => {
-  const shown = /```yaml\n(hunt:.+?)```/s.exec(readme)![1]!;
-  expect(read('examples/nats-lost-stream/scenario.yaml').replaceAll('\n\n', '\n')).toContain(shown);
+it("the README's hunt is the whole example that it runs", () => {
+  const shown = /```yaml\n(name: redis.+?)```/s.exec(readme)![1]!;
+  expect(parse(shown)).toEqual(parse(read('examples/redis-sentinel/hunt.yaml')));
 });

@@ -22,7 +22,7 @@ const scenes = [
   { from: 7, to: 38, speed: 4 },
 ];
 const docs = join(import.meta.dirname, '../../docs');
-const scenario = /```yaml\n(.+?)```/s.exec(readFileSync(join(docs, '../README.md'), 'utf8'))![1]!;
+const scenario = /```yaml\n(name: cut\n.+?)```/s.exec(readFileSync(join(docs, '../README.md'), 'utf8'))![1]!;
 const state = mkdtempSync(join(tmpdir(), 'skep-screenshot-'));
 
 async function skep(...args: string[]): Promise<string> {
