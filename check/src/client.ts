@@ -20,6 +20,9 @@ const reports: Readonly<Record<string, string>> = {
   'Bus error': 'SIGBUS',
   'Illegal instruction': 'SIGILL',
 };
+/** How Python, Node, Java and Go report a stack overflow that nothing has caught. Their exit codes look like a rejection. */
+const STACK_OVERFLOW =
+  /^(RecursionError: |RangeError: Maximum call stack|Exception in .*StackOverflowError|fatal error: stack overflow)/m;
 
 export class Client {
   /** Undefined while the client runs. */
@@ -37,6 +40,8 @@ export class Client {
       exchange.note('client', this.ending);
       const signal = crashes[exit.code ?? 0];
       if (signal) exchange.fail(`The client crashed with ${signal}.`);
+      else if (this.hasFailed && STACK_OVERFLOW.test(this.output))
+        exchange.fail('The client crashed with a stack overflow.');
     });
     const watch = () => {
       if (this.exit) return;

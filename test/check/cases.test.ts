@@ -13,9 +13,13 @@ let port = 9_000;
 // Most cases spend their time waiting for a client that is stuck.
 vi.setConfig({ maxConcurrency: 6, testTimeout: 150_000 });
 
-function run(each: Case, bug: string, { before = '', after = '', timeoutMs = 12_000 } = {}) {
-  // With this stack size, endless recursion ends in a real SIGSEGV, as it does in C.
-  const command = `${before}BUG=${bug} '${process.execPath}' --stack-size=500000 buggy-client.ts${after}`;
+function run(
+  each: Case,
+  bug: string,
+  { before = '', after = '', timeoutMs = 12_000, stackKib = 500_000 } = {},
+) {
+  // With the default stack size, endless recursion ends in a real SIGSEGV, as it does in C.
+  const command = `${before}BUG=${bug} '${process.execPath}' --stack-size=${stackKib} buggy-client.ts${after}`;
   const job = {
     ...{
       command,
@@ -136,6 +140,14 @@ it.concurrent.for([
     verdict,
     happened: expect.stringMatching(happened),
   });
+});
+
+it('counts an uncaught stack overflow as a crash, and not as a rejection', async () => {
+  const outcome = await run(caseOf('torrent/deep-nesting'), 'torrent/deep-nesting', {
+    timeoutMs: 30_000,
+    stackKib: 900,
+  });
+  expect(outcome).toMatchObject({ verdict: 'failed', happened: expect.stringContaining('stack overflow') });
 });
 
 it.concurrent.for([
