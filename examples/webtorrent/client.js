@@ -16,5 +16,9 @@ const client = new WebTorrent({
   // The other clients also find their peers only through the tracker, and use plain TCP.
   ...{ dht: false, lsd: false, utp: false, natUpnp: false, natPmp: false, secure: 0 },
 });
+client.on('error', (error) => {
+  console.error(error.message);
+  process.exit(1);
+});
 process.on('SIGINT', () => client.destroy(() => process.exit()));
 client.add(TORRENT, { path: FOLDER }).on('done', () => console.log('done'));
