@@ -1,6 +1,6 @@
 /**
  * Measures how many DHT lookups succeed under two Sybil attacks, in the simulator. The results depend only on the
- * options. See docs/how-to/show-sybil-attacks.md.
+ * options. See docs/how-to/use-reputation.md.
  */
 import { parseArgs } from 'node:util';
 import { runSybilAttack } from './sim/sybils.ts';
