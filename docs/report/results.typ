@@ -29,7 +29,8 @@ All links upload #given("scenarios/swarm-size.yaml", "8 Mbit/s"). From one leech
 #let names = (
   crowd: [20 leeches, a small file], size-4: [4 leeches], size-32: [32 leeches], size-128: [128 leeches],
   unequal: [Unequal links], far: [Long round trips], fast-seeder: [One fast seeder], pair: [One leech, a fast link],
-  slow-leeches: [Slow leeches], fast-links: [Fast links], partition: [A partition], seeder-dies: [A seeder dies],
+  slow-leeches: [Slow leeches], equal-links: [48 leeches, equal links],
+  fast-links: [Fast links], partition: [A partition], seeder-dies: [A seeder dies],
 )
 #let swarms = studies.bound.rows.filter(row => row.name in names)
 #let slowest = swarms.map(row => row.slowest)
@@ -351,20 +352,23 @@ cut ends.
 
 == Faults that Skep finds by itself <hunt>
 
-So far, we chose the faults. A _hunt_ needs only the programs and the rules that must hold. It tries each kind of fault on one
+So far, we chose the faults. A _hunt_ needs only the programs, and a workload or other rules that must hold. It tries each kind of fault on one
 node, on a majority and on all, and then random timelines. When a rule breaks, it removes faults, nodes and time for as long
 as the failure remains. It then repeats the smallest timeline five times.
 
-We tried it on three programs with publicly reported failures (@found). We wrote each client and rule after reading the report,
-but named no fault. The hunt found all three, and each failure appeared in all five repeats. Controls with a newer version or
-another setting raised no alarm. This shows that the hunt can find such failures. It has not found an unknown bug in these programs.
+We tried it on five programs whose failures we already knew (@found), but named no fault. For the first three, we wrote a client
+and a rule after reading the public report. Their controls, with a newer version or another setting, raised no alarm. The other
+two need only the workload. The hunt found all five, and each failure appeared in all five repeats. A hunt can also cut a
+node's power or change its address, but these hunts did not.
 
 #figure(
   sheet(
     (auto, 1fr, auto), ([Program], [Failure], [Smallest fault]),
     [NATS 2.10.22], [Bug: it loses a stream that has three replicas @nats-bug], [All servers crash briefly],
-    [etcd 3.4.23], [Bug: a watch delivers old revisions again @etcd-bug], [One member pauses],
+    [etcd 3.4.23], [Bug: a watch delivers old revisions again @etcd-bug], [One member is cut off],
     [memberlist], [Known limitation: a member never rejoins @memberlist-issue], [One member is cut off],
+    [Redis Sentinel], [By design: it loses acknowledged writes], [The primary is cut off],
+    [PySyncObj 0.3.17], [Bug without a public report: it loses acknowledged writes], [A series of partitions],
   ),
   caption: [The failures that the hunts in `examples/` find.],
 ) <found>
