@@ -31,7 +31,7 @@
   #client("skep") for a file that takes four other clients #client(others.first()) to #client(others.last()), but it is
   fastest only in a swarm of its own. Reputation makes free riders #riders("free-ride") times slower than honest peers,
   against #riders("free-ride-none") times without it, but may miss three goals. Textbook BitTorrent shows the clustering
-  that Legout and others measured, though weakly. Other programs work too: a search over faults finds known bugs in NATS and
+  that Legout and others measured in real swarms. Other programs work too: a search over faults finds known bugs in NATS and
   etcd. All measurements come from one computer, and none from a real cloud.
 ]
 

@@ -74,7 +74,7 @@ takes #value(..over("distribution-bound", "link-limit")) if headers and protocol
 Legout et al. ran 40 real leeches in three upload classes @clustering-paper. Peers mostly unchoked their own class, faster
 uploaders finished sooner, and both effects faded with a slow seeder. We repeat their experiment with the textbook strategy,
 and classes that upload #rate("80 KiB/s"), #rate("20 KiB/s") and #rate("8 KiB/s") (@classes). _Clustering_ is the share of a class's
-upload slots that its own peers hold. By chance, it would be a third.
+regular (not optimistic) unchokes that go to its own peers. By chance, it would be a third.
 
 #figure(
   sheet(
@@ -88,10 +88,10 @@ upload slots that its own peers hold. By chance, it would be a third.
 ) <classes>
 
 #claim(clearly-below(class-time("fast-seeder", "fast"), class-time("fast-seeder", "slow")))[With a fast seeder, the fast class finishes first.]
-#claim(own-shares("fast-seeder").all(share => share > 0.4 and share < 0.7))[Each class then prefers its own peers, but gives them only about
-half of its slots]. With the slowest seeder,
+#claim(own-shares("fast-seeder").all(share => share > 0.4 and share < 0.7))[Each class then prefers its own peers, and gives them half to
+two thirds of its regular unchokes]. With the slowest seeder,
 #claim(not clearly-below(class-time("slow-seeder", "fast"), class-time("slow-seeder", "slow")) and own-shares("slow-seeder").all(share => share < 0.4))[all
-classes finish together, and clustering is no more than chance]. So all three findings appear, and the first one only weakly.
+classes finish together, and clustering almost disappears]. So all three findings appear.
 
 == Other clients <clients>
 
