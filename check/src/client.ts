@@ -21,7 +21,7 @@ const reports: Readonly<Record<string, string>> = {
   'Illegal instruction': 'SIGILL',
 };
 /** How Python, Node, Java and Go report a stack overflow that nothing has caught. Their exit codes look like a rejection. */
-const STACK_OVERFLOW =
+const stackOverflow =
   /^(RecursionError: |RangeError: Maximum call stack|Exception in .*StackOverflowError|fatal error: stack overflow)/m;
 
 export class Client {
@@ -40,7 +40,7 @@ export class Client {
       exchange.note('client', this.ending);
       const signal = crashes[exit.code ?? 0];
       if (signal) exchange.fail(`The client crashed with ${signal}.`);
-      else if (this.hasFailed && STACK_OVERFLOW.test(this.output))
+      else if (this.hasFailed && stackOverflow.test(this.output))
         exchange.fail('The client crashed with a stack overflow.');
     });
     const watch = () => {

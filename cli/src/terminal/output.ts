@@ -29,12 +29,12 @@ export interface OutputOptions {
 }
 
 /** `skep` as the start of a suggested command: in backticks, after a colon, or in an indented line or column. */
-const SUGGESTED_COMMAND = /(?<=`|: | {2})skep (?=[a-z-])/g;
+const suggestedCommand = /(?<=`|: | {2})skep (?=[a-z-])/g;
 
 /** Adds `npx` to the suggested commands if npm started Skep. In a clone, the user's shell does not find `skep`. */
 export function withNpx(text: string, env: OutputOptions['env']): string {
   const isStartedByNpm = /^['"]?skep\b|^node cli\/src\/main\.ts /.test(env.npm_lifecycle_script ?? '');
-  return isStartedByNpm ? text.replace(SUGGESTED_COMMAND, 'npx skep ') : text;
+  return isStartedByNpm ? text.replace(suggestedCommand, 'npx skep ') : text;
 }
 
 /** Colour follows https://no-color.org and `TERM=dumb`. */
