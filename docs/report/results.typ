@@ -333,21 +333,22 @@ in the DHT, and hide its seeder from the only leech. With a head start, eight id
 == A program that is not ours <etcd>
 
 #let series = studies.etcd.example.series
-#let writes = series.at(series.keys().find(key => key.ends-with(" writes")))
 The same tools work without BitTorrent. One scenario starts three unchanged members of etcd, a store that uses Raft, as
-processes in their own network namespaces. A client writes to each member ten times per second. Skep finds the leader in
+processes in their own network namespaces. Skep's workload adds unique values through each member, and reads them back. Skep finds the leader in
 etcd's own metrics, and cuts it off from the other members for #given("examples/etcd/scenario.yaml", "8 s", found: "for: 8s") (@writes).
-All writes stop for #interval("etcd", "etcd-leader", "client.outageMs").
-#claim(median("etcd", "etcd-leader", "client.outageMs") > 900 and median("etcd", "etcd-leader", "client.outageMs") < 2500)[That fits etcd's
+All writes stop for #interval("etcd", "etcd-leader", "longestOutage").
+#claim(median("etcd", "etcd-leader", "longestOutage") > 900 and median("etcd", "etcd-leader", "longestOutage") < 2500)[That fits etcd's
 election timeout of one to two seconds.] The two connected members then accept writes again, and the third follows when the
-cut ends.
+cut ends. #claim(studies.etcd.passed)[No run lost an acknowledged write, or had a stale read.]
 
 #figure(
   plot(
-    ((points: writes.map(((ms, count)) => (ms / 1000, count)), stroke: 1.2pt + blue),),
-    [Time (s)], [Successful writes], span: fault-span("etcd", [leader cut off]), height: 75pt,
+    (blue, orange, green).enumerate(start: 1).map(((member, colour)) => (
+      points: series.at("store-" + str(member) + " applied").map(((ms, count)) => (ms / 1000, count)), stroke: 1.2pt + colour,
+    )),
+    [Time (s)], [Applied entries], span: fault-span("etcd", [leader cut off]), height: 75pt,
   ),
-  caption: [The client's total of successful writes to etcd, during the first run (#source("etcd")).],
+  caption: [The log entries that each member of etcd has applied, during the first run (#source("etcd")).],
 ) <writes>
 
 == Faults that Skep finds by itself <hunt>
