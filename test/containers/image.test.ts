@@ -42,7 +42,7 @@ describe('the image (needs a Docker engine)', () => {
     expect(shell('ls /skep | grep -v [.]mjs$').split(/\s+/)).toEqual([
       ...['agent.cjs', 'companion.sh', 'compiled', 'dashboard.html', 'docs.html', 'licenses.txt'],
       ...['namespaces.sh', 'node_modules'],
-      ...['pictures.json', 'proxy.sh', 'skep-guard.sh', 'skep-network-helper.py', 'start.sh'],
+      ...['pictures.json', 'proxy.sh', 'skep-disk.py', 'skep-guard.sh', 'skep-network-helper.py', 'start.sh'],
       ...['swagger-ui-bundle.js', 'swagger-ui.css'],
     ]);
     const packages = shell('ls /skep/node_modules').split(/\s+/);
