@@ -20,7 +20,10 @@ const reports: Readonly<Record<string, string>> = {
   'Bus error': 'SIGBUS',
   'Illegal instruction': 'SIGILL',
 };
-/** How Python, Node, Java and Go report a stack overflow that nothing has caught. Their exit codes look like a rejection. */
+/**
+ * The messages of Python, Node, Java and Go for an uncaught stack overflow. These programs then exit with an ordinary
+ * error code, so without the message the check would think that the client had rejected its input.
+ */
 const stackOverflow =
   /^(RecursionError: |RangeError: Maximum call stack|Exception in .*StackOverflowError|fatal error: stack overflow)/m;
 
