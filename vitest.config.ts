@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { needTags } from './test/setup/needs.ts';
 import { SlowFilesFirst } from './test/setup/sequencer.ts';
 
 const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
@@ -31,6 +32,8 @@ export default defineConfig({
           exclude: Object.values(projects).flat(),
           // Many unit tests wait for sockets and timers, so it helps to have more workers than cores.
           maxWorkers: 4,
+          // Validating a template takes longer than creating it. One test in infra/lib/cluster.test.ts validates.
+          env: { CDK_VALIDATION: 'false' },
         },
       },
       ...Object.entries(projects).map(([name, include], index) => ({
@@ -48,12 +51,13 @@ export default defineConfig({
     ],
     exclude: notSources,
     tags: [
-      { name: 'soak', description: 'A full `.ci/run` skips these tests. `npm run soak -- tests` runs them.' },
+      { name: 'slow', description: '`npm test` leaves out these unit tests. `.ci/run` runs them.' },
+      ...needTags,
     ],
     sequence: { sequencer: SlowFilesFirst },
     // Build once, before parallel tests start `skep`.
     globalSetup: ['test/setup/build.ts', 'test/setup/cdk-output.ts'],
-    setupFiles: ['test/setup/compare-bytes.ts', 'test/setup/seed.ts'],
+    setupFiles: ['test/setup/compare-bytes.ts', 'test/setup/seed.ts', 'test/setup/skip-unmet-needs.ts'],
     testTimeout: 60_000,
     hookTimeout: 60_000,
     // The default of one second is too short for a busy machine.

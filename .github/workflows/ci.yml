@@ -2,7 +2,7 @@ name: CI
 
 on:
   push:
-    branches: [main]
+    branches: ["**"]
   pull_request:
 
 permissions:
@@ -13,39 +13,26 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  npm-only:
-    name: ${{ matrix.name }}
+  # The README's commands, as an ordinary user.
+  npm-test:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - { name: check, command: npm run check }
-          - { name: unit and smoke, command: npm test }
-          - { name: simulation, command: npm run test:simulation }
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with: { node-version: 24, cache: npm }
       - run: npm ci
-      - run: ${{ matrix.command }}
+      - run: npm test
 
-  # These tests use Debian's builds of other programs. They need root to mount disks, create networks and run Docker.
-  debian:
-    name: ${{ matrix.project }}
+  # The gate uses Debian's builds of other programs. It needs root to create networks and run Docker.
+  gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 45
     container:
       image: node:24-bookworm
-      options: --privileged --init --volume /var/lib/docker
-    strategy:
-      fail-fast: false
-      matrix:
-        project: [system, interop, kubernetes]
+      options: --privileged --init --volume /var/lib/docker --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v5
-      - if: matrix.project == 'kubernetes'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none }
-      - run: .ci/run ${{ matrix.project }}
+      - run: .ci/run

@@ -10,6 +10,9 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    uses: ./.github/workflows/full.yml
+
   build:
     runs-on: ${{ matrix.part == 'image-arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     timeout-minutes: 20
@@ -34,7 +37,7 @@ jobs:
   # Each target has its own job, so that a failed one can run again alone.
   publish:
     if: vars.PUBLISH != ''
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     strategy:

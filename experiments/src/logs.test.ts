@@ -56,7 +56,7 @@ it('says how many lines the runner has dropped', async () => {
   expect(notice).toContain(`${1_000 - lines.filter((line) => line === 'late').length} lines are missing`);
 });
 
-it('keeps the beginning and the end of a log that is too long', () => {
+it('keeps the beginning and the end of a log that is too long', { tags: ['slow'] }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'skep-bundle-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const scenario = '{name: long, cluster: {groups: {app: {command: "yes"}}}, for: 1s}';

@@ -7,9 +7,9 @@ import type { Stack } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { AwsSolutionsChecks } from 'cdk-nag';
-import { describe, expect, it } from 'vitest';
-import { type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
-import type { SkepStackProps } from './skep-stack.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { newApp, type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
+import { SkepStack, type SkepStackProps } from './skep-stack.ts';
 import { DEPLOYMENT_TAG, MACHINE_TAG, STACK_TAG } from './tags.ts';
 
 const stack = skepStack({ cluster: { bootstrap: 3, peers: 2, graceMs: 9_000 } });
@@ -85,7 +85,7 @@ describe('deploying again', () => {
       .sort();
   };
 
-  it('with a later expiry time changes no instance, template or load balancer', () => {
+  it('with a later expiry time changes no instance, template or load balancer', { tags: ['slow'] }, () => {
     expect(changedBy({ expiresAt: '2027-02-01T18:00:00Z' })).toEqual([
       'ClusterControlPlaneDoorNaming',
       'ClusterFunctionsDeploy',
@@ -232,7 +232,7 @@ describe('the cluster resource', () => {
     expect(Object.keys(resources).filter((each) => !needed.has(each))).toEqual([]);
   });
 
-  it('has no spec with cluster=false, but can still tear down', () => {
+  it('has no spec with cluster=false, but can still tear down', { tags: ['slow'] }, () => {
     const platform = Template.fromStack(skepStack({ cluster: false }));
     platform.hasResourceProperties('Custom::SkepCluster', {
       Spec: Match.absent(),
@@ -310,7 +310,7 @@ describe('cdk-nag’s AwsSolutions', () => {
       { spotRoles: ['peer' as const], domain, alertEmail: 'ada@example.org' },
     ],
     ['a deployment without a cluster', { cluster: false as const }],
-  ])('reports no unacknowledged findings for %s', (_, props) => {
+  ])('reports no unacknowledged findings for %s', { tags: ['slow'] }, (_, props) => {
     expect(findings(skepStack(props))).toEqual([]);
   });
 
@@ -323,6 +323,18 @@ describe('cdk-nag’s AwsSolutions', () => {
 });
 
 describe('validation', () => {
+  it("passes the CDK's validation of templates, which the other unit tests turn off", {
+    tags: ['slow'],
+  }, () => {
+    vi.stubEnv('CDK_VALIDATION', 'true');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const app = newApp();
+    // Without this flag, the CDK only warns about an invalid template.
+    app.node.setContext('@aws-cdk/core:validateAgainstDefaultRules', true);
+    new SkepStack(app, 'Skep', { expiresAt: '2027-01-31T18:00:00Z' });
+    expect(() => app.synth()).not.toThrow();
+  });
+
   it.each([
     [{ cluster: { placement: { instanceTypes: ['m7i.large'] } } }, 'm7i.large is x86_64'],
     [{ cluster: { placement: { zones: ['Frankfurt'] } } }, 'There is no zone Frankfurt'],
@@ -334,7 +346,7 @@ describe('validation', () => {
     expect(() => skepStack(props)).toThrow(message);
   });
 
-  it('warns about an even number of bootstrap nodes and a missing expiry time', () => {
+  it('warns about an even number of bootstrap nodes and a missing expiry time', { tags: ['slow'] }, () => {
     const warned = Annotations.fromStack(skepStack({ cluster: { bootstrap: 4 }, expiresAt: undefined }));
     warned.hasWarning('*', Match.stringLikeRegexp('4 bootstrap nodes tolerate no more failures than 3'));
     warned.hasWarning('*', Match.stringLikeRegexp('This deployment never expires'));

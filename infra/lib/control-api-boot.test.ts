@@ -39,7 +39,9 @@ describe('user data of the control plane', () => {
     expect(userData).not.toMatch(/set -[a-z]*x|xtrace|--password /);
   });
 
-  it('restarts an unhealthy control API five times, then powers off', () => {
+  it('restarts an unhealthy control API five times, then powers off', {
+    tags: ['slow', 'needs-bash'],
+  }, () => {
     const count = join(scratch, 'unhealthy');
     const calls = join(scratch, 'calls');
     const check = files

@@ -134,7 +134,7 @@ describe('user data of a node', () => {
     return spawnSync('bash', ['-c', [...fakes, script].join('\n')], { encoding: 'utf8' }).stderr;
   }
 
-  it('logs in only for an image in ECR, and installs nothing', () => {
+  it('logs in only for an image in ECR, and installs nothing', { tags: ['needs-bash'] }, () => {
     const calls = bootWith(FROM_ECR, 0);
     expect(calls).toContain('aws ecr get-login-password --region eu-west-1\n');
     expect(calls).toMatch(/login --username AWS --password-stdin 123456789012\S+\n.*pull --quiet/s);
@@ -142,7 +142,9 @@ describe('user data of a node', () => {
     expect(bootWith(FROM_ELSEWHERE, 0)).not.toContain('login');
   });
 
-  it('sends the log of a failed boot to CloudWatch before it powers off', () => {
+  it('sends the log of a failed boot to CloudWatch before it powers off', {
+    tags: ['needs-bash', 'needs-python'],
+  }, () => {
     const [, stream, events] =
       /put-log-events .* --log-stream-name (\S+) --log-events (.*)\npoweroff\n$/.exec(
         bootWith(FROM_ECR, 1),

@@ -60,7 +60,9 @@ test.each<[string, number[]]>([
   expect([...encodeFileName(name)]).toEqual(bytes);
 });
 
-test('any file name round-trips, and only valid UTF-8 decodes to well-formed text', () => {
+test('any file name round-trips, and only valid UTF-8 decodes to well-formed text', {
+  tags: ['slow'],
+}, () => {
   const nearUtf8 = fc
     .array(
       fc.oneof(

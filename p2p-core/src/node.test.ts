@@ -27,7 +27,9 @@ test('a slow name server does not delay the start, and its answer is used', asyn
   await expect.poll(() => node.dht?.stats().nodes).toBe(1);
 });
 
-test('a node on :: serves IPv4 and IPv6, over TCP and in the DHT', async () => {
+test('a node on :: serves IPv4 and IPv6, over TCP and in the DHT', {
+  tags: ['slow', 'needs-ipv6'],
+}, async () => {
   const metainfo = await makeContent({ 'a.bin': 50_000 });
   const seeder = await makeNode({ listen: { host: '::', port: 0 }, dht: { bootstrap: [] } });
   await seed(seeder, metainfo);
@@ -46,7 +48,9 @@ test('a node on :: serves IPv4 and IPv6, over TCP and in the DHT', async () => {
 
 const addressOf = (node: Node): Address => node.listen;
 
-test('a node that accepts no connections uploads only to the peers that it calls', async () => {
+test('a node that accepts no connections uploads only to the peers that it calls', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await makeContent({ 'a.bin': 100_000 });
   const [seeder, leech] = [await makeNode({ acceptsConnections: false }), await makeNode()];
   const shared = await seed(seeder, metainfo);
@@ -111,7 +115,7 @@ describe('a seed and a leech', () => {
     expect((await torrent.waitFor(isDone)).downloadedBytes).toBe(metainfo.info.pieceLength);
   });
 
-  test('a stopped magnet resumes with its saved pieces, peers and metadata', async () => {
+  test('a stopped magnet resumes with its saved pieces, peers and metadata', { tags: ['slow'] }, async () => {
     const metainfo = await makeContent({ 'a.bin': 2_000_000 });
     const magnet = formatMagnet({ infoHash: metainfo.info.infoHash, trackers: [], peers: [] });
     const contentRoot = join(swarm.scratch, 'leech');
@@ -140,7 +144,9 @@ describe('a seed and a leech', () => {
     expect(downloadedBytes - metainfo.info.length).toBeLessThan(4 * metainfo.info.pieceLength);
   });
 
-  test('a seed with corrupt content is banned, and the download completes from another seed', async () => {
+  test('a seed with corrupt content is banned, and the download completes from another seed', {
+    tags: ['slow'],
+  }, async () => {
     const metainfo = await makeContent({ 'a.bin': 2_000_000 });
     // The seed must not notice the damage, as with a failing disk.
     const host = swarm.makeHost();
@@ -246,7 +252,7 @@ describe('a seed and a leech', () => {
     await other.waitFor(isDone);
   });
 
-  test('a seed disconnects from another seed', async () => {
+  test('a seed disconnects from another seed', { tags: ['slow'] }, async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const node = await makeNode();
     await seed(node, metainfo);
@@ -294,7 +300,7 @@ describe('a seed and a leech', () => {
     await expect(makeNode({ listen: addressOf(node) })).rejects.toMatchObject({ code: 'address-in-use' });
   });
 
-  test('a node rejects connections to itself and duplicate torrents', async () => {
+  test('a node rejects connections to itself and duplicate torrents', { tags: ['slow'] }, async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const node = await makeNode();
     const torrent = await seed(node, metainfo);
@@ -322,7 +328,7 @@ async function trackersAsked(trackers: string[][], named: string[], count: numbe
   return [...asked].sort();
 }
 
-test('contacts one tracker per tier, and every tracker from the user', async () => {
+test('contacts one tracker per tier, and every tracker from the user', { tags: ['slow'] }, async () => {
   const tiers = [['http://one', 'http://other'], ['http://two']];
   const asked = await trackersAsked(tiers, ['http://mine', 'http://friends'], 4);
   expect(asked.map((name) => (name === 'other' ? 'one' : name)).sort()).toEqual([
@@ -333,12 +339,12 @@ test('contacts one tracker per tier, and every tracker from the user', async () 
   ]);
 });
 
-test('contacts the supported trackers after 60 unsupported ones', async () => {
+test('contacts the supported trackers after 60 unsupported ones', { tags: ['slow'] }, async () => {
   const others = Array.from({ length: 60 }, (_, index) => [`wss://t${index}`]);
   expect(await trackersAsked([...others, ['http://last']], ['http://mine'], 2)).toEqual(['last', 'mine']);
 });
 
-test('contacts every tracker in a long list', async () => {
+test('contacts every tracker in a long list', { tags: ['slow'] }, async () => {
   const tiers = Array.from({ length: 60 }, (_, index) => [`http://t${index}`]);
   expect(await trackersAsked(tiers, [], 60)).toHaveLength(60);
 });

@@ -9,7 +9,7 @@ const swarm = new LocalSwarm();
 test.each([
   ['an encrypted stream', cipherTransport],
   ['a stream that is not TCP', pipeTransports()],
-])('a node downloads a torrent over %s', async (_, transportOf) => {
+])('a node downloads a torrent over %s', { tags: ['slow'] }, async (_, transportOf) => {
   const makeNode = (host = swarm.makeHost()) => swarm.makeNode({}, withTransport(host, transportOf(host)));
   const [seed, leech] = [await makeNode(), await makeNode()];
   const metainfo = await swarm.makeContent({ a: 3_000_001, b: 77 });

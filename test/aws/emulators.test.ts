@@ -1,4 +1,3 @@
-/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import { startMiniStack } from './ministack.ts';
 import { startMoto } from './moto.ts';

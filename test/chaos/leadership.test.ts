@@ -183,7 +183,7 @@ describe('leadership', () => {
     await settled(cluster);
   });
 
-  it('does not replace nodes that pause briefly', { tags: ['soak'], timeout: TIMEOUT }, async () => {
+  it('does not replace nodes that pause briefly', { timeout: TIMEOUT }, async () => {
     await start({ graceMs: 12_000, peers: 1 });
     const before = formatNodes(await cluster.awaitServing());
     const { slot: leader } = await cluster.awaitLeader();
@@ -232,7 +232,7 @@ describe('leadership', () => {
     },
   );
 
-  it('lets a surviving leader replace all other members', { tags: ['soak'], timeout: TIMEOUT }, async () => {
+  it('lets a surviving leader replace all other members', { timeout: TIMEOUT }, async () => {
     await start();
     const { slot, term } = await cluster.awaitLeader();
     const victims = (await cluster.nodes())!

@@ -44,7 +44,6 @@ it('cuts off the leader of etcd, which interrupts the writes', async () => {
 }, 120_000);
 
 it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', {
-  tags: ['soak'],
   timeout: 240_000,
 }, async () => {
   const { scenario, runWith } = await copyExample('redis-sentinel');
@@ -56,19 +55,19 @@ it('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write',
   expect(await lostWith(1)).toBeLessThan((await lostWith(0)) / 2);
 });
 
-it('makes PySyncObj lose acknowledged writes', { tags: ['soak'], timeout: 240_000 }, async () => {
+it('makes PySyncObj lose acknowledged writes', { timeout: 240_000 }, async () => {
   const { scenario, runWith } = await copyExample('pysyncobj');
   const { metrics } = await runWith({ workload: { ...scenario.workload, promises: [] } });
   expect(metrics.lost).toBeGreaterThan(0);
 });
 
-it('finds every file on every node of Syncthing', { tags: ['soak'], timeout: 240_000 }, async () => {
+it('finds every file on every node of Syncthing', { timeout: 240_000 }, async () => {
   const { runWith } = await copyExample('syncthing');
   const { metrics } = await runWith({});
   expect(metrics.acknowledged).toBeGreaterThan(0);
 });
 
-it('delays the messages of gossipsub', { tags: ['soak'], timeout: 240_000 }, async () => {
+it('delays the messages of gossipsub', { timeout: 240_000 }, async () => {
   const { scenario, runWith } = await copyExample('gossipsub');
   scenario.cluster.groups.gossip.count = 3;
   const arrival = { metric: 'gossip.delayMs.p50', atLeast: '20ms', within: '90s' };
@@ -89,7 +88,6 @@ it.each(['sim', 'process'])(
 );
 
 it('lets WebTorrent finish its download after a partition', {
-  tags: ['soak'],
   timeout: 300_000,
 }, async () => {
   const { scenario, runWith } = await copyExample('webtorrent');

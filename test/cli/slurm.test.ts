@@ -1,7 +1,4 @@
-/**
- * Submits the job file of docs/how-to/split-a-study.md to a real Slurm with one node. Needs root.
- * @module-tag soak
- */
+/** Submits the job file of docs/how-to/split-a-study.md to a real Slurm with one node. Needs root. */
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -113,10 +113,8 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
     await settled(more, 1);
   });
 
-  it('resumes after a restart, and after down and up', { tags: ['soak'] }, async () => {
+  it('resumes after a restart, and after down and up', async () => {
     const addresses = (found: NodeView[]) => found.map(({ slot, address }) => [slot, address]);
-    // `npm run soak -- tests` skips the earlier tests, which start these nodes.
-    await up(2);
     const before = await settled(more, 1);
     // `compose restart` starts some containers while it stops others. Docker 20.10 then miscounts the network's
     // endpoints, and refuses to remove the network until the daemon restarts (moby/moby#42119).

@@ -1,6 +1,7 @@
 /** Builds the Skep image and checks its contents, user and entry points. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { builtFiles } from '../architecture/built-files.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 /** Python takes 39 MB of this. The tools for kernel shaping (iproute2, nftables and iptables) take 10 MB. */
@@ -39,12 +40,8 @@ describe('the image (needs a Docker engine)', () => {
   });
 
   it('contains the runtime packages but no tests or development tools', () => {
-    expect(shell('ls /skep | grep -v [.]mjs$').split(/\s+/)).toEqual([
-      ...['agent.cjs', 'companion.sh', 'compiled', 'dashboard.html', 'docs.html', 'licenses.txt'],
-      ...['namespaces.sh', 'node_modules'],
-      ...['pictures.json', 'proxy.sh', 'skep-disk.py', 'skep-guard.sh', 'skep-network-helper.py', 'start.sh'],
-      ...['swagger-ui-bundle.js', 'swagger-ui.css'],
-    ]);
+    const files = shell('ls /skep | grep -v [.]mjs$').split(/\s+/);
+    expect(files).toEqual([...builtFiles, 'compiled', 'node_modules'].sort());
     const packages = shell('ls /skep/node_modules').split(/\s+/);
     expect(packages).toEqual(expect.arrayContaining(['@aws-sdk', 'dockerode']));
     for (const name of ['node', 'vitest', 'typescript', '@biomejs', 'commander', 'cpu-features', 'esbuild'])

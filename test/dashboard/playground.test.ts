@@ -97,9 +97,7 @@ it('heals a killed leader, reruns a change in the past, and gives the same trace
   ]);
 });
 
-it('shows fake identities, and why a peer serves some and makes others wait', {
-  tags: ['soak'],
-}, async () => {
+it('shows fake identities, and why a peer serves some and makes others wait', async () => {
   tab = await Tab.open(browser, `${url}#scenario=sybils&picture=swarm&t=15`);
   await tab.sees('h1', /^40 fake identities took \d\d % of all upload/);
   await tab.click('peer-1');
@@ -130,7 +128,7 @@ it('kills the leader once if K is pressed twice', async () => {
   expect(decodeChanges((await fields()).get('changes')!)).toHaveLength(1);
 });
 
-it('shows a lookup hop by hop, and lets the viewer choose another', { tags: ['soak'] }, async () => {
+it('shows a lookup hop by hop, and lets the viewer choose another', async () => {
   tab = await Tab.open(browser, `${url}#scenario=lookup&t=12`);
   await tab.sees('h1', /^peer-14 found \d peers? in 2 hops/);
   await tab.click('8 fakes');

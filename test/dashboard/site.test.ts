@@ -1,7 +1,4 @@
-/**
- * Builds the site as the release does, and uses it in a browser.
- * @module-tag soak
- */
+/** Builds the site as the release does, and uses it in a browser. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';

@@ -84,7 +84,7 @@ it('has no measurement that was typed by hand', () => {
   }
 });
 
-it('makes no claim that the data contradict, and would notice one', () => {
+it('makes no claim that the data contradict, and would notice one', { tags: ['slow'] }, () => {
   expect(report.contradicted).toEqual([]);
   const withSlowerSkep = (name: string) =>
     readTable(name).map((run) =>

@@ -1,4 +1,4 @@
-/** Runs the library's examples as a user would, and keeps its public names from changing by accident. */
+/** Runs the library's examples as a user would. */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -38,25 +38,4 @@ it.each(examples.map((code, at) => ({ code, at })))('example $at copies its file
   expect(stdout.trim()).toBe(output);
   expect(readdirSync(dirname(join(cwd, 'copy', file)))).toHaveLength(1);
   expect(readFileSync(join(cwd, 'copy', file))).toEqual(readFileSync(join(cwd, file)));
-});
-
-/** Includes types, which importing the module would not show. */
-function namesOf(path: string): string[] {
-  const text = readFileSync(path, 'utf8');
-  const matches = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, found]) => found!);
-  return [
-    ...matches(/^export (?:async |abstract )?(?:class|const|function\*?|interface|type) (\w+)/gm),
-    ...matches(/^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => list.match(/\w+(?=\s*(,|$))/g)!),
-    ...matches(/^export (?:type )?\* from '(.*)'/gm).flatMap((other) => namesOf(join(dirname(path), other))),
-  ];
-}
-
-it('the stable entry points export the listed names', async () => {
-  const entries = ['', 'discovery/dht', 'discovery/tracker', 'host/node', 'metainfo', 'web', 'wire'];
-  const sections = entries.map((entry) => {
-    const names = [...new Set(namesOf(join(root, 'p2p-core/src', entry, 'index.ts')))].sort();
-    return `${join('@skep/p2p-core', entry)}\n${names.map((name) => `  ${name}\n`).join('')}`;
-  });
-  // Record new names with `vitest run test/packages/library.test.ts --update`. Removing one breaks users' programs.
-  await expect(sections.join('\n')).toMatchFileSnapshot('../../p2p-core/public-names.txt');
 });

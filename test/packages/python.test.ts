@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { beforeAll, describe, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 
 const project = join(import.meta.dirname, '../../bindings/python');
 const TIMEOUT = 900_000;
@@ -19,11 +19,21 @@ async function run(program: string, ...args: string[]): Promise<void> {
 const pytest = (...args: string[]) =>
   run('.venv/bin/pytest', '--tb=short', '-p', 'no:cacheprovider', ...args);
 
+it('the Python bindings start a cluster and replace its leader, with no other package', {
+  timeout: TIMEOUT,
+}, async () => {
+  const PATH = `${join(project, '../../node_modules/.bin')}:${process.env.PATH}`;
+  const options = { cwd: project, env: { ...process.env, PATH, PYTHONPATH: 'src' } };
+  // -S hides the installed packages.
+  const { stdout } = await promisify(execFile)('python3', ['-S', 'examples/kill_the_leader.py'], options);
+  expect(stdout).toMatch(/elected.*redeployment-complete.*has been replaced/s);
+});
+
 // The two halves of pytest overlap, because clusters spend much of their time waiting for timers.
 describe.concurrent('the Python bindings', { timeout: TIMEOUT }, () => {
   beforeAll(() => run('scripts/install-tools'), TIMEOUT);
 
   it('pass mypy --strict', () => run('.venv/bin/mypy', '--strict'));
   it('pass their tests', () => pytest('--ignore', 'tests/test_examples.py'));
-  it('run the example scripts and the notebook', { tags: ['soak'] }, () => pytest('tests/test_examples.py'));
+  it('run the example scripts and the notebook', () => pytest('tests/test_examples.py'));
 });

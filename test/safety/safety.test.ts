@@ -39,7 +39,7 @@ describe('safety', () => {
     expect(sum(elections)).toBeGreaterThan(15);
   });
 
-  it('holds for seeds 11 to 50', { tags: ['soak'] }, async () => {
+  it('holds for seeds 11 to 50', async () => {
     await expectSafe(seedsFrom(11, 50));
   });
 

@@ -1,7 +1,7 @@
 /**
- * Writes the results for `.ci/run` to the file that `--outputFile` names: a line `PASSED` for each passed test, and a
- * line `FAILED NAME` with the indented errors for each failure. Unlike vitest's JSON, it has the errors outside of tests.
- * Each file also gets a line `TIME SECONDS PATH`.
+ * Writes the results for `.ci/run` to the file that `--outputFile` names. It has a line `PASSED NAME` for each passed
+ * test, a line `FAILED NAME` with the indented errors for each failure, and a line `TIME SECONDS PATH` for each file.
+ * Unlike vitest's JSON, it has the errors outside of tests.
  */
 import { writeFileSync } from 'node:fs';
 import type { Reporter, SerializedError, TestModule, Vitest } from 'vitest/node';
@@ -32,7 +32,9 @@ export default class CiReporter implements Reporter {
       ...[file, ...file.children.allSuites()].flatMap((suite) =>
         failure(file.relativeModuleId, suite.errors()),
       ),
-      ...[...file.children.allTests('passed')].map(() => 'PASSED'),
+      ...[...file.children.allTests('passed')].map(
+        (test) => `PASSED ${file.relativeModuleId} > ${test.fullName.replace(/[\s\p{C}]+/gu, ' ')}`,
+      ),
       ...[...file.children.allTests('failed')].flatMap((test) =>
         failure(`${file.relativeModuleId} > ${test.fullName}`, test.result().errors ?? []),
       ),

@@ -99,9 +99,7 @@ test('without the seed, the downloads stop at less than half', async () => {
   expect(shares[0]).toBeLessThan(0.5);
 });
 
-test('ten free riders upload nothing, and have a third when the others have two thirds', {
-  tags: ['soak'],
-}, async () => {
+test('ten free riders upload nothing, and have a third when the others have two thirds', async () => {
   const run = await open('choking');
   expect(await run.opening()).toEqual({ seeds: 3, downloading: 32 });
   const uploads = await run.uploadsAt(120);
@@ -111,7 +109,7 @@ test('ten free riders upload nothing, and have a third when the others have two 
   expect(mean(shares.slice(3, 25))).toBeCloseTo(2 / 3, 1);
 });
 
-test('each edit of the strategy has the effect that the lesson promises', { tags: ['soak'] }, async () => {
+test('each edit of the strategy has the effect that the lesson promises', async () => {
   const { setup, code, tries, comparison } = scenarios.strategy!;
   const timeOf = async (source: string) => (await open('strategy', withStrategy(setup, source))).doneAt();
   const run = await open('strategy');
@@ -159,9 +157,7 @@ test('the ring notices a crash in less than a second', async () => {
   expect(await run.kindsUntil(7)).toContain('member-dead');
 });
 
-test('with reputation, the honest peers finish in less than a minute, about twice as fast', {
-  tags: ['soak'],
-}, async () => {
+test('with reputation, the honest peers finish in less than a minute, about twice as fast', async () => {
   const run = await open('sybils');
   expect(await run.opening()).toEqual({ seeds: 3, downloading: 13 });
   const defended = await (await open('sybils', scenarios.sybils!.comparison!.setup)).doneAt();

@@ -1,7 +1,4 @@
-/**
- * The limits of the `shares` policy, on a few random seeds. The reputation study checks them on 20.
- * @module-tag soak
- */
+/** The limits of the `shares` policy, on a few random seeds. The reputation study checks them on 20. */
 import { expect, test } from 'vitest';
 import { median, type Others, runSwarm, type SwarmResult } from './reputation-swarm.ts';
 

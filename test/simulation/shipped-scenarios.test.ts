@@ -20,11 +20,7 @@ async function expectToPass(name: string): Promise<void> {
 }
 
 it.each(['all-bootstraps-die', 'leader-dies', 'partition'])('%s passes', expectToPass);
-it.each(['bootstrap-dies', 'distribution-bound', 'kraken', 'leech-resumes'])(
-  '%s passes',
-  { tags: ['soak'] },
-  expectToPass,
-);
+it.each(['bootstrap-dies', 'distribution-bound', 'kraken', 'leech-resumes'])('%s passes', expectToPass);
 
 async function expectToPassOnEc2(name: string): Promise<void> {
   const text = readFileSync(join(scenarios, `${name}.yaml`), 'utf8');
@@ -40,6 +36,5 @@ async function expectToPassOnEc2(name: string): Promise<void> {
 it.each(['all-bootstraps-die', 'leader-dies'])('%s passes at the speeds of EC2', expectToPassOnEc2);
 it.each(['bootstrap-dies', 'churn', 'false-alarms', 'fidelity', 'healing-steps', 'index-heals', 'partition'])(
   '%s passes at the speeds of EC2',
-  { tags: ['soak'] },
   expectToPassOnEc2,
 );

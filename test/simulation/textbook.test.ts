@@ -77,7 +77,7 @@ test('a seed holds back the requests that its strategy does not pick', async () 
   expect(metrics.downloadLast).toBeGreaterThan((128 / 4) * 8_000);
 });
 
-test('FairTorrent rewards the peers with a higher upload limit', { tags: ['soak'] }, async () => {
+test('FairTorrent rewards the peers with a higher upload limit', async () => {
   const groups = {
     fast: { count: 3, upload: '32 KiB/s', strategy: 'own.ts' },
     slow: { count: 5, upload: '4 KiB/s', strategy: 'own.ts' },

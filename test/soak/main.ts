@@ -6,9 +6,9 @@ import { soakIndex } from './index.ts';
 import { soakInterop } from './interop.ts';
 import { soakMemory } from './memory.ts';
 import { soakModel } from './model.ts';
+import { soakProperties } from './properties.ts';
 import { soakRing } from './ring.ts';
 import { soakSim } from './sim.ts';
-import { soakProperties, soakTests } from './vitest.ts';
 
 interface Search {
   readonly description: string;
@@ -72,12 +72,6 @@ const searches: Readonly<Record<string, Search>> = {
     description: 'run the property tests and the random kills with random seeds, instead of their fixed seed',
     options: '[--rounds N] | --seed SEED',
     run: soakProperties,
-  },
-  tests: {
-    description:
-      'run the tests that a full .ci/run skips: those of our emulators, and long forms of other tests',
-    options: '[PATH]...',
-    run: soakTests,
   },
 };
 

@@ -22,7 +22,7 @@ describe('the parser', () => {
     );
   });
 
-  it('rejects a line that is too long', () => {
+  it('rejects a line that is too long', { tags: ['slow'] }, () => {
     const parser = new EventStreamParser();
     expect(() => {
       for (let i = 0; i < 10; i++) parser.push('x'.repeat(4_000_000));

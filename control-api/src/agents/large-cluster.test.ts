@@ -49,7 +49,9 @@ it('spreads the reports of peers that start together over the interval', async (
   expect(Math.abs(one!.atMs! - other!.atMs!)).toBeCloseTo(INTERVAL_MS / 2, -1);
 });
 
-it('sends a fault to waiting peers at once, but not to all in the same moment', async () => {
+it('sends a fault to waiting peers at once, but not to all in the same moment', {
+  tags: ['slow'],
+}, async () => {
   const peers: FakeAgent[] = [];
   for (let ordinal = 1; ordinal <= 150; ordinal++) peers.push(await serve(`peer-${ordinal}`));
   // These peers' long polls end in one quarter of the interval. Wait until that has passed.

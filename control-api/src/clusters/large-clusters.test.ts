@@ -51,7 +51,7 @@ const places = (steps: number) =>
 
 // Steps: the marker row, five batches of slots, and the final commit.
 describe.each(places(7))('a control API that crashes %s step %i of creating a cluster', (_, step, made) => {
-  it('leaves a complete cluster or no rows', async () => {
+  it('leaves a complete cluster or no rows', { tags: ['slow'] }, async () => {
     await dieAt(step, made, () => admin().createCluster({ body }));
     const isThere = step === 7 && made;
     expect((await admin().listClusters({})).map(({ name }) => name)).toEqual(isThere ? ['bees'] : []);
@@ -67,7 +67,7 @@ describe.each(places(7))('a control API that crashes %s step %i of creating a cl
 
 // Steps: two batches of stops, the deletion commit, three batches of row removals, and the marker row.
 describe.each(places(7))('a control API that crashes %s step %i of deleting a cluster', (_, step, made) => {
-  it('leaves no rows or machines', async () => {
+  it('leaves no rows or machines', { tags: ['slow'] }, async () => {
     await admin().createCluster({ body });
     await allLaunched();
     await dieAt(step, made, () => admin().deleteCluster({ params }));

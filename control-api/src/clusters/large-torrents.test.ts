@@ -34,7 +34,7 @@ const held = async (agent: FakeAgent) => {
   return commands!.find(({ kind }) => kind === 'hold-torrent') as { metainfo?: string } | undefined;
 };
 
-it('sends the complete .torrent file only to the seed', async () => {
+it('sends the complete .torrent file only to the seed', { tags: ['slow'] }, async () => {
   const [seed, leech] = await Promise.all(
     ['peer-1', 'peer-2'].map(async (slot) => (await world.agent(slot)).serve()),
   );
@@ -48,7 +48,7 @@ it('sends the complete .torrent file only to the seed', async () => {
   expect((await held(seed!))?.metainfo).toBe(metainfo);
 });
 
-it('rate-limits sending the .torrent file while still accepting reports', async () => {
+it('rate-limits sending the .torrent file while still accepting reports', { tags: ['slow'] }, async () => {
   const seed = await (await world.agent('peer-1')).serve();
   await add();
   const askOften = async () => {
@@ -64,7 +64,7 @@ it('rate-limits sending the .torrent file while still accepting reports', async 
   expect(await askOften()).toBeGreaterThan(10);
 });
 
-it('also rate-limits the .torrent file of a leech in a mix of clients', async () => {
+it('also rate-limits the .torrent file of a leech in a mix of clients', { tags: ['slow'] }, async () => {
   Object.assign(world.launcher, { abilities: { runsPrograms: true, loopback: true } });
   const admin = world.client(ADMIN_TOKEN);
   await admin.createCluster({
@@ -87,23 +87,27 @@ it.each([
   [2, true],
   [3, false],
   [3, true],
-])('adds the torrent atomically despite a crash at commit %i (committed: %s)', async (at, made) => {
-  const counts = (writes: readonly Write[]) =>
-    writes.some(({ key }) => /\/(metainfoParts|torrents)\//.test(key));
-  const death = crashAtCommit(world.store, { at, counts, made });
-  await add().catch(() => undefined);
-  await world.until(() => death.dead());
-  death.revive();
-  await world.restart();
-  const torrents = await world.client(ADMIN_TOKEN).listTorrents({ params });
-  expect(torrents).toHaveLength(at === 3 && made ? 1 : 0);
-  if (torrents.length === 0) await add();
-  const [{ infoHash } = { infoHash: '' }] = await world.client(ADMIN_TOKEN).listTorrents({ params });
-  const seed = await (await world.agent('peer-1')).serve();
-  expect((await held(seed))?.metainfo).toBe(metainfo);
-  await world.client(ADMIN_TOKEN).removeTorrent({ params: { ...params, infoHash } });
-  expect(await partRows()).toEqual([]);
-});
+])(
+  'adds the torrent atomically despite a crash at commit %i (committed: %s)',
+  { tags: ['slow'] },
+  async (at, made) => {
+    const counts = (writes: readonly Write[]) =>
+      writes.some(({ key }) => /\/(metainfoParts|torrents)\//.test(key));
+    const death = crashAtCommit(world.store, { at, counts, made });
+    await add().catch(() => undefined);
+    await world.until(() => death.dead());
+    death.revive();
+    await world.restart();
+    const torrents = await world.client(ADMIN_TOKEN).listTorrents({ params });
+    expect(torrents).toHaveLength(at === 3 && made ? 1 : 0);
+    if (torrents.length === 0) await add();
+    const [{ infoHash } = { infoHash: '' }] = await world.client(ADMIN_TOKEN).listTorrents({ params });
+    const seed = await (await world.agent('peer-1')).serve();
+    expect((await held(seed))?.metainfo).toBe(metainfo);
+    await world.client(ADMIN_TOKEN).removeTorrent({ params: { ...params, infoHash } });
+    expect(await partRows()).toEqual([]);
+  },
+);
 
 it('rejects a torrent whose list of seeds does not fit in a row', async () => {
   const contentRoot = `/${'x'.repeat(4_000)}`;

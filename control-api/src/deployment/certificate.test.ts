@@ -34,14 +34,17 @@ describe('the certificate of a control API', () => {
     expect(key).toMatch(/^-----BEGIN PRIVATE KEY-----/);
   });
 
-  it('has a valid signature for any seed, also if a number starts with a zero byte', async () => {
+  it('has a valid signature for any seed, also if a number starts with a zero byte', {
+    tags: ['slow'],
+    timeout: 60_000,
+  }, async () => {
     for (let byte = 0; byte < 256; byte++) {
       const read = new X509Certificate(
         (await serverIdentity(new Uint8Array(32).fill(byte), NAME)).certificate,
       );
       expect(read.verify(read.publicKey), `seed ${byte}`).toBe(true);
     }
-  }, 60_000);
+  });
 
   it('rejects a seed of the wrong length', async () => {
     await expect(serverIdentity(new Uint8Array(16), NAME)).rejects.toThrow(RangeError);

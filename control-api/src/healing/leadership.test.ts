@@ -55,7 +55,10 @@ interface Step {
 
 let replaced = 0;
 
-it('keeps the invariants of healing under any interleaving', async () => {
+it('keeps the invariants of healing under any interleaving', {
+  tags: ['slow'],
+  timeout: 120_000,
+}, async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 60 }), fc.integer(), async (steps, seed) => {
       const world = await createWorld(seed);
@@ -134,4 +137,4 @@ it('keeps the invariants of healing under any interleaving', async () => {
   );
   // Make sure that enough requests were accepted for the test to be meaningful.
   expect(replaced).toBeGreaterThan(12);
-}, 120_000);
+});

@@ -102,7 +102,7 @@ afterEach(async () => {
 });
 afterAll(() => real.close());
 
-it('lifts limits at once, stops at the ratio, and resumes without hashing', async () => {
+it('lifts limits at once, stops at the ratio, and resumes without hashing', { tags: ['slow'] }, async () => {
   const { seed, link, hash } = await share();
   const leech = await open('leech');
   await seed.set(hash, settings({ uploadBytesPerSecond: 1, ratio: 1 }));
@@ -160,7 +160,7 @@ it('sends no bytes that differ from the torrent', async () => {
   await expect(fileResponse(host, stored, 0)).rejects.toThrow('differs');
 });
 
-it('adds a watched file once it is whole, and not again after its removal', async () => {
+it('adds a watched file once it is whole, and not again after its removal', { tags: ['slow'] }, async () => {
   const { metainfo, infoHash } = await resolveContent(host, at('a.bin'));
   const file = encodeMetainfo(metainfo!);
   const box = await open('box');
@@ -202,48 +202,58 @@ it('accepts repeated parts, refuses gaps and folders, and deletes old uploads', 
 it.each([
   ['a selection of files', /$/, '&so=0', 300_000],
   ['only the v2 infohash', /xt=urn:btih:\w+&/, '', 300_001],
-])('stops and resumes a hybrid magnet with %s', async (_, pattern, replacement, haveBytes) => {
-  mkdirSync(at('set'));
-  writeFileSync(at('set/a'), bytes);
-  writeFileSync(at('set/b'), 'b');
-  const metainfo = await createMetainfo(host, at('set'), { format: 'hybrid' });
-  const source = { ...describeTorrent(metainfo), metainfo, contentRoot: root };
-  await (await open('seed')).add(source);
-  const magnet = `${source.magnet.replace(pattern, replacement)}&x.pe=127.0.0.1:${ports.at(-1)}`;
-  const leech = await open('leech');
-  const { infoHash } = await leech.add(await resolveSource(host, { kind: 'magnet', magnet }));
-  for (const stopped of [false, true, false]) {
-    await leech.set(infoHash, settings({ stopped }));
-    const state = stopped ? 'stopped' : 'seeding';
-    await expect.poll(() => leech.view(infoHash), slowly).toMatchObject({ state, haveBytes });
-  }
-});
+])(
+  'stops and resumes a hybrid magnet with %s',
+  { tags: ['slow'] },
+  async (_, pattern, replacement, haveBytes) => {
+    mkdirSync(at('set'));
+    writeFileSync(at('set/a'), bytes);
+    writeFileSync(at('set/b'), 'b');
+    const metainfo = await createMetainfo(host, at('set'), { format: 'hybrid' });
+    const source = { ...describeTorrent(metainfo), metainfo, contentRoot: root };
+    await (await open('seed')).add(source);
+    const magnet = `${source.magnet.replace(pattern, replacement)}&x.pe=127.0.0.1:${ports.at(-1)}`;
+    const leech = await open('leech');
+    const { infoHash } = await leech.add(await resolveSource(host, { kind: 'magnet', magnet }));
+    for (const stopped of [false, true, false]) {
+      await leech.set(infoHash, settings({ stopped }));
+      const state = stopped ? 'stopped' : 'seeding';
+      await expect.poll(() => leech.view(infoHash), slowly).toMatchObject({ state, haveBytes });
+    }
+  },
+);
 
-it.each(['v1', 'hybrid', 'v2'] as const)('offers only the selected file of a %s magnet', async (format) => {
-  mkdirSync(at('set'));
-  for (const name of ['a', 'c']) writeFileSync(at(`set/${name}`), randomBytes(100_001));
-  writeFileSync(at('set/b'), bytes);
-  const metainfo = await createMetainfo(host, at('set'), { format });
-  const source = { ...describeTorrent(metainfo), metainfo, contentRoot: root };
-  await (await open('seed')).add(source);
-  const index = metainfo.info.files.findIndex(({ path }) => path === 'set/b');
-  const magnet = `${source.magnet}&so=${index}&x.pe=127.0.0.1:${ports.at(-1)}`;
-  const leech = await open('leech');
-  const { infoHash } = await leech.add(await resolveSource(host, { kind: 'magnet', magnet }));
-  await expect.poll(() => leech.view(infoHash).state, slowly).toBe('seeding');
-  for (const stopped of [false, true]) {
-    await leech.set(infoHash, settings({ stopped }));
-    const stored = (await leech.content(infoHash))!;
-    const files = offeredFiles(stored);
-    expect(files.map(([, { path }]) => path)).toEqual(['set/b']);
-    expect(bytes.equals(await (await fileResponse(host, stored, files[0]![0])).bytes())).toBe(true);
-  }
-});
+it.each(['v1', 'hybrid', 'v2'] as const)(
+  'offers only the selected file of a %s magnet',
+  { tags: ['slow'] },
+  async (format) => {
+    mkdirSync(at('set'));
+    for (const name of ['a', 'c']) writeFileSync(at(`set/${name}`), randomBytes(100_001));
+    writeFileSync(at('set/b'), bytes);
+    const metainfo = await createMetainfo(host, at('set'), { format });
+    const source = { ...describeTorrent(metainfo), metainfo, contentRoot: root };
+    await (await open('seed')).add(source);
+    const index = metainfo.info.files.findIndex(({ path }) => path === 'set/b');
+    const magnet = `${source.magnet}&so=${index}&x.pe=127.0.0.1:${ports.at(-1)}`;
+    const leech = await open('leech');
+    const { infoHash } = await leech.add(await resolveSource(host, { kind: 'magnet', magnet }));
+    await expect.poll(() => leech.view(infoHash).state, slowly).toBe('seeding');
+    for (const stopped of [false, true]) {
+      await leech.set(infoHash, settings({ stopped }));
+      const stored = (await leech.content(infoHash))!;
+      const files = offeredFiles(stored);
+      expect(files.map(([, { path }]) => path)).toEqual(['set/b']);
+      expect(bytes.equals(await (await fileResponse(host, stored, files[0]![0])).bytes())).toBe(true);
+    }
+  },
+);
 
 const reaches = (box: Seedbox, hash: string, view: object) =>
   expect.poll(() => box.view(hash), slowly).toMatchObject(view);
 
-it('waits for the files of a finished download, until they return or the user asks for them', async () => {
+it('waits for the files of a finished download, until they return or the user asks for them', {
+  tags: ['slow'],
+}, async () => {
   const { link, hash } = await share();
   const first = await open('leech');
   await first.add(link);
@@ -293,7 +303,9 @@ it('uses the matching pieces of an existing file once the user allows it', async
   expect(readFileSync(at('leech/a.bin'))).toEqual(bytes);
 });
 
-it('merges the metadata, trackers and peers of a torrent that is added again, and shows a refusal', async () => {
+it('merges the metadata, trackers and peers of a torrent that is added again, and shows a refusal', {
+  tags: ['slow'],
+}, async () => {
   const server = createServer((_, response) => response.end('d14:failure reason12:Unregisterede'));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());

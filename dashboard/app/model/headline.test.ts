@@ -39,7 +39,7 @@ async function watch(faultFor: (leader: string, follower: string) => Fault) {
   return { headlines: [...headlines], healings: recording.story.healings };
 }
 
-it('tells how a killed leader is replaced', async () => {
+it('tells how a killed leader is replaced', { tags: ['slow'] }, async () => {
   const { headlines, healings } = await watch((leader) => ({ kind: 'crash', nodes: [leader] }));
   expect(headlines).toEqual([
     'The leader was killed, and no other node knows it yet.',
@@ -53,7 +53,7 @@ it('tells how a killed leader is replaced', async () => {
   ]);
 });
 
-it('tells how a long cut becomes a replacement', async () => {
+it('tells how a long cut becomes a replacement', { tags: ['slow'] }, async () => {
   const { headlines } = await watch((_, follower) => ({
     kind: 'partition',
     nodes: [follower],
@@ -71,7 +71,7 @@ it('tells how a long cut becomes a replacement', async () => {
   ]);
 });
 
-it('does not believe the suspicions of a node that was cut off', async () => {
+it('does not believe the suspicions of a node that was cut off', { tags: ['slow'] }, async () => {
   const { headlines, healings } = await watch((_, follower) => ({
     kind: 'partition',
     nodes: [follower],
@@ -86,13 +86,13 @@ it('does not believe the suspicions of a node that was cut off', async () => {
   expect(healings).toEqual([]);
 });
 
-it('counts the nodes that are cut off together', async () => {
+it('counts the nodes that are cut off together', { tags: ['slow'] }, async () => {
   const nodes = ['peer-1', 'peer-2'];
   const { headlines } = await watch(() => ({ kind: 'partition', nodes, way: 'both', forMs: 1_000 }));
   expect(headlines[0]).toBe('2 nodes are cut off.');
 });
 
-it('does not call the replacement of a paused node paused', async () => {
+it('does not call the replacement of a paused node paused', { tags: ['slow'] }, async () => {
   const { headlines } = await watch((_, follower) => ({ kind: 'pause', nodes: [follower], forMs: 60_000 }));
   expect(headlines.slice(-2)).toEqual([
     'FOLLOWER is back, TIME after it was paused.',
@@ -100,7 +100,7 @@ it('does not call the replacement of a paused node paused', async () => {
   ]);
 });
 
-it('says that a ring without a majority cannot elect, and that it recovers', async () => {
+it('says that a ring without a majority cannot elect, and that it recovers', { tags: ['slow'] }, async () => {
   const { headlines } = await watch((leader, follower) => ({ kind: 'crash', nodes: [leader, follower] }));
   expect(headlines).toContain('The leader was killed. Too few are left to elect a new one.');
   expect(headlines.at(-1)).toMatch(/^All 5 nodes are well/);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Recording } from './recording.ts';
 
-it('keeps a bounded number of points when 1,000 nodes download for an hour', () => {
+it('keeps a bounded number of points when 1,000 nodes download for an hour', { tags: ['slow'] }, () => {
   const recording = new Recording({ name: 'hive', startMs: 0 });
   const slots = Array.from({ length: 1_000 }, (_, place) => `peer-${place + 1}`);
   for (let atMs = 1_000; atMs <= 3_600_000; atMs += 1_000)

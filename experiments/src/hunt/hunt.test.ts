@@ -78,7 +78,7 @@ describe('timelines', () => {
     expect(used.size).toBe(3);
   });
 
-  it('are valid scenarios, keep the disks and never hit a node that is down', () => {
+  it('are valid scenarios, keep the disks and never hit a node that is down', { tags: ['slow'] }, () => {
     const own = 'timeline: [{ every: 30s, until: 60s, fault: { kind: crash, nodes: store-1, for: 5s } }]';
     fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 6 }), (seed, count) => {

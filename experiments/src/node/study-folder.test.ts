@@ -105,7 +105,7 @@ it('a full disk at any one write makes the run inconclusive', () => {
   }
 });
 
-it('two shards share one folder and one table, wherever one overtakes the other', () => {
+it('two shards share one folder and one table, wherever one overtakes the other', { tags: ['slow'] }, () => {
   for (let step = 1; ; step++) {
     const shard = (index: number) => {
       const folder = open(`${step}/a`);
@@ -122,7 +122,9 @@ it('two shards share one folder and one table, wherever one overtakes the other'
   }
 });
 
-it('two starts perform the same run, and both succeed, wherever one overtakes the other', () => {
+it('two starts perform the same run, and both succeed, wherever one overtakes the other', {
+  tags: ['slow'],
+}, () => {
   for (let step = 1; ; step++) {
     const start = () => {
       const folder = open(`${step}/a`);

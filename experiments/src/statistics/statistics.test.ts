@@ -43,20 +43,25 @@ test('separate samples give the smallest p-value', () => {
   expect(shiftBetween([4, 5, Infinity], [0, 1, 2, 3], 0.05).pBeyond(0)).toBeCloseTo(2 / 35);
 });
 
-test.each([5, 7, 10, 30])('intervals from %i skewed values contain the true value', (runs) => {
-  const random = new RandomStream(runs, 'coverage');
-  const draw = (median: number) =>
-    Array.from({ length: runs }, () => -median * Math.log2(1 - random.float()));
-  const coverage = (truth: number, make: () => Estimate) =>
-    Array.from({ length: 300 }, () => make().interval!).filter(([low, high]) => low <= truth && truth <= high)
-      .length / 300;
-  const ofMedian = coverage(10, () => estimate(draw(10)));
-  expect(ofMedian).toBeGreaterThan(0.91);
-  expect(ofMedian).toBeLessThan(1);
-  expect(coverage(5, () => difference(draw(15), draw(10)))).toBeGreaterThan(0.93);
-  const shifted = () => draw(10).map((value) => value + 5);
-  expect(coverage(5, () => shiftBetween(shifted(), draw(10), 0.05).estimate)).toBeGreaterThan(0.93);
-});
+test.each([5, 7, 10, 30])(
+  'intervals from %i skewed values contain the true value',
+  { tags: ['slow'] },
+  (runs) => {
+    const random = new RandomStream(runs, 'coverage');
+    const draw = (median: number) =>
+      Array.from({ length: runs }, () => -median * Math.log2(1 - random.float()));
+    const coverage = (truth: number, make: () => Estimate) =>
+      Array.from({ length: 300 }, () => make().interval!).filter(
+        ([low, high]) => low <= truth && truth <= high,
+      ).length / 300;
+    const ofMedian = coverage(10, () => estimate(draw(10)));
+    expect(ofMedian).toBeGreaterThan(0.91);
+    expect(ofMedian).toBeLessThan(1);
+    expect(coverage(5, () => difference(draw(15), draw(10)))).toBeGreaterThan(0.93);
+    const shifted = () => draw(10).map((value) => value + 5);
+    expect(coverage(5, () => shiftBetween(shifted(), draw(10), 0.05).estimate)).toBeGreaterThan(0.93);
+  },
+);
 
 test('too few runs give no interval', () => {
   expect(estimate([1, 2, 3, 4])).toEqual({ value: 2.5 });

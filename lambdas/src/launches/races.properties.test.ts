@@ -120,7 +120,7 @@ describe('concurrent deploy and teardown', () => {
     expect(orders).toBeGreaterThan(10_000);
   };
   it('leave no instance in any interleaving (machine)', exploreAllWith('machine'));
-  it('leave no instance in any interleaving (cluster)', { tags: ['soak'] }, exploreAllWith('cluster'));
+  it('leave no instance in any interleaving (cluster)', exploreAllWith('cluster'));
 
   it.each(['machine', 'cluster'] as const)(
     'leave no instance with three deploys of the same machine (%s)',

@@ -43,7 +43,10 @@ async function startWithDamagedFile(mode: Job['mode']) {
   return { ...job, host, path, torrent, add, counters, requests, url: tracker };
 }
 
-it('waits for a seeder, hides other trackers, and trusts only the disk', async () => {
+it('waits for a seeder, hides other trackers, and trusts only the disk', {
+  tags: ['slow'],
+  timeout: 60_000,
+}, async () => {
   const { host, path, torrentPath, infoHash, torrent, add, counters, requests, url } =
     await startWithDamagedFile('download');
   await vi.waitUntil(() => requests.mock.calls.length >= 2, patient);
@@ -59,7 +62,7 @@ it('waits for a seeder, hides other trackers, and trusts only the disk', async (
     .poll(() => torrent.report().sha256, patient)
     .toBe(createHash('sha256').update(content).digest('hex'));
   expect(torrent.report().seconds).toBeGreaterThan(0.5);
-}, 60_000);
+});
 
 it('keeps a seeder’s wrong files away from the client', async () => {
   const { torrent, add } = await startWithDamagedFile('seed');

@@ -16,10 +16,9 @@ async function listenAs(uid: number): Promise<number> {
   return Number(String((await once(child.stdout, 'data'))[0]));
 }
 
-it.runIf(process.platform === 'linux' && process.getuid!() === 0)(
-  "tells our own listener from another user's, and from a free port",
-  async () => {
-    const ports = [await listenAs(0), await listenAs(NOBODY), 1];
-    expect(await Promise.all(ports.map((port) => isOwnPort(host.files, port)))).toEqual([true, false, false]);
-  },
-);
+it("tells our own listener from another user's, and from a free port", {
+  tags: ['needs-linux', 'needs-root'],
+}, async () => {
+  const ports = [await listenAs(0), await listenAs(NOBODY), 1];
+  expect(await Promise.all(ports.map((port) => isOwnPort(host.files, port)))).toEqual([true, false, false]);
+});

@@ -331,7 +331,7 @@ describe('a fault', () => {
   });
 });
 
-it('stays safe and then settles, with faults, exits and output in any order', () => {
+it('stays safe and then settles, with faults, exits and output in any order', { tags: ['slow'] }, () => {
   const forMs = fc.constantFrom(undefined, 500);
   const fault = fc.oneof(
     fc.record({ kind: fc.constant('pause'), isActive: fc.boolean(), forMs }),

@@ -51,7 +51,7 @@ it('stops the whole process tree', async () => {
   await expect.poll(living, patient).toEqual([]);
 });
 
-it.runIf(process.platform === 'linux')('freezes the process group before it searches /proc', async () => {
+it('freezes the process group before it searches /proc', { tags: ['needs-linux'] }, async () => {
   // The guard's search ends with awk. This one prints the state of the program at that moment.
   const awk =
     '#!/bin/sh\ncat >/dev/null; read -r pid <"$0.pid"; cut -d " " -f 3 "/proc/$pid/stat" >>"$0.states"';
@@ -75,7 +75,7 @@ it('stops a shell before its child, so that it cannot start its next command', a
   expect(program.output().trim()).toBe('');
 });
 
-it('gives the program behind a shell time to end after SIGTERM', async () => {
+it('gives the program behind a shell time to end after SIGTERM', { tags: ['slow'] }, async () => {
   const saving = `trap "sleep 0.3; echo saved; exit" TERM; echo started; while :; do sleep 0.1; done`;
   const program = await nodePrograms.start(shell(`cd . && sh -c '${saving}' 2>/dev/null; echo after`));
   await vi.waitUntil(program.output, patient);

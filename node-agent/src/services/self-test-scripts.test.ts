@@ -44,13 +44,18 @@ async function run(...commands: ScriptCommand[]) {
   return vi.waitUntil(() => service.report().scripts?.[0]?.checks[0], patient);
 }
 
-it.each([
-  ['a.sh', 'echo $SKEP_SLOT', 'peer-2\n'],
-  ['a.py', 'import os; print(os.environ["SKEP_ROLE"])', 'peer\n'],
-  ['../a.ts', 'const host: string = await process.env.SKEP_ADDRESS!; console.log(host)', '10.0.0.2\n'],
-])('runs %s and removes its folder', async (file, source, output) => {
+async function expectCleanRun(file: string, source: string, output: string): Promise<void> {
   expect(await run(commandFor(file, source))).toMatchObject({ outcome: 'passed', output });
   expect(readdirSync(join(dataDirectory, 'scripts'))).toEqual(['a.started']);
+}
+
+it.each([
+  ['a.sh', 'echo $SKEP_SLOT', 'peer-2\n'],
+  ['../a.ts', 'const host: string = await process.env.SKEP_ADDRESS!; console.log(host)', '10.0.0.2\n'],
+])('runs %s and removes its folder', expectCleanRun);
+
+it('runs a.py and removes its folder', { tags: ['needs-python'] }, async () => {
+  await expectCleanRun('a.py', 'import os; print(os.environ["SKEP_ROLE"])', 'peer\n');
 });
 
 it.each([

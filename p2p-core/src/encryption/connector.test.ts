@@ -79,13 +79,13 @@ test.each([
 test.each([
   ['require', 'off'],
   ['off', 'require'],
-] as const)('a seed with %s sends nothing to a leech with %s', async (seed, leech) => {
+] as const)('a seed with %s sends nothing to a leech with %s', { tags: ['slow'] }, async (seed, leech) => {
   const { torrent, sent } = await download(seed, leech);
   await torrent.waitFor(({ peers }) => Object.keys(peers.failed).length > 0);
   expect(sent).toEqual([]);
 });
 
-test('calls again without encryption if the peer stays silent', async () => {
+test('calls again without encryption if the peer stays silent', { tags: ['slow'] }, async () => {
   expect(await (await download('off', 'prefer', true)).finish()).toMatchObject({ showsProtocol: true });
 });
 

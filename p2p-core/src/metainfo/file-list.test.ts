@@ -111,7 +111,9 @@ describe('links', () => {
     expect(links.map(({ path }) => path)).toEqual(['set/m', 'set/kept/l']);
   });
 
-  test('a chain of 40 links resolves, and a chain of 50,000 loses links with a short warning', () => {
+  test('a chain of 40 links resolves, and a chain of 50,000 loses links with a short warning', {
+    tags: ['slow'],
+  }, () => {
     const chain = (length: number) =>
       Array.from({ length }, (_, index) =>
         link(`l${index}`, index === 0 ? 'a' : `l${index - 1}`),

@@ -94,6 +94,7 @@ test('numbers equal paths on Linux, and also paths that differ only by case on m
 
 test.each(['linux', 'macos', 'windows'] as const)(
   'on %s, sanitized paths are inside the root, unique, and unchanged by a second pass',
+  { tags: ['slow'] },
   (rules) => {
     const diskPathOf = (path: string) => (rules === 'linux' ? path : path.normalize('NFC').toLowerCase());
     const name = fc.oneof(

@@ -34,7 +34,9 @@ async function mapperAt(respond: (url: string, body: string) => Response) {
   return upnpMapper(host, { gateway, localHost: '127.0.0.1' });
 }
 
-test('skips an unused connection, and accepts a permanent mapping if the router has no other', async () => {
+test('skips an unused connection, and accepts a permanent mapping if the router has no other', {
+  tags: ['needs-loopback-range'],
+}, async () => {
   const added: string[] = [];
   const map = await mapperAt((url, body) => {
     const code = url.endsWith('/unused') ? 501 : body.includes('Duration>0<') ? 0 : 725;
@@ -48,6 +50,7 @@ test('skips an unused connection, and accepts a permanent mapping if the router 
 
 test.each(['<html>Please log in</html>', '<errorCode>718</errorCode>'])(
   'does not take %s with status 200 for a mapping',
+  { tags: ['needs-loopback-range'] },
   async (text) => {
     const map = await mapperAt(() => new Response(text));
     await expect(map(request, signal)).rejects.toThrow('refused');

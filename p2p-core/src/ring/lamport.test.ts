@@ -23,7 +23,7 @@ it('a replay window accepts each sequence number once and allows reordering with
   expect(window.accept(0).fresh).toBe(false);
 });
 
-it('a replay window evicts sequence numbers in arrival order', () => {
+it('a replay window evicts sequence numbers in arrival order', { tags: ['slow'] }, () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 400 }), { minLength: 300, maxLength: 600 }), (stamps) => {
       const window = new ReplayWindow();

@@ -20,7 +20,7 @@ function deathsOf(world: World, slot: string) {
 const seeds = Array.from({ length: 20 }, (_, index) => index + 1);
 
 describe('detection', () => {
-  it('tolerates a 5 s pause of any node', () => {
+  it('tolerates a 5 s pause of any node', { tags: ['slow'] }, () => {
     for (const seed of seeds) {
       for (const slot of ['a', 'b', 'c']) {
         const { world } = settledRing(seed);
@@ -109,7 +109,7 @@ describe('detection', () => {
 });
 
 describe('leader failover', () => {
-  it('has a new leader with a lease within 500 ms of the evidence', () => {
+  it('has a new leader with a lease within 500 ms of the evidence', { tags: ['slow'] }, () => {
     for (const seed of Array.from({ length: 200 }, (_, index) => index + 1)) {
       const { world, leader, followers } = settledRing(seed, { persistMs: [2, 20] });
       const member = world.node(leader).id;
@@ -123,7 +123,9 @@ describe('leader failover', () => {
     }
   });
 
-  it('makes every member follow the leader, even if slow disks put one a term ahead', () => {
+  it('makes every member follow the leader, even if slow disks put one a term ahead', {
+    tags: ['slow'],
+  }, () => {
     let ahead = 0;
     for (let seed = 1; seed <= 100; seed += 1) {
       const world = new World({ seed, slots: ['a', 'b', 'c'], leaseMs: 5_000, persistMs: [1, 2_000] });
@@ -179,7 +181,9 @@ describe('leader failover', () => {
     expect(world.leader()).toBe(undefined);
   });
 
-  it('has at most one active leader per term, and stops an isolated leader before its lease expires', () => {
+  it('has at most one active leader per term, and stops an isolated leader before its lease expires', {
+    tags: ['slow'],
+  }, () => {
     for (const seed of seeds) {
       const { world, leader, followers } = settledRing(seed, { loss: 0.2, duplication: 0.2 });
       world.partition([[leader], followers]);

@@ -153,7 +153,7 @@ describe('decoding', () => {
     expect(decodeBencode(bytesOfText(text), { tolerant: true }).value).toEqual(value);
   });
 
-  test('limits are exact', () => {
+  test('limits are exact', { tags: ['slow'] }, () => {
     expect(decode('lllleeee', { maxDepth: 4 })).toEqual([[[[]]]]);
     expect(failure(bytesOfText('lllleeee'), { maxDepth: 3 }).code).toBe('too-deep');
     expect(decode('d1:al0:i1eee', { maxTokens: 5 })).toBeInstanceOf(Map);
@@ -247,7 +247,7 @@ describe('typed readers', () => {
     for (const read of [integerOf, bytesOf, textOf, listOf, dictOf]) expect(read(undefined)).toBeUndefined();
   });
 
-  test('textOf requires valid UTF-8 and keeps a byte order mark', () => {
+  test('textOf requires valid UTF-8 and keeps a byte order mark', { tags: ['slow'] }, () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 40 }), (text) => {
         expect(textOf(new TextEncoder().encode(text))).toBe(text);

@@ -1,7 +1,4 @@
-/**
- * Tests the front proxy through the AWS SDK, with MiniStack and real containers.
- * @module-tag soak
- */
+/** Tests the front proxy through the AWS SDK, with MiniStack and real containers. */
 import {
   AutoScalingClient,
   DescribeAutoScalingGroupsCommand,

@@ -1,4 +1,3 @@
-/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import type { Guest, Guests } from './guests.ts';
 import { type Instance, Instances } from './instances.ts';

@@ -1,4 +1,3 @@
-/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import { takeAddress } from './addresses.ts';
 import { ClientTokens } from './client-tokens.ts';

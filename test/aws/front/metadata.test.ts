@@ -1,4 +1,3 @@
-/** @module-tag soak */
 import { describe, expect, it } from 'vitest';
 import type { Instance } from './instances.ts';
 import { Metadata } from './metadata.ts';

@@ -1,7 +1,4 @@
-/**
- * Checks our EC2 query protocol against the real SDK.
- * @module-tag soak
- */
+/** Checks our EC2 query protocol against the real SDK. */
 import { DescribeInstancesCommand, EC2Client, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { describe, expect, it } from 'vitest';
 import { Ec2Error, readForm, writeError, writeResponse } from './query-protocol.ts';

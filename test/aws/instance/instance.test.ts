@@ -1,7 +1,4 @@
-/**
- * Tests the fake `docker`, `systemctl` and `poweroff` commands of an emulated instance.
- * @module-tag soak
- */
+/** Tests the fake `docker`, `systemctl` and `poweroff` commands of an emulated instance. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';

@@ -2,7 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { archiveOf } from './archive.ts';
 
-it('creates an archive that tar can read, with owners and permissions', async () => {
+it('creates an archive that tar can read, with owners and permissions', {
+  tags: ['needs-gnu-tar'],
+}, async () => {
   const input = await archiveOf([
     { path: '1.1/', mode: 0o700, userId: 10001 },
     { path: '1.1/agent.json', mode: 0o600, userId: 10001, text: '{"käse":"x"}' },

@@ -209,7 +209,7 @@ describe('the network test', () => {
 });
 
 describe('a fault', () => {
-  it('is sent again after Retry-After', async () => {
+  it('is sent again after Retry-After', { tags: ['slow'] }, async () => {
     const { fake, launcher, request, machine } = await createWorld();
     await launcher.launch(request);
     fake.errors = [{ to: /exec/, status: 429, retryAfter: 40 }];
@@ -239,7 +239,7 @@ describe('a fault', () => {
     await launcher.kill(machine);
   });
 
-  it('ends as an eviction if the Kubernetes node stays unreachable', async () => {
+  it('ends as an eviction if the Kubernetes node stays unreachable', { tags: ['slow'] }, async () => {
     const { fake, launcher, exits, request, machine } = await createWorld({ fenceMs: 20_000 });
     await launcher.launch(request);
     fake.errors = Array(100).fill({ to: /exec/, status: 500 });

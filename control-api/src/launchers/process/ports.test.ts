@@ -59,18 +59,16 @@ it('reuses the ports of removed slots only after their reservation expires', asy
   await node.close();
 });
 
-const isLinux = process.platform === 'linux';
-it.skipIf(!isLinux)(
-  'allocates distinct hosts to concurrent callers, and rejects if too few are free',
-  async () => {
-    const host = createNodeHost();
-    const launcher = new ProcessLauncher({ host }, { directory: '/nowhere', agentProgram: '/nothing' });
-    const own = { clusterUid: 'c'.repeat(32), ownHosts: true };
-    const given = (await Promise.all([1, 2, 3].map(() => launcher.allocate(3, [], own)))).flat();
-    expect(new Set(given.map(({ listen }) => listen.host)).size).toBe(9);
-    for (const { listen } of given) expect(listen.host).toMatch(/^127\.77\./);
-    await expect(launcher.allocate(40_000, [], own)).rejects.toMatchObject({ code: 'no-free-address' });
-    launcher.close();
-    await host.close();
-  },
-);
+it('allocates distinct hosts to concurrent callers, and rejects if too few are free', {
+  tags: ['needs-linux', 'needs-loopback-range'],
+}, async () => {
+  const host = createNodeHost();
+  const launcher = new ProcessLauncher({ host }, { directory: '/nowhere', agentProgram: '/nothing' });
+  const own = { clusterUid: 'c'.repeat(32), ownHosts: true };
+  const given = (await Promise.all([1, 2, 3].map(() => launcher.allocate(3, [], own)))).flat();
+  expect(new Set(given.map(({ listen }) => listen.host)).size).toBe(9);
+  for (const { listen } of given) expect(listen.host).toMatch(/^127\.77\./);
+  await expect(launcher.allocate(40_000, [], own)).rejects.toMatchObject({ code: 'no-free-address' });
+  launcher.close();
+  await host.close();
+});

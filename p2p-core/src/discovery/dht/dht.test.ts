@@ -259,20 +259,22 @@ describe('a node in a small cluster', () => {
 });
 
 describe('200 nodes', () => {
-  it('join concurrently with fewer than 200 datagrams per node', async () => {
+  it('join concurrently with fewer than 200 datagrams per node', { tags: ['slow'] }, async () => {
     const { world } = await cluster(200, { jitterMs: 40 });
     world.run(60_000);
     expect(world.datagrams / 200).toBeLessThan(200);
   });
 
-  it('all find an announced peer', async () => {
+  it('all find an announced peer', { tags: ['slow'] }, async () => {
     const { world, nodes } = await cluster(200, { jitterMs: 40 });
     world.run(60_000);
     expect(announced(world, nodes[77]!, 5000)).toBe(8);
     for (const node of nodes) expect(search(world, node)).toEqual(['10.0.0.77:5000']);
   });
 
-  it('find an announced peer with 20 % packet loss and a third of the nodes dead', async () => {
+  it('find an announced peer with 20 % packet loss and a third of the nodes dead', {
+    tags: ['slow'],
+  }, async () => {
     const { world, nodes } = await cluster(200, { seed: 7, jitterMs: 40, loss: 0.2 });
     world.run(60_000);
     announced(world, nodes[150]!, 5001);
@@ -288,7 +290,9 @@ describe('200 nodes', () => {
 });
 
 describe('hostile datagrams', () => {
-  it('cause no exceptions and leave no extra nodes, peers or pending queries behind', async () => {
+  it('cause no exceptions and leave no extra nodes, peers or pending queries behind', {
+    tags: ['slow'],
+  }, async () => {
     const { world, nodes } = await cluster(3);
     world.run(1_000);
     const before = nodes[0]!.stats();

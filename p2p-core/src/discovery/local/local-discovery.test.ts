@@ -34,9 +34,13 @@ describe('two nodes', () => {
     return node;
   }
 
-  test.each(['127.0.0.1', '127.0.0.2', '0.0.0.0', '::'])(
-    'listening on %s find each other with only a magnet link',
-    async (at) => {
+  for (const { at, tags } of [
+    { at: '127.0.0.1', tags: [] },
+    { at: '127.0.0.2', tags: ['needs-loopback-range'] },
+    { at: '0.0.0.0', tags: [] },
+    { at: '::', tags: ['needs-ipv6'] },
+  ]) {
+    test(`listening on ${at} find each other with only a magnet link`, { tags }, async () => {
       await mkdir(join(scratch, 'seed'));
       await writeFile(join(scratch, 'seed/file'), randomBytes(100_000));
       const metainfo = await createMetainfo(host, join(scratch, 'seed/file'), {});
@@ -47,10 +51,13 @@ describe('two nodes', () => {
       const torrent = await leech.add({ magnet, contentRoot: join(scratch, 'leech'), mode: 'download' });
       await torrent.waitFor(({ state }) => state === 'seeding');
       expect(await readFile(join(scratch, 'leech/file'))).toEqual(await readFile(join(scratch, 'seed/file')));
-    },
-  );
+    });
+  }
 
-  test('reconnect when a new download reuses the port of a finished one', { timeout: 40_000 }, async () => {
+  test('reconnect when a new download reuses the port of a finished one', {
+    tags: ['slow'],
+    timeout: 40_000,
+  }, async () => {
     await writeFile(join(scratch, 'file'), randomBytes(100_000));
     const metainfo = await createMetainfo(host, join(scratch, 'file'), {});
     const seed = await (await makeNode('127.0.0.1')).add({ metainfo, contentRoot: scratch, mode: 'seed' });
@@ -71,7 +78,7 @@ describe('two nodes', () => {
     expect((await makeNode('127.0.0.1')).localDiscoveryError?.message).toBe('The port is in use.');
   });
 
-  test('connect even if neither has the metadata', async () => {
+  test('connect even if neither has the metadata', { tags: ['slow'] }, async () => {
     const magnet = formatMagnet({ infoHash: randomBytes(20), trackers: [], peers: [] });
     for (const name of ['first', 'second']) {
       const node = await makeNode('127.0.0.1');

@@ -23,7 +23,7 @@ function hostWithBothFamilies() {
 it.each([
   ['::', ['127.0.0.1', '::1']],
   ['0.0.0.0', ['127.0.0.1']],
-])('a UDP announce from %s comes from %j', async (localHost, expected) => {
+])('a UDP announce from %s comes from %j', { tags: ['needs-ipv6'] }, async (localHost, expected) => {
   const host = hostWithBothFamilies();
   const sources = new Set<string>();
   const socket = await host.net.bindUdp({ host: '::', port: 0 }, (message, from) => {

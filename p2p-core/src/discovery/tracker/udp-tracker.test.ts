@@ -71,7 +71,7 @@ test.each(['udp://t', 'udp://t:0', 'udp://t:65536/announce', 'udp://:1', 'wss://
   },
 );
 
-test('retries a lost request, and ignores junk, strangers and duplicates', async () => {
+test('retries a lost request, and ignores junk, strangers and duplicates', { tags: ['slow'] }, async () => {
   const { host, url, requests } = await scripted((action, id, count) => {
     if (count === 1) return [new Uint8Array(3), answer(3, id + 1), answer(0, id)];
     if (action === 0) return [answer(0, id, 7, 8), answer(0, id, 7, 8)];

@@ -33,12 +33,12 @@ export interface HostWorld {
 }
 
 /** Declares a test that runs in a new world and fails on uncaught errors. */
-export type WorldTest = (title: string, body: (world: HostWorld) => Promise<void>) => void;
+export type WorldTest = (title: string, body: (world: HostWorld) => Promise<void>, tags?: string[]) => void;
 
 /** Declares the suite. Calls `makeWorld` once per test. */
 export function describeHost(name: string, makeWorld: () => Promise<HostWorld>): void {
-  const worldTest: WorldTest = (title, body) => {
-    test(title, async () => {
+  const worldTest: WorldTest = (title, body, tags = []) => {
+    test(title, { tags }, async () => {
       const world = await makeWorld();
       try {
         await world.run(() => body(world));
@@ -53,9 +53,11 @@ export function describeHost(name: string, makeWorld: () => Promise<HostWorld>):
       ...machine,
       host: withTransport(machine.host, transportOf(machine.host)),
     });
-    return (title, body) =>
-      worldTest(title, (world) =>
-        body({ ...world, machines: [adapt(world.machines[0]), adapt(world.machines[1])] }),
+    return (title, body, tags) =>
+      worldTest(
+        title,
+        (world) => body({ ...world, machines: [adapt(world.machines[0]), adapt(world.machines[1])] }),
+        tags,
       );
   };
   describe(`${name} complies with the Host interface`, () => {

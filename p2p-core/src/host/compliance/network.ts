@@ -1,5 +1,5 @@
 /** Compliance tests for Network: TCP, UDP, multicast and name resolution. */
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
 import { spareAddress } from '../spare-addresses.ts';
 import type { WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes, unusedPort } from './probe.ts';
@@ -27,25 +27,35 @@ export function describeTcp(test: WorldTest): void {
       expect(server.connection.remote.host).toBe(second.address);
     });
 
-    test('a connection can come from a spare address, but not from a foreign one', async (world) => {
+    test('a connection cannot come from a foreign address', async (world) => {
       const [first, second] = world.machines;
-      const sources: string[] = [];
-      const listener = await first.host.net.listenTcp({ host: first.address, port: 0 }, (connection) => {
-        sources.push(connection.remote.host);
-        connection.send(pattern(10));
-        return new Probe();
-      });
-      const [forger, client] = [new Probe(), new Probe()];
+      const accept = vi.fn(() => new Probe());
+      const listener = await first.host.net.listenTcp({ host: first.address, port: 0 }, accept);
+      const forger = new Probe();
       forger.connection = second.host.net.connectTcp(listener.local, forger, { localHost: '192.0.2.1' });
       await forger.until(() => forger.closed);
       expect(forger.closeError?.code).toBe('address-unavailable');
-      // Other systems have only one loopback address.
-      if (process.platform !== 'linux') return;
-      const localHost = spareAddress(second.address, 300, 7);
-      client.connection = second.host.net.connectTcp(listener.local, client, { localHost });
-      await client.until(() => client.received.length === 10);
-      expect(sources).toEqual([localHost]);
+      expect(accept).not.toHaveBeenCalled();
     });
+
+    test(
+      'a connection can come from a spare address',
+      async (world) => {
+        const [first, second] = world.machines;
+        const sources: string[] = [];
+        const listener = await first.host.net.listenTcp({ host: first.address, port: 0 }, (connection) => {
+          sources.push(connection.remote.host);
+          connection.send(pattern(10));
+          return new Probe();
+        });
+        const client = new Probe();
+        const localHost = spareAddress(second.address, 300, 7);
+        client.connection = second.host.net.connectTcp(listener.local, client, { localHost });
+        await client.until(() => client.received.length === 10);
+        expect(sources).toEqual([localHost]);
+      },
+      ['needs-loopback-range'],
+    );
 
     test('bytes sent before the connection opens are delivered', async (world) => {
       const [first, second] = world.machines;

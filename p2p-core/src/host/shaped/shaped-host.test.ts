@@ -144,7 +144,7 @@ test('at most 64 responses to one host wait for a slow link', async () => {
   expect(await fetchStatus()).toBe(200);
 });
 
-test('a busy connection does not keep the messages that it has sent', async () => {
+test('a busy connection does not keep the messages that it has sent', { tags: ['slow'] }, async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage: () => void = runInNewContext('gc');
   const { client, server } = await connect();

@@ -48,7 +48,9 @@ test('peers that never finish their pieces take limited memory over all torrents
   expect((await stall('d')).mib).toBe(96);
 });
 
-test('many torrents share a fixed limit, and a waiting torrent starts once another has no peers', async () => {
+test('many torrents share a fixed limit, and a waiting torrent starts once another has no peers', {
+  tags: ['slow'],
+}, async () => {
   const { allocate, stall } = await start(2, 32);
   const stalled = [];
   for (const name of 'abcd') stalled.push(await stall(name));

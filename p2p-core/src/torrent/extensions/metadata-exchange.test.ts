@@ -78,7 +78,9 @@ describe('fetching metadata', () => {
     expect(answer(exchange, () => info, 66_000)).toMatchObject({ type: 'complete' });
   });
 
-  test('peers that claim large sizes and never finish cannot exhaust memory or block others', () => {
+  test('peers that claim large sizes and never finish cannot exhaust memory or block others', {
+    tags: ['slow'],
+  }, () => {
     const exchange = make();
     const liars = Array.from({ length: 12 }, (_, index) => `liar ${index}`);
     for (const [index, liar] of liars.entries()) exchange.addPeer(liar, 9_900_000 + index);

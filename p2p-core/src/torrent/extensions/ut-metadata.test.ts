@@ -51,7 +51,7 @@ test.each([
   expect(requests).toBe(expected);
 });
 
-test('unfinished metadata takes limited memory over all torrents of a node', () => {
+test('unfinished metadata takes limited memory over all torrents of a node', { tags: ['slow'] }, () => {
   const memory = new HeldMemory(64 * 2 ** 20);
   const host = { clock: { now: () => 0 } };
   const data = new Uint8Array(16_384);

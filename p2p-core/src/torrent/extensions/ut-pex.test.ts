@@ -70,7 +70,7 @@ test.each([{ private: true }, null])('stays silent and deaf if the metadata is %
   expect([session.isOffered!(), state.sent, state.added]).toEqual([false, [], []]);
 });
 
-test('a leech finds the seed through a peer that uploads almost nothing', async () => {
+test('a leech finds the seed through a peer that uploads almost nothing', { tags: ['slow'] }, async () => {
   const metainfo = await swarm.makeContent({ a: 2_000_000 });
   const seed = await swarm.makeNode({ peerExchange: true });
   await swarm.seed(seed, metainfo);

@@ -76,7 +76,9 @@ test('a hybrid seed answers with its v2 infohash if the caller offers v2', async
   );
 });
 
-test('a v2 magnet fetches piece layers in several parts, and needs no peer after a restart', async () => {
+test('a v2 magnet fetches piece layers in several parts, and needs no peer after a restart', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await make('v2', { ...fileLengths, large: 1_030 * 16_384 + 5 }, 16_384);
   const magnet = formatMagnet(magnetOf(metainfo));
   expect(magnet).toBe(`${v2Magnet(metainfo)}&dn=content`);

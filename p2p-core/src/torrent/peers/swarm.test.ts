@@ -57,7 +57,9 @@ async function sendBadMetadata(socket: Socket, listenPort: number): Promise<void
   await once(socket, 'close');
 }
 
-test('connections from one host cannot lock out other hosts', async () => {
+test('connections from one host cannot lock out other hosts', {
+  tags: ['needs-loopback-range'],
+}, async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const node = await swarm.makeNode({ maxPeers: 5 });
   const torrent = await swarm.seed(node, metainfo);
@@ -97,7 +99,7 @@ test('a new peer replaces a peer from the same host only if that peer was idle f
   expect(torrent.status().peers.connected).toBe(2);
 });
 
-test('an attacker cannot get a seed banned by using its peer id and port', async () => {
+test('an attacker cannot get a seed banned by using its peer id and port', { tags: ['slow'] }, async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const { infoHash } = metainfo.info;
   const [node, leech] = [await swarm.makeNode(), await swarm.makeNode()];
@@ -121,7 +123,9 @@ test('an attacker cannot get a seed banned by using its peer id and port', async
   await torrent.waitFor(isDone);
 });
 
-test('an idle attacker on another host cannot hide a seed by using its peer id', async () => {
+test('an idle attacker on another host cannot hide a seed by using its peer id', {
+  tags: ['needs-loopback-range'],
+}, async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const node = await swarm.makeNode({ listen: { host: '127.0.0.2', port: 0 } });
   // With the lower peer id, the leech never prefers its own connection.
@@ -134,7 +138,9 @@ test('an idle attacker on another host cannot hide a seed by using its peer id',
   await torrent.waitFor(isDone);
 });
 
-test('a seed serves a local peer whose address an attacker has used to get it banned', async () => {
+test('a seed serves a local peer whose address an attacker has used to get it banned', {
+  tags: ['needs-loopback-range', 'slow'],
+}, async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const node = await swarm.makeNode();
   const infoHash = randomBytes(20);
@@ -150,7 +156,9 @@ test('a seed serves a local peer whose address an attacker has used to get it ba
   await torrent.waitFor(isDone);
 });
 
-test('a local attacker cannot delay the next call to a seed by failing under its port', async () => {
+test('a local attacker cannot delay the next call to a seed by failing under its port', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const { infoHash } = metainfo.info;
   const [node, leech] = [await swarm.makeNode(), await swarm.makeNode()];
@@ -164,7 +172,9 @@ test('a local attacker cannot delay the next call to a seed by failing under its
   await torrent.waitFor(isDone);
 });
 
-test('all torrents together keep 1,024 connections, and the largest makes room', async () => {
+test('all torrents together keep 1,024 connections, and the largest makes room', {
+  tags: ['slow'],
+}, async () => {
   const node = await swarm.makeNode({ maxPeers: 999 });
   const add = (digit: string) =>
     node.add({
@@ -182,7 +192,9 @@ test('all torrents together keep 1,024 connections, and the largest makes room',
   expect(counts()).toEqual([994, 30]);
 });
 
-test('false peers in many torrents cause few connection attempts, and a real peer is still reached', async () => {
+test('false peers in many torrents cause few connection attempts, and a real peer is still reached', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const seed = await swarm.makeNode();
   await swarm.seed(seed, metainfo);

@@ -77,7 +77,9 @@ test('a download keeps its pieces when the selection grows', async () => {
   expectOnly('a', 'b', 'c', 'd/e');
 });
 
-test('a download still knows its unfinished file after a run that skipped it', async () => {
+test('a download still knows its unfinished file after a run that skipped it', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await swarm.makeContent(files);
   const first = await start(metainfo, { select: only('a'), downloadBytesPerSecond: 1_000_000 });
   await first.torrent.waitFor(({ pieces }) => pieces.have >= 4);

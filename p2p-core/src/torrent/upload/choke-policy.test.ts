@@ -4,7 +4,7 @@ import type { ChokePolicy } from './choke-policy.ts';
 
 const swarm = new LocalSwarm();
 
-test("a node's torrents use the policy from its options", async () => {
+test("a node's torrents use the policy from its options", { tags: ['slow'] }, async () => {
   const isSeeding = Promise.withResolvers<boolean>();
   const chokePolicy: ChokePolicy = {
     choosePeers(round) {

@@ -63,7 +63,9 @@ test('two servers that each lack a file complete the download together', async (
   await expectCopy(metainfo, await start(metainfo, urls));
 });
 
-test('a web seed may redirect, need a password, ignore ranges and fail once', async () => {
+test('a web seed may redirect, need a password, ignore ranges and fail once', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await swarm.makeContent(files);
   const mirror = await serve((request, response) => {
     expect(request.headers.authorization).toBeUndefined();
@@ -78,29 +80,30 @@ test('a web seed may redirect, need a password, ignore ranges and fail once', as
   await expectCopy(metainfo, await start(metainfo, [url.replace('//', '//ann:p%40ss@')]));
 });
 
-test.runIf(process.platform === 'linux')(
-  'requests and their redirects come from the outgoing address, so that they cannot bypass a VPN',
-  async () => {
-    const metainfo = await swarm.makeContent(files);
-    const sources = new Set<string | undefined>();
-    const { url } = await serve(({ url, socket }, response) => {
-      sources.add(socket.remoteAddress);
-      return url!.startsWith('/old/') && !!response.writeHead(302, { location: url!.slice(4) }).end();
-    });
-    const host = swarm.makeHost({ outgoingHost: '127.9.8.7' });
-    await expectCopy(metainfo, await start(metainfo, [`${url.replace('127.0.0.1', 'localhost')}old/`], host));
-    expect([...sources]).toEqual(['127.9.8.7']);
-  },
-);
+test('requests and their redirects come from the outgoing address, so that they cannot bypass a VPN', {
+  tags: ['needs-loopback-range'],
+}, async () => {
+  const metainfo = await swarm.makeContent(files);
+  const sources = new Set<string | undefined>();
+  const { url } = await serve(({ url, socket }, response) => {
+    sources.add(socket.remoteAddress);
+    return url!.startsWith('/old/') && !!response.writeHead(302, { location: url!.slice(4) }).end();
+  });
+  const host = swarm.makeHost({ outgoingHost: '127.9.8.7' });
+  await expectCopy(metainfo, await start(metainfo, [`${url.replace('127.0.0.1', 'localhost')}old/`], host));
+  expect([...sources]).toEqual(['127.9.8.7']);
+});
 
-test('a web seed gets no request if the outgoing address is gone', async () => {
+test('a web seed gets no request if the outgoing address is gone', { tags: ['slow'] }, async () => {
   const { url, requests } = await serve();
   const host = swarm.makeHost({ outgoingHost: '192.0.2.1' });
   await failureOf(await start(await swarm.makeContent(files), [url], host));
   expect(requests).toEqual([]);
 });
 
-test('a web seed with other content is dropped, and a peer at the same address still serves', async () => {
+test('a web seed with other content is dropped, and a peer at the same address still serves', {
+  tags: ['slow'],
+}, async () => {
   const metainfo = await swarm.makeContent({ a: 200_000 });
   cpSync(folder('seed'), folder('old'), { recursive: true });
   writeFileSync(folder('old/content/a'), new Uint8Array(200_000));
@@ -115,7 +118,7 @@ test('a web seed with other content is dropped, and a peer at the same address s
 test.each([
   ['other bytes', 65_536, /another version of content\/b/],
   ['fewer bytes', 100, /lacks the end of content\/b/],
-])('a web seed with %s in one file delivers the others', async (_, length, message) => {
+])('a web seed with %s in one file delivers the others', { tags: ['slow'] }, async (_, length, message) => {
   const metainfo = await swarm.makeContent({ a: 2 ** 22, b: 65_536, c: 2 ** 22 });
   writeFileSync(folder('seed/content/b'), new Uint8Array(length));
   const torrent = await start(metainfo, [(await serve()).url]);
@@ -137,7 +140,7 @@ test('a web seed is asked for the original name of a file that Skep has shortene
   expect(requests.map(decodeURIComponent)).toEqual([`/content/${name}`]);
 });
 
-test('a ban of one web seed spares another on the same server', async () => {
+test('a ban of one web seed spares another on the same server', { tags: ['slow'] }, async () => {
   const metainfo = await swarm.makeContent({ a: 200_000 });
   cpSync(folder('seed'), folder('old'), { recursive: true });
   writeFileSync(folder('old/content/a'), new Uint8Array(200_000));
@@ -161,7 +164,9 @@ test('a web seed may answer with less than the requested range', async () => {
   await expectCopy(metainfo, await start(metainfo, [url]));
 });
 
-test('a torrent cannot send a query to a local program, and its status hides the URL', async () => {
+test('a torrent cannot send a query to a local program, and its status hides the URL', {
+  tags: ['slow'],
+}, async () => {
   const { url, requests } = await serve();
   const failure = await failureOf(await start(await swarm.makeContent(files), [`${url}admin?reboot=1`]));
   expect(failure).toMatchObject({ url: url.slice(0, -1), message: expect.stringMatching(/has a query/) });

@@ -114,7 +114,9 @@ describe('links', () => {
   });
 });
 
-test('stores and reads a file 1,500 folders deep without excessive CPU time', async () => {
+test('stores and reads a file 1,500 folders deep without excessive CPU time', {
+  tags: ['slow', 'needs-linux'],
+}, async () => {
   const root = join(directory, 'root');
   mkdirSync(root);
   const path = `${'d/'.repeat(1_500)}file`;
@@ -183,7 +185,9 @@ test('non-zero padding is corrupt, whether or not the files are already open', a
   await content.close();
 });
 
-test('a piece that spans thousands of files uses few descriptors', async () => {
+test('a piece that spans thousands of files uses few descriptors', {
+  tags: ['needs-linux', 'slow'],
+}, async () => {
   const files = Array.from({ length: 3_000 }, (_, index) => ({ path: `f${index}`, length: 10 }));
   const content = new NodeContent(context, { root: directory, files });
   const bytes = pattern(30_000);

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it.runIf(existsSync('/dev/shm'))('stat sets hidesWrites on an in-memory file system', async () => {
+it('stat sets hidesWrites on an in-memory file system', { tags: ['needs-linux'] }, async () => {
   expect(await host.files.stat('/dev/shm')).toMatchObject({ hidesWrites: true });
   expect(await host.files.stat('/proc')).not.toHaveProperty('hidesWrites');
 });
@@ -30,7 +30,7 @@ describe('makeDirectory', () => {
     await expect(host.files.makeDirectory(join(directory, 'file/below'))).rejects.toThrow();
   });
 
-  it.runIf(existsSync('/proc/self'))('fails instead of hanging under /proc', async () => {
+  it('fails instead of hanging under /proc', { tags: ['needs-linux'] }, async () => {
     await expect(host.files.makeDirectory('/proc/skep/below')).rejects.toMatchObject({ name: 'HostError' });
   });
 });

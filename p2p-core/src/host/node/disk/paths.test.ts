@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { linkBelow, openBelow } from './paths.ts';
 
-test('creates no file outside the root if a link replaces a checked folder', async () => {
+test('creates no file outside the root if a link replaces a checked folder', {
+  tags: ['needs-linux'],
+}, async () => {
   const scratch = await mkdtemp(join(tmpdir(), 'skep-paths-'));
   const [root, outside] = [join(scratch, 'root'), join(scratch, 'outside')];
   await mkdir(root);

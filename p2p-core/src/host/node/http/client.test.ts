@@ -74,7 +74,9 @@ test('stops a gzip bomb when the caller stops reading', async () => {
   await closed.promise;
 });
 
-test('uses outgoingHost as the source address only if asked to', async () => {
+test('uses outgoingHost as the source address only if asked to', {
+  tags: ['needs-loopback-range'],
+}, async () => {
   const port = await serve((socket) => socket.end(`HTTP/1.1 200 OK\r\n\r\n${socket.remoteAddress}`));
   const sourceOf = async (isFromOutgoingHost: boolean) =>
     (await http.fetch(`http://localhost:${port}/`, { isFromOutgoingHost })).text();

@@ -145,7 +145,9 @@ test('does not keep hundreds of headers of one request', async () => {
   expect(kept).toBeLessThan(100);
 });
 
-test('survives a client that sends CONNECT behind a request and then resets the connection', async () => {
+test('survives a client that sends CONNECT behind a request and then resets the connection', {
+  tags: ['slow'],
+}, async () => {
   const server = await serve(() => new Response('no', { status: 404 }));
   const errors: unknown[] = [];
   const record = (error: unknown) => void errors.push(error);
@@ -169,7 +171,9 @@ test('survives a client that sends CONNECT behind a request and then resets the 
   expect(errors).toEqual([]);
 });
 
-test('memory stays bounded when many clients send endless bodies and never read endless responses', async () => {
+test('memory stays bounded when many clients send endless bodies and never read endless responses', {
+  tags: ['slow'],
+}, async () => {
   const chunk = new Uint8Array(2 ** 16);
   let handled = 0;
   let producedBytes = 0;

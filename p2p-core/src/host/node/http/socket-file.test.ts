@@ -57,7 +57,7 @@ describe('HTTP over a socket file', () => {
     expect(connections).toBe(1);
   });
 
-  it.runIf(process.platform === 'linux')('waits for room in a full accept queue', async () => {
+  it('waits for room in a full accept queue', { tags: ['needs-linux'] }, async () => {
     const { host, path } = hostWithSocketIn();
     await host.serveSocketFile(path, echo);
     const flood = Array.from({ length: 600 }, () => connect(path).on('error', () => {}));
@@ -72,7 +72,7 @@ describe('HTTP over a socket file', () => {
     expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
-  it.runIf(process.platform === 'linux')('works with a path that is too long for a socket', async () => {
+  it('works with a path that is too long for a socket', { tags: ['needs-linux'] }, async () => {
     const { host, path } = hostWithSocketIn('long'.repeat(40));
     await host.serveSocketFile(path, echo);
     expect(statSync(path).isSocket()).toBe(true);

@@ -9,6 +9,7 @@ const [message, answer] = [new Uint8Array(2 ** 20), new Uint8Array(2 ** 24)];
 
 test.each(['an unfinished message', 'an unread answer'])(
   'keeps only 32 connections that each hold 1 MiB of %s',
+  { tags: ['slow'] },
   async (kind) => {
     const host = createNodeHost();
     const codes: unknown[] = [];
@@ -27,7 +28,7 @@ test.each(['an unfinished message', 'an unread answer'])(
   },
 );
 
-test('a closed connection frees its unfinished message', async () => {
+test('a closed connection frees its unfinished message', { tags: ['slow'] }, async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage: () => void = runInNewContext('gc');
   const host = createNodeHost();

@@ -32,7 +32,7 @@ test('open files do not keep the process alive', () => {
 /**
  * Simulates an unresponsive machine: Linux ignores new connections once a stopped process's backlog is full.
  */
-test.runIf(process.platform === 'linux')('a connection to an unresponsive host times out', async () => {
+test('a connection to an unresponsive host times out', { tags: ['needs-linux'] }, async () => {
   const script = `
     const server = require('net').createServer();
     server.listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () => {

@@ -99,7 +99,9 @@ test('a waiting read does not keep a closed connection in memory', async () => {
   expect(buffers).toBeDefined();
 });
 
-test('a queue that never empties does not keep the messages that it has written', async () => {
+test('a queue that never empties does not keep the messages that it has written', {
+  tags: ['slow'],
+}, async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage: () => void = runInNewContext('gc');
   const pending: ((lost: boolean) => void)[] = [];

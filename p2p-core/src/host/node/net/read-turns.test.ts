@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import type { TcpConnection } from '../../host.ts';
 import { createNodeHost } from '../index.ts';
 
-test('timers still fire while peers send faster than the process can handle', async () => {
+test('timers still fire while peers send faster than the process can handle', {
+  tags: ['slow'],
+}, async () => {
   const host = createNodeHost();
   let reads = 0;
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
@@ -56,7 +58,7 @@ test('a connection that uses up every turn does not starve the others', async ()
   await host.close();
 });
 
-test('timers still fire while many connections resume their input', async () => {
+test('timers still fire while many connections resume their input', { tags: ['slow'] }, async () => {
   const host = createNodeHost();
   const held: TcpConnection[] = [];
   let consumed = 0;
@@ -88,7 +90,7 @@ test('timers still fire while many connections resume their input', async () => 
   await host.close();
 });
 
-test('several busy connections do not starve a later one', async () => {
+test('several busy connections do not starve a later one', { tags: ['slow'] }, async () => {
   const host = createNodeHost();
   const laterRead = Promise.withResolvers<number>();
   let [accepted, busyReads] = [0, 0];
@@ -113,7 +115,7 @@ test('several busy connections do not starve a later one', async () => {
   await host.close();
 });
 
-test('two busy connections do not take all turns from the other busy ones', async () => {
+test('two busy connections do not take all turns from the other busy ones', { tags: ['slow'] }, async () => {
   const host = createNodeHost();
   const readers: TcpConnection[] = [];
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => ({

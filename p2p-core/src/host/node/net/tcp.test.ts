@@ -20,7 +20,7 @@ beforeEach(() => {
 });
 afterEach(() => host.close());
 
-test('sends 64 MiB intact and uses little memory while the receiver stalls', async () => {
+test('sends 64 MiB intact and uses little memory while the receiver stalls', { tags: ['slow'] }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-bulk-'));
   try {
     const length = 64 * 2 ** 20;
@@ -126,7 +126,7 @@ test('closing the Host closes its connections, listeners and servers', async () 
   expect(late.closeError?.code).toBe('refused');
 });
 
-test.runIf(process.platform === 'linux')('uses outgoingHost as the source address', async () => {
+test('uses outgoingHost as the source address', { tags: ['needs-loopback-range'] }, async () => {
   const other = createNodeHost({ outgoingHost: '127.9.8.7' });
   const hasIpv6 = networkInterfaces().lo?.some(({ address }) => address === '::1');
   for (const listening of hasIpv6 ? [LOOPBACK, '::1'] : [LOOPBACK]) {
@@ -146,19 +146,23 @@ test.runIf(process.platform === 'linux')('uses outgoingHost as the source addres
   await other.close();
 });
 
-test.runIf(process.platform === 'linux').each([
+test.each([
   [LOOPBACK, '127.9.8.7'],
   // This address is outside 127.0.0.0/8, but Linux still connects it to this computer.
   ['0.0.0.0', LOOPBACK],
-])('with mayLeaveLoopback, a connection to %s comes from %s', async (to, from) => {
-  const other = createNodeHost({ outgoingHost: '127.9.8.7', mayLeaveLoopback: true, isOffline: false });
-  const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, () => new Probe());
-  const client = new Probe();
-  client.connection = other.net.connectTcp({ host: to, port: listener.local.port }, client);
-  await client.until(() => client.calls.length > 0);
-  expect(client.connection.local.host).toBe(from);
-  await other.close();
-});
+])(
+  'with mayLeaveLoopback, a connection to %s comes from %s',
+  { tags: ['needs-linux', 'needs-loopback-range'] },
+  async (to, from) => {
+    const other = createNodeHost({ outgoingHost: '127.9.8.7', mayLeaveLoopback: true, isOffline: false });
+    const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, () => new Probe());
+    const client = new Probe();
+    client.connection = other.net.connectTcp({ host: to, port: listener.local.port }, client);
+    await client.until(() => client.calls.length > 0);
+    expect(client.connection.local.host).toBe(from);
+    await other.close();
+  },
+);
 
 test('connecting fails if outgoingHost is not an address of this machine', async () => {
   const other = createNodeHost({ outgoingHost: '192.0.2.1' });

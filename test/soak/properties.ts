@@ -1,4 +1,4 @@
-/** The searches that are runs of vitest: `npm run soak -- properties` and `npm run soak -- tests`. */
+/** `npm run soak -- properties` runs the property tests with random seeds. */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
@@ -11,18 +11,6 @@ const root = join(import.meta.dirname, '../..');
 /** Returns the exit code: 0 for success, 1 for a failed test, 2 for invalid options. */
 export function soakProperties(args: readonly string[]): Promise<number> {
   return withOptions(() => readSeeds(args), runProperties);
-}
-
-/** Returns the exit code: 0 for success, 1 for a failed test, 2 for invalid options. */
-export function soakTests(args: readonly string[]): Promise<number> {
-  const readPaths = () => parseArgs({ args: [...args], allowPositionals: true }).positionals;
-  return withOptions(readPaths, async (paths) => {
-    const tagged = testFilesWith(/@module-tag soak|tags: \['soak'\]/);
-    const files = tagged.filter((file) => paths.length === 0 || paths.some((path) => file.startsWith(path)));
-    if (files.length > 0) return vitest([...files, '--tags-filter', 'soak']) ? 0 : 1;
-    console.error(`No test in ${paths.join(' or ')} has the tag soak.`);
-    return 2;
-  });
 }
 
 function testFilesWith(pattern: RegExp): string[] {
@@ -52,7 +40,7 @@ async function runProperties(seeds: readonly number[]): Promise<number> {
 }
 
 /** Returns whether all tests passed. */
-function vitest(args: readonly string[], env: Record<string, string> = {}): boolean {
+function vitest(args: readonly string[], env: Record<string, string>): boolean {
   const { status } = spawnSync('npx', ['vitest', 'run', ...args], {
     cwd: root,
     env: { ...process.env, ...env },

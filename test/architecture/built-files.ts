@@ -1,0 +1,17 @@
+/** The files that tools/build.ts puts into the image, besides the `.mjs` bundles. */
+export const builtFiles = [
+  'agent.cjs',
+  'companion.sh',
+  'dashboard.html',
+  'docs.html',
+  'licenses.txt',
+  'namespaces.sh',
+  'pictures.json',
+  'proxy.sh',
+  'skep-disk.py',
+  'skep-guard.sh',
+  'skep-network-helper.py',
+  'start.sh',
+  'swagger-ui-bundle.js',
+  'swagger-ui.css',
+];

@@ -1,0 +1,40 @@
+/** Compares the lists that we keep by hand with the code, so that an outdated list cannot spoil a long run. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { currentBuild, root } from '../../tools/current-build.ts';
+import { builtFiles } from './built-files.ts';
+
+/** Includes types, which importing the module would not show. */
+function namesOf(path: string): string[] {
+  const text = readFileSync(path, 'utf8');
+  const matches = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, found]) => found!);
+  return [
+    ...matches(/^export (?:async |abstract )?(?:class|const|function\*?|interface|type) (\w+)/gm),
+    ...matches(/^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => list.match(/\w+(?=\s*(,|$))/g)!),
+    ...matches(/^export (?:type )?\* from '(.*)'/gm).flatMap((other) => namesOf(join(dirname(path), other))),
+  ];
+}
+
+it('the stable entry points export the listed names', async () => {
+  const entries = ['', 'discovery/dht', 'discovery/tracker', 'host/node', 'metainfo', 'web', 'wire'];
+  const sections = entries.map((entry) => {
+    const names = [...new Set(namesOf(join(root, 'p2p-core/src', entry, 'index.ts')))].sort();
+    return `${join('@skep/p2p-core', entry)}\n${names.map((name) => `  ${name}\n`).join('')}`;
+  });
+  // Record new names with `vitest run test/architecture/lists.test.ts --update`. Removing one breaks users' programs.
+  await expect(sections.join('\n')).toMatchFileSnapshot('../../p2p-core/public-names.txt');
+});
+
+it('the build has the listed files', async () => {
+  const onlyForTheCommand = ['charts', 'playground', 'scenarios', 'templates', 'transfer.cjs'];
+  const files = readdirSync(await currentBuild()).filter((name) => !name.endsWith('.mjs'));
+  expect(files.sort()).toEqual([...builtFiles, ...onlyForTheCommand].sort());
+});
+
+it('the tests that the gate names exist', () => {
+  const lines = [...readFileSync(join(root, '.ci/gate'), 'utf8').matchAll(/^(test\/\S+) *(.*)$/gm)];
+  const missing = lines.filter(([, path, name]) => !readFileSync(join(root, path!), 'utf8').includes(name!));
+  expect(lines).not.toEqual([]);
+  expect(missing.map(([line]) => line)).toEqual([]);
+});
