@@ -27,7 +27,7 @@ function violations(cwd: string, folders: readonly string[]): string[] {
 const runtimeCycles = (cwd: string) =>
   run(cwd, 'biome', ['lint', '--error-on-warnings', '--only=suspicious/noImportCycles']);
 
-it('the repository follows the import rules', { timeout: 180_000 }, () => {
+it('the repository follows the import rules', { tags: ['slow'], timeout: 180_000 }, () => {
   expect(violations(root, [...Object.keys(allowedImports), 'test', 'tools'])).toEqual([]);
   const { status, stderr } = runtimeCycles(root);
   expect(status, stderr).toBe(0);
