@@ -91,12 +91,32 @@ describe('deploying again', () => {
       'ClusterFunctionsDeploy',
       'ClusterFunctionsReap',
       'ClusterFunctionsWatchdog',
-      'ClusterRunning',
+      'ClusterRunningbees',
+      'ClusterServing',
     ]);
   });
 
   it('with another peer changes only the cluster resource', () => {
-    expect(changedBy({ cluster: { peers: 3 } })).toEqual(['ClusterRunning']);
+    expect(changedBy({ cluster: { peers: 3 } })).toEqual(['ClusterRunningbees']);
+  });
+
+  it('with a new control API repeats the wait for it', () => {
+    template.hasResourceProperties('Custom::SkepControlApi', {
+      Image: { 'Fn::GetAtt': [Match.stringLikeRegexp('BuiltImage'), 'Image'] },
+      TemplateVersion: {
+        'Fn::GetAtt': [Match.stringLikeRegexp('ControlPlaneTemplate'), 'LatestVersionNumber'],
+      },
+    });
+  });
+
+  it('checks the update before the network, the image or the control API change', () => {
+    const check = Object.keys(before).find((id) => id.startsWith('ClusterUpdateCheck'))!;
+    const unchecked = Object.keys(before).filter(
+      (id) => id !== check && !before[id]!.DependsOn?.includes(check),
+    );
+    expect(
+      unchecked.filter((id) => /^Cluster(Network|Image|BuiltImage|Fleet|ControlPlane)/.test(id)),
+    ).toEqual([]);
   });
 
   it('after AWS has released a new AMI keeps the control API', () => {
@@ -212,13 +232,11 @@ describe('the cluster resource', () => {
       bootstrap: 3,
       peers: 2,
       graceMs: 9_000,
-      // Nodes run this long without the control API, which leaves time to replace its instance.
-      orphanMs: 600_000,
     });
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });
     expect(running.Properties.ExpiresAt).toMatch(/^20\d\d-/);
     const own = Object.values(resources).filter(({ Type }) => /^Custom::Skep/.test(Type));
-    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(Array(5).fill('960'));
+    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(Array(7).fill('960'));
   });
 
   it('depends on all other resources', () => {
@@ -232,10 +250,12 @@ describe('the cluster resource', () => {
     expect(Object.keys(resources).filter((each) => !needed.has(each))).toEqual([]);
   });
 
-  it('has no spec with cluster=false, but can still tear down', { tags: ['slow'] }, () => {
+  it('is missing with cluster=false, but the stack still waits for the control API and can tear down', {
+    tags: ['slow'],
+  }, () => {
     const platform = Template.fromStack(skepStack({ cluster: false }));
-    platform.hasResourceProperties('Custom::SkepCluster', {
-      Spec: Match.absent(),
+    platform.resourceCountIs('Custom::SkepCluster', 0);
+    platform.hasResourceProperties('Custom::SkepControlApi', {
       Teardown: Match.anyValue(),
     });
     platform.resourceCountIs('Custom::SkepImage', 1);
@@ -256,6 +276,7 @@ describe('the image', () => {
     expect(users.map(([, { Type }]) => Type).sort()).toEqual([
       'AWS::EC2::LaunchTemplate',
       'AWS::Lambda::Function',
+      'Custom::SkepControlApi',
     ]);
   });
 });

@@ -3,7 +3,7 @@
  * default it also starts a cluster on this infrastructure.
  */
 import * as contract from '@skep/contract';
-import { Aws, CfnOutput, Stack } from 'aws-cdk-lib';
+import { Aws, CfnOutput, Fn, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as logs from 'aws-cdk-lib/aws-logs';
@@ -22,15 +22,12 @@ import { Functions } from './functions.ts';
 import { ImageBuilder } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
-import { type INetwork, Network } from './network.ts';
+import { DEFAULT_CIDR, type INetwork, Network } from './network.ts';
 import { NodeFleet, type NodeRole } from './node-fleet.ts';
 import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { tagDeployment } from './tags.ts';
 import { Watchdog } from './watchdog.ts';
 import { connectFunctions, invokePolicy } from './wiring.ts';
-
-/** How long nodes keep running without the control API. Long enough to replace its instance. */
-const ORPHAN_MS = 600_000;
 
 /** A cluster in the form of the REST API, such as `{ peers: 5, graceMs: 9000 }`. */
 export type ClusterSpec = Partial<z.input<typeof contract.ClusterSpec>>;
@@ -41,6 +38,12 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    * @default - three bootstrap nodes and five peers
    */
   readonly cluster?: ClusterSpec | false;
+  /**
+   * The name of the cluster that the stack has declared so far. An update that renames or removes that cluster
+   * deletes it with its data, and so fails without this property.
+   * @default - no cluster may be deleted
+   */
+  readonly replace?: string;
   /**
    * Value of the `skep:cluster` tag on all resources. Must be unique within the account and region.
    * It has 2 to 39 letters, digits and dashes.
@@ -58,10 +61,15 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly network?: INetwork;
   /**
-   * IPv4 range of the new VPC, /16 to /18. Ignored if `network` is set.
+   * IPv4 range of the new VPC, /16 to /18. Not allowed together with `network`.
    * @default 10.83.0.0/16
    */
   readonly cidr?: string;
+  /**
+   * Zones of the new VPC. Not allowed together with `network`.
+   * @default - the zones of the cluster's placement, or else the region's first two
+   */
+  readonly zones?: readonly string[];
   /** @default arm64 */
   readonly architecture?: Architecture;
   /**
@@ -75,8 +83,8 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly onDemandFallback?: boolean;
   /**
-   * Instance type of the nodes, unless the cluster's placement lists instance types.
-   * @default t4g.small, or t3.small for x86_64
+   * Instance type of the nodes in clusters whose placement lists none.
+   * @default - the first type of the declared cluster, or else t4g.small, or t3.small for x86_64
    */
   readonly nodeInstanceType?: ec2.InstanceType;
   /**
@@ -123,15 +131,23 @@ export class Cluster extends Construct {
     super(scope, id);
     const { cluster = {}, architecture = DEFAULT_ARCHITECTURE, machineImage } = props;
     const deploymentName = props.deploymentName ?? Stack.of(this).stackName;
-    checkNames(deploymentName, cluster === false ? undefined : cluster.name);
-    const { instanceTypes = [], zones } = cluster === false ? {} : (cluster.placement ?? {});
+    const spec =
+      cluster === false ? undefined : { ...cluster, name: cluster.name ?? deploymentName.toLowerCase() };
+    checkNames(deploymentName, spec?.name);
+    if (spec !== undefined && props.replace === spec.name)
+      throw new Error(
+        `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,
+      );
+    const { instanceTypes = [] } = spec?.placement ?? {};
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
     for (const type of placementTypes) checkInstanceType(type, architecture);
     if (props.expiresAt !== undefined) checkExpiry(props.expiresAt);
     tagDeployment(this, deploymentName);
     this.deploymentName = deploymentName;
 
-    const { cidr } = props;
+    if (props.network && (props.cidr || props.zones))
+      throw new Error('cidr and zones describe a new VPC. Remove them, or remove network.');
+    const { cidr, zones = spec?.placement?.zones } = props;
     this.network =
       props.network ??
       new Network(this, 'Network', {
@@ -167,7 +183,7 @@ export class Cluster extends Construct {
       deploymentName,
       volumeGiB: props.volumeGiB,
       volumeThroughput: props.volumeThroughput,
-      instanceType: placementTypes[0] ?? props.nodeInstanceType,
+      instanceType: props.nodeInstanceType ?? placementTypes[0],
       ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
       onDemandFallback: props.onDemandFallback ?? false,
     });
@@ -205,14 +221,19 @@ export class Cluster extends Construct {
       reap: this.functions.get('reap'),
     });
     new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
-    this.#run(cluster, props.expiresAt);
-    this.#addOutputs(props);
+    this.#checkUpdates(props, spec?.name);
+    this.#run(spec, props.expiresAt);
+    this.#addOutputs(props, spec?.name);
   }
 
   /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
-  #addOutputs({ spotRoles = [], onDemandFallback = false }: ClusterProps): void {
+  #addOutputs(
+    { spotRoles = [], onDemandFallback = false }: ClusterProps,
+    clusterName: string | undefined,
+  ): void {
     const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
     const outputs: Record<string, string> = {
+      ...(clusterName && { ClusterName: clusterName }),
       ControlGroup: controlPlane.group.autoScalingGroupName,
       ControlName: controlPlane.name,
       AdminTokenSecret: controlPlane.state.adminToken.secretArn,
@@ -254,34 +275,67 @@ export class Cluster extends Construct {
     return image.getAttString('Image');
   }
 
+  /** Adds the resource that compares an update with the deployed settings, before the other resources change. */
+  #checkUpdates(
+    { network, cidr = DEFAULT_CIDR, replace }: ClusterProps,
+    clusterName: string | undefined,
+  ): void {
+    const { vpc, nodeSubnets, peerSubnets } = this.network;
+    const subnetIds = [nodeSubnets, peerSubnets].flatMap((each) => vpc.selectSubnets(each).subnetIds);
+    // AWS cannot move running nodes. Another zone would also renumber the subnets into ranges that are in use
+    // (aws/aws-cdk#6683).
+    const place = network
+      ? { network: Fn.join(',', [vpc.vpcId, ...subnetIds]) }
+      : { network: 'a new VPC', cidr, zones: Fn.join(',', vpc.availabilityZones) };
+    const others = this.node.children.filter((each) => each !== this.functions);
+    const check = lifecycleResource(
+      this,
+      'UpdateCheck',
+      'Custom::SkepUpdateCheck',
+      this.functions.get('lifecycle'),
+      {
+        Kind: 'update-check',
+        Cluster: clusterName,
+        Replace: replace,
+        Fixed: { deploymentName: this.deploymentName, ...place },
+      },
+    );
+    for (const each of others) each.node.addDependency(check);
+  }
+
   /**
-   * Adds the resource that starts the cluster. It depends on all other resources, so CloudFormation creates
-   * it last and deletes it first. Without a spec it starts nothing, but still tears down clusters created
-   * later.
+   * Adds the resources that wait for the control API and start the declared cluster. They depend on all other
+   * resources, so CloudFormation creates them last and deletes them first.
    */
-  #run(spec: ClusterSpec | false, expiresAt: string | undefined): void {
+  #run(spec: ClusterSpec | undefined, expiresAt: string | undefined): void {
     const lifecycle = this.functions.get('lifecycle');
     const deploy = this.functions.get('deploy');
     const teardown = this.functions.get('teardown');
     const others = this.node.children.slice();
-    const cluster = lifecycleResource(this, 'Running', 'Custom::SkepCluster', lifecycle, {
-      Kind: 'cluster',
-      // A new expiry time triggers an update, which restores the cluster if it has expired.
-      ExpiresAt: expiresAt,
-      ...(spec === false
-        ? {}
-        : {
-            Spec: JSON.stringify({ name: this.deploymentName.toLowerCase(), orphanMs: ORPHAN_MS, ...spec }),
-          }),
-      Deploy: deploy.functionName,
-      Teardown: teardown.functionName,
+    // A new expiry time updates both resources, which restores an expired deployment.
+    const shared = { ExpiresAt: expiresAt, Deploy: deploy.functionName, Teardown: teardown.functionName };
+    const serving = lifecycleResource(this, 'Serving', 'Custom::SkepControlApi', lifecycle, {
+      ...shared,
+      Kind: 'control-api',
+      Image: this.image,
       ControlGroup: this.controlPlane.group.autoScalingGroupName,
+      // A change of these replaces the control API's instance, so it must repeat the check too.
+      TemplateVersion: this.controlPlane.launchTemplate.latestVersionNumber,
+      Subnets: this.network.vpc.selectSubnets(this.network.controlSubnets).subnetIds,
     });
-    cluster.node.addDependency(...others, invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
+    serving.node.addDependency(...others, invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
     // The user's own VPC is not a child of this construct, but the nodes need its routes.
     const { vpc, nodeSubnets, peerSubnets } = this.network;
     for (const subnets of [nodeSubnets, peerSubnets])
-      cluster.node.addDependency(vpc.selectSubnets(subnets).internetConnectivityEstablished);
+      serving.node.addDependency(vpc.selectSubnets(subnets).internetConnectivityEstablished);
+    if (spec === undefined) return;
+    // Another name gives another resource. CloudFormation then deletes the old one, but only after a successful update.
+    const running = lifecycleResource(this, `Running-${spec.name}`, 'Custom::SkepCluster', lifecycle, {
+      ...shared,
+      Kind: 'cluster',
+      Spec: JSON.stringify(spec),
+    });
+    running.node.addDependency(serving);
   }
 }
 

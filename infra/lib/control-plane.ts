@@ -144,6 +144,7 @@ export class ControlPlane extends Construct {
             SKEP_HOSTED_ZONE: this.hostedZone.hostedZoneId,
             SKEP_STATE_DIRECTORY: '/data',
             SKEP_RESULTS_BUCKET: this.state.bundles.bucketName,
+            SKEP_IMAGE: props.image,
             SKEP_NAME: this.name,
             AWS_REGION: stack.region,
           },

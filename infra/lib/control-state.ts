@@ -95,14 +95,14 @@ export class ControlState extends Construct {
     );
   }
 
-  /** Allows reading cluster rows, but not their events. */
-  grantReadingClusters(grantee: iam.IGrantable): void {
+  /** Allows listing the rows in `partitions`, which may have wildcards. */
+  grantListing(grantee: iam.IGrantable, partitions: readonly string[]): void {
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
         sid: 'ReadClusters',
         actions: ['dynamodb:Query'],
         resources: [this.table.tableArn],
-        conditions: { 'ForAllValues:StringLike': { 'dynamodb:LeadingKeys': ['cluster/*'] } },
+        conditions: { 'ForAllValues:StringLike': { 'dynamodb:LeadingKeys': partitions } },
       }),
     );
   }

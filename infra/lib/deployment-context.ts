@@ -3,7 +3,7 @@
  * The result does not depend on the clock or the AWS account.
  */
 import { dirname, resolve } from 'node:path';
-import { ClusterFile, fileField, scenarioIssues, withProgramDefaults } from '@skep/contract';
+import { ClusterFile, ClusterName, fileField, scenarioIssues, withProgramDefaults } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
@@ -40,6 +40,8 @@ export const DeploymentContext = z.strictObject({
   stack: DeploymentName.default('Skep'),
   /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
+  /** The name of the deployed cluster, if this deployment may delete it. */
+  replace: ClusterName.optional(),
   bootstrap: count(0, 100),
   index: count(0, 100),
   peers: count(0, 10_000),
@@ -116,6 +118,15 @@ export function readDeployment(
   };
   if (overridden.bootstrap === 0 && overridden.groups === undefined)
     throw new Error('Only a cluster of programs can do without bootstrap nodes. Use at least 1.');
+  const [unused] = Object.keys(defined({ bootstrap, index, peers, zones: network && zones }));
+  if (!cluster && unused !== undefined)
+    throw new Error(`${unused} has no effect with cluster=false. Remove it.`);
+  // Without a declared cluster, the placement still gives the VPC its zones, and later clusters their default type.
+  const [firstType] = placement.instanceTypes ?? [];
+  const withoutCluster = defined({
+    zones: network ? undefined : placement.zones,
+    nodeInstanceType: firstType === undefined ? undefined : new ec2.InstanceType(firstType),
+  });
   return {
     stackName: stack,
     ...(network === undefined ? {} : { networkAttributes: network }),
@@ -124,7 +135,7 @@ export function readDeployment(
       ...(amiParameter === undefined
         ? {}
         : { machineImage: ec2.MachineImage.fromSsmParameter(amiParameter) }),
-      cluster: cluster ? overridden : false,
+      ...(cluster ? { cluster: overridden } : { cluster, ...withoutCluster }),
       ...(spot === false ? {} : { spotRoles: spot === true ? nodeRoles : spot }),
     },
   };

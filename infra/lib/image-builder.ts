@@ -2,6 +2,7 @@
  * An ECR repository and a CodeBuild project for Skep's container image. The source is uploaded as a CDK
  * asset. This construct starts no builds: the `build` function does, with the permissions from `grantBuild`.
  */
+import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type CopyOptions, Duration, IgnoreMode, RemovalPolicy, Validations } from 'aws-cdk-lib';
@@ -52,12 +53,16 @@ const DEFAULT_KEPT_IMAGES = 20;
 export class ImageBuilder extends Construct {
   readonly repository: ecr.Repository;
   readonly project: codebuild.Project;
-  /** Hash of the source, used as the image tag. */
+  /** Hash of the source and the build's settings, used as the image tag. */
   readonly sourceHash: string;
 
   constructor(scope: Construct, id: string, props: ImageBuilderProps) {
     super(scope, id);
-    const { source = defaultSource, architecture = DEFAULT_ARCHITECTURE } = props;
+    const {
+      source = defaultSource,
+      architecture = DEFAULT_ARCHITECTURE,
+      baseImage = DEFAULT_BASE_IMAGE,
+    } = props;
 
     this.repository = new ecr.Repository(this, 'Repository', {
       imageScanOnPush: true,
@@ -79,7 +84,9 @@ export class ImageBuilder extends Construct {
     });
 
     const asset = new Asset(this, 'Source', { path: source, ...sourceFilter(source) });
-    this.sourceHash = asset.assetHash;
+    // An image with this hash is never built again, so the hash must cover every input of the build.
+    const inputs = [asset.assetHash, architecture, baseImage, readBuildSpec(), packageVersion()];
+    this.sourceHash = hash('sha256', JSON.stringify(inputs));
 
     const isArm = architecture === 'arm64';
     const role = this.#buildRole(asset);
@@ -100,7 +107,7 @@ export class ImageBuilder extends Construct {
       environmentVariables: {
         SKEP_REPOSITORY: { value: this.repository.repositoryUri },
         SKEP_IMAGE_TAG: { value: this.sourceHash },
-        SKEP_BASE_IMAGE: { value: props.baseImage ?? DEFAULT_BASE_IMAGE },
+        SKEP_BASE_IMAGE: { value: baseImage },
         SKEP_CLIENTS: { value: '1' },
         SKEP_VERSION: { value: packageVersion() },
       },

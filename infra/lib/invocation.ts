@@ -10,7 +10,7 @@ export function lifecycleResource(
   id: string,
   resourceType: string,
   lifecycle: lambda.IFunction,
-  properties: Record<string, string | undefined>,
+  properties: Record<string, unknown>,
 ): CustomResource {
   // CloudFormation waits a little longer than a function can run.
   const serviceTimeout = Duration.minutes(16);

@@ -55,7 +55,7 @@ export interface NetworkAttributes {
   readonly controlSubnets: readonly { readonly subnetId: string; readonly zone: string }[];
 }
 
-const DEFAULT_CIDR = '10.83.0.0/16';
+export const DEFAULT_CIDR = '10.83.0.0/16';
 /** The default is two zones, because some regions offer no more. */
 const DEFAULT_ZONES = 2;
 const MAX_ZONES = 3;

@@ -39,7 +39,8 @@ describe('a cluster in the user’s VPC', () => {
   });
 
   it('starts the nodes after their route to the internet exists', () => {
-    template.hasResource('Custom::SkepCluster', {
+    template.hasResource('Custom::SkepCluster', { DependsOn: [Match.stringLikeRegexp('^ClusterServing')] });
+    template.hasResource('Custom::SkepControlApi', {
       DependsOn: Match.arrayWith([Match.stringLikeRegexp('^OwnPrivateSubnet1DefaultRoute')]),
     });
   });

@@ -54,12 +54,13 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   fleet.grantLaunch(deploy);
   state.grantRows(deploy, ['order/', 'launch/', 'closed/']);
   // `deploy` polls a new cluster until all its nodes are serving.
-  state.grantReadingClusters(deploy);
+  state.grantListing(deploy, ['cluster/*', 'name/']);
 
   const teardown = functions.get('teardown');
   addEnvironment(teardown, { ...nameEnv, ...tableEnv });
   fleet.grantTerminate(teardown);
   state.grantRows(teardown, ['launch/', 'closed/']);
+  state.grantListing(teardown, ['name/']);
 
   const runTests = functions.get('run-tests');
   addEnvironment(runTests, tableEnv);

@@ -130,12 +130,15 @@ describe('createCluster', () => {
     });
   });
 
-  it('allows launches again in a deployment that was torn down', async () => {
+  it.each([
+    [undefined, 'The deployment is being destroyed'],
+    [uid, 'Cluster bees was deleted while it started'],
+  ])('keeps the launches blocked after the teardown of %s', async (closed, message) => {
     const { components, runToCompletion, slot } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
-    await components.agreements.close();
-    await runToCompletion(createCluster(components, spec, 60_000));
-    expect(await components.agreements.isClosed(uid)).toBe(false);
+    await components.agreements.close(closed);
+    await expect(runToCompletion(createCluster(components, spec, 60_000))).rejects.toThrow(message);
+    expect(await components.agreements.isClosed(uid)).toBe(true);
   });
 
   it('throws if the control API rejects the order', async () => {

@@ -146,6 +146,16 @@ export class DeployedCluster {
     await this.#container(instance).kill();
   }
 
+  /** Runs `work` while the instance runs no code. */
+  async whileFrozen<T>(instance: Instance, work: () => Promise<T>): Promise<T> {
+    await this.#container(instance).pause();
+    try {
+      return await work();
+    } finally {
+      await this.#container(instance).unpause();
+    }
+  }
+
   /** Kills only the agent's container, not the instance. */
   async crashAgent(instance: Instance): Promise<void> {
     const crash = await this.#container(instance).exec({ Cmd: ['docker', 'rm', '--force', 'skep-agent'] });

@@ -180,7 +180,7 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
   }
 
   describe('a cluster of the deploy function', () => {
-    const spec = { name: 'hive', bootstrap: 3, index: 0, peers: 2, orphanMs: STEP_MS };
+    const spec = { name: 'hive', bootstrap: 3, index: 0, peers: 2 };
     const NODE_COUNT = spec.bootstrap + spec.peers;
     let infoHash: string;
 

@@ -208,9 +208,17 @@ describe('launching on moto', { timeout: 120_000 }, () => {
     expect(await deployment.instancesOf(late.machine)).toEqual([]);
   });
 
-  it('tears down the whole deployment and blocks further launches', async () => {
+  it('tears down all clusters for good, and lets a later cluster launch', async () => {
     await launch(order(), order({ clusterUid: otherUid }));
     expect((await tearDown({ scope: 'cluster', waitMs: 20_000 })).state).toBe('gone');
+    expect(await list()).toEqual([]);
+    expect(await launch(order({ slot: 'peer-9' }))).toMatchObject([{ outcome: 'called-off' }]);
+    expect(await launch(order({ clusterUid: 'e'.repeat(32) }))).toMatchObject([{ outcome: 'launched' }]);
+  });
+
+  it('tears down the whole deployment and blocks further launches', async () => {
+    await launch(order(), order({ clusterUid: otherUid }));
+    expect((await tearDown({ scope: 'deployment', waitMs: 20_000 })).state).toBe('gone');
     expect(await list()).toEqual([]);
     expect(await interfaces()).toEqual([]);
     expect(await launch(order({ clusterUid: 'e'.repeat(32) }))).toMatchObject([{ outcome: 'called-off' }]);

@@ -158,7 +158,7 @@ async function ask(question: string): Promise<string> {
   return answer;
 }
 
-/** Opens the tunnel, and returns a function that waits until the cluster meets a condition. */
+/** Opens the tunnel. Returns a client, and a function that waits until the cluster meets a condition. */
 async function connect() {
   tunnel = start(['aws', 'connect', ...inStack, '--timeout', `${WAIT_MS / 1_000}`, '--json']);
   const stop = () => tunnel?.child.kill('SIGINT');
@@ -173,7 +173,7 @@ async function connect() {
     token,
     fetch: (url, init) => host.http.fetch(url, { timeoutMs: 10_000, ...init }),
   });
-  return async (awaited: string, isMet: (view: ClusterView) => boolean): Promise<ClusterView> => {
+  const until = async (awaited: string, isMet: (view: ClusterView) => boolean): Promise<ClusterView> => {
     const startedMs = performance.now();
     for (; performance.now() - startedMs < WAIT_MS; await sleep(500, undefined, { signal })) {
       const view = await api
@@ -185,6 +185,7 @@ async function connect() {
     }
     throw new Error(`Timed out waiting for ${awaited}.`);
   };
+  return { api, until };
 }
 
 async function saveClusterLogs(): Promise<void> {
@@ -194,7 +195,10 @@ async function saveClusterLogs(): Promise<void> {
 }
 
 /** The steps that use the deployment. A failed step does not stop the next, so one run shows most faults. */
-async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof connect>>): Promise<void> {
+async function exercise(
+  outputs: StackOutputs,
+  { api, until }: Awaited<ReturnType<typeof connect>>,
+): Promise<void> {
   await step('Kill the leader', async () => {
     const { lease } = await until('a leader', ({ lease }) => lease.held);
     const { slot, generation } = parseMachineId(lease.holder)!;
@@ -229,7 +233,11 @@ async function exercise(outputs: StackOutputs, until: Awaited<ReturnType<typeof 
       timeoutMs: WAIT_MS + 60_000,
     });
     if (state !== 'gone') throw new Error(`The function left ${left.join(', ')}.`);
-    await skep(['down', CLUSTER, '--timeout', `${WAIT_MS / 1_000}`]);
+    const deadlineMs = Date.now() + WAIT_MS;
+    while ((await api.listClusters({})).length > 0) {
+      if (Date.now() > deadlineMs) throw new Error('The control API still lists the cluster.');
+      await sleep(1_000, undefined, { signal });
+    }
   });
   await step('Run a study', () =>
     skep(['run', scenario, '--runner', 'aws', ...inStack, '--repeats', '2', '--fresh']),

@@ -27,6 +27,8 @@ export interface Stack {
   readonly status: string;
   /** The bucket for results. Undefined if the stack was never complete. */
   readonly bucket: string | undefined;
+  /** The name of the cluster that the stack declares. */
+  readonly cluster: string | undefined;
 }
 
 export interface InvokeOptions<T> {
@@ -76,8 +78,13 @@ export class AwsAccount {
   async stack(name: string): Promise<Stack | undefined> {
     const found = await this.#describe(name);
     if (found === undefined) return undefined;
-    const bucket = found.Outputs?.find(({ OutputKey }) => OutputKey === 'BundlesBucket')?.OutputValue;
-    return { id: found.StackId ?? '', status: found.StackStatus ?? '', bucket };
+    const output = (key: string) => found.Outputs?.find(({ OutputKey }) => OutputKey === key)?.OutputValue;
+    return {
+      id: found.StackId ?? '',
+      status: found.StackStatus ?? '',
+      bucket: output('BundlesBucket'),
+      cluster: output('ClusterName'),
+    };
   }
 
   async outputs(stack: string): Promise<StackOutputs> {

@@ -21,7 +21,7 @@ export const reservedKeys: Readonly<Record<string, string>> = {
 /** The app's other keys. The app would reject a typo only after the user has agreed to a wrong price. */
 export const contextKeys = (
   'alertEmail amiParameter architecture baseImage budgetUsd cidr cluster domain image network onDemandFallback ' +
-  'spot volumeGiB volumeThroughput'
+  'replace spot volumeGiB volumeThroughput'
 ).split(' ');
 
 /** Parses one `KEY=VALUE` and adds it to the previous values. */

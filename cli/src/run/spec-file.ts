@@ -20,14 +20,15 @@ export const DEFAULT_CLUSTER_NAME = 'skep';
 
 /**
  * Reads a cluster file, or uses the defaults without a path, and applies the defined `overrides`. With a `runner`,
- * the file may be a scenario. Rejects with `CliError` (`bad-spec`), or `HostError` if the file is unreadable.
+ * the file may be a scenario. `givenName` is the name in the file, without the default.
+ * Rejects with `CliError` (`bad-spec`), or `HostError` if the file is unreadable.
  */
 export function readSpec(
   context: Context,
   path: string | undefined,
   overrides: Partial<ClusterSpec> = {},
   runner?: string,
-): Promise<{ spec: ClusterSpec; setup: string | undefined }> {
+): Promise<{ spec: ClusterSpec; setup: string | undefined; givenName?: string | undefined }> {
   const { host, output } = context;
   const given = Object.fromEntries(Object.entries(overrides).filter(([, value]) => value !== undefined));
   return reportingMistakes(context, path ?? 'Invalid option', 'bad-spec', async () => {
@@ -56,9 +57,9 @@ export function readSpec(
     // The counts must be known before the defaults of programs. The other overrides are already converted.
     const plain = Object.entries(given).filter(([key]) => fileField(key).name === key);
     const fields = withProgramDefaults({ ...value, ...Object.fromEntries(plain) });
-    const { setup, name = DEFAULT_CLUSTER_NAME, ...rest } = checked(ClusterFile.safeParse(fields));
-    const spec = { name, ...rest, ...given };
-    return { spec: path === undefined ? spec : await withSources(host, path, spec), setup };
+    const { setup, name: givenName, ...rest } = checked(ClusterFile.safeParse(fields));
+    const spec = { name: givenName ?? DEFAULT_CLUSTER_NAME, ...rest, ...given };
+    return { spec: path === undefined ? spec : await withSources(host, path, spec), setup, givenName };
   });
 }
 

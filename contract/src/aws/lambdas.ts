@@ -103,6 +103,10 @@ export const DeployRequest = z.discriminatedUnion('action', [
     spec: ClusterSpec,
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
+  /** Waits up to `waitMs` for an answer of the control API. Changes nothing. */
+  z.strictObject({ action: z.literal('ping'), waitMs: z.int().min(0).max(840_000).default(30_000) }),
+  /** Lists the clusters that have not been torn down. Works without the control API. */
+  z.strictObject({ action: z.literal('clusters') }),
   /** Launches machines in parallel and returns an outcome for each. */
   z.strictObject({ action: z.literal('launch'), machines: z.array(MachineOrder).min(1).max(100) }),
   /** Lists the deployment's instances that are not terminated, optionally filtered by cluster or id. */
@@ -141,6 +145,11 @@ export const StandUpAnswer = z.object({
   /** Why there are no slots yet. */
   message: z.string().optional(),
 });
+/** `image` is the image of the control API that has answered. */
+export const PingAnswer = z.object({ serving: z.boolean(), image: z.string().optional() });
+export const ClustersAnswer = z.object({
+  clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid })),
+});
 export const LaunchAnswer = z.object({ outcomes: z.array(LaunchOutcome) });
 export const ListedInstance = z.object({
   machine: MachineToken,
@@ -153,14 +162,16 @@ export const ConsoleAnswer = z.object({ text: z.string() });
 
 export const TeardownRequest = z.discriminatedUnion('scope', [
   /**
-   * Deletes the machines, then the network interfaces, of one cluster or of the whole deployment. Also blocks
-   * launches: permanently for a cluster, and until the next `stand-up` for a deployment.
+   * Deletes one cluster for good, or without `clusterUid` all that exist now. The function blocks their launches, and
+   * deletes their machines and network interfaces. The control API then frees their names.
    */
   z.strictObject({
     scope: z.literal('cluster'),
     clusterUid: ClusterUid.optional(),
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
+  /** Deletes all machines, and blocks all launches for good. This is a step of the stack's deletion. */
+  z.strictObject({ scope: z.literal('deployment'), waitMs: z.int().min(0).max(840_000).default(600_000) }),
   /** Terminates machines in parallel. Cancels the launch of any that have not been launched yet. */
   z.strictObject({
     scope: z.literal('machines'),
@@ -185,7 +196,7 @@ export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
 
 /** Builds the image for a source unless it exists already. Retries if the last build failed. */
 export const BuildRequest = z.strictObject({
-  /** Hash of the source's content, also used as the image tag. */
+  /** Hash of the source and the build's settings, also used as the image tag. */
   sourceHash: z.string().regex(/^[0-9a-zA-Z_.-]{1,128}$/),
   /** How long to wait for a running build. */
   waitMs: z.int().min(0).max(840_000).default(0),
@@ -244,19 +255,41 @@ export const ReapAnswer = z.object({
  * dependency cycle: `lifecycle` would depend on the image that it builds.
  */
 export const LifecycleProperties = z.discriminatedUnion('Kind', [
+  /** Refuses an update that would delete a cluster by mistake, or that cannot work. The other resources wait for it. */
+  z.object({
+    Kind: z.literal('update-check'),
+    /** The name of the declared cluster. */
+    Cluster: z.string().optional(),
+    /** The name of the cluster that the user allows this update to delete. */
+    Replace: z.string().optional(),
+    /** The settings that cannot change, by their names. */
+    Fixed: z.record(z.string(), z.string()),
+  }),
   /**
-   * Creation waits until all nodes are serving and returns the attribute `Uid`. Without `Spec`, it creates no
-   * cluster. Deletion terminates the machines of all clusters, including clusters created later.
+   * Creation and updates wait until a control API with this image answers. Deletion terminates the machines of all
+   * clusters, also of those that the stack does not declare.
    */
   z.object({
-    Kind: z.literal('cluster'),
-    Spec: z.string().optional(),
-    /** An ISO 8601 time after which no cluster is created. */
+    Kind: z.literal('control-api'),
+    Image: z.string(),
+    /** An ISO 8601 time after which the control API is not started. */
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
     Teardown: z.string(),
     /** The control API's Auto Scaling group. An update starts it again if `reap` has emptied it. */
-    ControlGroup: z.string().optional(),
+    ControlGroup: z.string(),
+  }),
+  /**
+   * The declared cluster. Its id is the cluster's uid, and deletion removes only that cluster. Creation and updates
+   * wait until all nodes are serving.
+   */
+  z.object({
+    Kind: z.literal('cluster'),
+    Spec: z.string(),
+    /** An ISO 8601 time after which no cluster is created. */
+    ExpiresAt: z.string().optional(),
+    Deploy: z.string(),
+    Teardown: z.string(),
   }),
   /** The deployment's log group. A rollback keeps it, because it shows why the deployment failed. */
   z.object({ Kind: z.literal('logs'), Name: z.string(), Deployment: z.string() }),
@@ -283,6 +316,7 @@ export const Order = z.object({
   ask: z.discriminatedUnion('kind', [
     /** Resizes the cluster if it exists. Fails if the existing spec differs in anything but size. */
     z.object({ kind: z.literal('create-cluster'), spec: ClusterSpec }),
+    z.object({ kind: z.literal('ping') }),
     z.object({ kind: z.literal('run-tests'), cluster: ClusterName }),
     /** `test` is the id of the run, so a control API that resumes the order does not run the script again. */
     z.object({ kind: z.literal('run-script'), cluster: ClusterName, test: SelfTestId, script: Script }),
@@ -291,6 +325,8 @@ export const Order = z.object({
   state: z.enum(['asked', 'working', 'done', 'failed']),
   /** The result of `create-cluster`. */
   clusterUid: ClusterUid.optional(),
+  /** The result of `ping`. */
+  image: z.string().optional(),
   /** The result of `run-tests` and `run-script`. */
   results: z.array(SelfTestResult).optional(),
   message: z.string().optional(),
@@ -307,6 +343,8 @@ export const tableKeys = {
   launch: (machine: { clusterUid: string; token: string }) => `launch/${machine.clusterUid}/${machine.token}`,
   /** Key prefix of the launches of one cluster, or of the whole deployment. */
   launches: (clusterUid?: string) => (clusterUid === undefined ? 'launch/' : `launch/${clusterUid}/`),
-  /** While this row exists, launches are blocked for the cluster or for the whole deployment. */
+  /** Key prefix of the rows `name/<name>`, in which the control API stores the `{ uid }` of each cluster. */
+  names: 'name/',
+  /** This row blocks the launches of a cluster, or of the whole deployment. The control API deletes such a cluster. */
   closed: (clusterUid?: string) => `closed/${clusterUid ?? 'deployment'}`,
 } as const;

@@ -160,8 +160,10 @@ export const ClusterSpec = z
       .int()
       .min(1_000)
       .max(86_400_000)
-      .default(60_000)
-      .describe('An agent exits if it cannot reach the control API for this long.'),
+      .optional()
+      .describe(
+        'An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 10 on AWS.',
+      ),
     redeploymentsPerSlot: z
       .int()
       .min(1)

@@ -6,14 +6,20 @@ const MAX_INTERVAL_MS = 20_000;
 /** An agent counts `orphanMs` from its last response, so a long poll must use only a small part of that time. */
 const INTERVALS_PER_ORPHAN = 3;
 
+const DEFAULT_ORPHAN_MS = 60_000;
+
+/** How long agents run without the control API. The control API writes a runner's own default into the spec. */
+export const orphanMsOf = (spec: Pick<ClusterSpec, 'orphanMs'>): number => spec.orphanMs ?? DEFAULT_ORPHAN_MS;
+
 export const isLargeCluster = (nodes: number): boolean => nodes > REPORTS_PER_SECOND;
 
 /** The peers' report interval in a cluster of this many nodes. Other roles keep the interval of the spec. */
 export function peerReportIntervalMs(
-  { reportIntervalMs, orphanMs }: Pick<ClusterSpec, 'reportIntervalMs' | 'orphanMs'>,
+  spec: Pick<ClusterSpec, 'reportIntervalMs' | 'orphanMs'>,
   nodes: number,
 ): number {
+  const { reportIntervalMs } = spec;
   if (!isLargeCluster(nodes)) return reportIntervalMs;
-  const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMs / INTERVALS_PER_ORPHAN));
+  const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMsOf(spec) / INTERVALS_PER_ORPHAN));
   return Math.max(reportIntervalMs, Math.min(maxMs, 1_000 * Math.ceil(nodes / REPORTS_PER_SECOND)));
 }

@@ -23,6 +23,8 @@ export interface Abilities {
   /** Whether a machine's disk always ends with it. */
   readonly losesDisks?: boolean;
   readonly placesMachines?: boolean;
+  /** The default of a cluster's `orphanMs`, for a runner that needs minutes to replace its control API. */
+  readonly orphanMs?: number;
   /** Whether a program can get a disk that loses its unsynced writes. */
   readonly cutsPower?: boolean;
   /** Whether a group can choose the user that runs its program. */
@@ -62,6 +64,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     readsImages: true,
     losesDisks: true,
     placesMachines: true,
+    orphanMs: 600_000,
     maxStrategyLength: 11_000,
   },
 };
@@ -107,6 +110,13 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
   const prefersKernel = !runner.kernelNeedsRights && (hasPrograms(spec) || (isMix && spec.network));
   if ((prefersKernel || kernelNeed(spec, runner)) && !runner.kernelProblem?.()) return 'kernel';
   return isMix ? 'client' : undefined;
+}
+
+/** Fills in the fields whose defaults depend on the runner. */
+export function withRunnerDefaults(spec: ClusterSpec, runner: Abilities = {}): ClusterSpec {
+  const shaping = chooseShaping(spec, runner);
+  const orphanMs = spec.orphanMs ?? runner.orphanMs;
+  return { ...spec, ...(shaping && { shaping }), ...(orphanMs && { orphanMs }) };
 }
 
 /** Says which part of the cluster works only with kernel shaping. */

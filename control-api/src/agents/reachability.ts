@@ -5,7 +5,7 @@
  * silent, the control API is probably the one that is cut off. That silence counts only after `orphanMs`,
  * when agents without contact have shut themselves down.
  */
-import { peerReportIntervalMs, type Role } from '@skep/contract';
+import { orphanMsOf, peerReportIntervalMs, type Role } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { currentMachine } from '../decisions/decision.ts';
 import type { Liveness } from './liveness.ts';
@@ -69,10 +69,11 @@ export class Reachability {
     this.#detectStall(now);
     const { atMs, sinceMs } = this.#updateContact(record);
     const quietMs = now - atMs;
-    const seemsCutOff = quietMs > maxReportGapMs(record, 'bootstrap') && quietMs < record.about.spec.orphanMs;
+    const seemsCutOff =
+      quietMs > maxReportGapMs(record, 'bootstrap') && quietMs < orphanMsOf(record.about.spec);
     const silenceSinceMs = seemsCutOff && hasSeveralMachines(record) ? now : sinceMs;
     // Without this limit, one peer could excuse a hung ring for ever, by leaving gaps between its reports.
-    const latestMs = this.#ringHeardMs(record) + record.about.spec.orphanMs;
+    const latestMs = this.#ringHeardMs(record) + orphanMsOf(record.about.spec);
     return { sinceMs: Math.min(sinceMs, latestMs), silenceSinceMs: Math.min(silenceSinceMs, latestMs) };
   }
 

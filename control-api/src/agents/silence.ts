@@ -9,7 +9,7 @@
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
-import { kindOf, memberOf, type Role, strategyLimits } from '@skep/contract';
+import { kindOf, memberOf, orphanMsOf, type Role, strategyLimits } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
 import type { MachineRow } from '../decisions/rows.ts';
@@ -43,7 +43,8 @@ export class Silence {
 
   /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
   check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
-    const { graceMs, heal, orphanMs } = record.about.spec;
+    const { graceMs, heal } = record.about.spec;
+    const orphanMs = orphanMsOf(record.about.spec);
     const timeoutOf = (role: Role) => Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record, role);
     let silent: Silent[] = [];
     let unprobed = 0;

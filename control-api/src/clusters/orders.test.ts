@@ -63,9 +63,20 @@ describe('an order to create a cluster', () => {
     await submit('c', { ...create, spec: { ...spec, graceMs: 9_000 } });
     expect(await outcome('c')).toMatchObject({
       state: 'failed',
-      message: expect.stringContaining('choose another name'),
+      message: expect.stringMatching(/another value of grace\. .*choose another name/),
     });
     expect(await uids()).toEqual([clusterUid]);
+  });
+
+  it('gets a new cluster after a teardown of the old one, and leaves other clusters alone', async () => {
+    const other = await world.client(ADMIN_TOKEN).createCluster({ body: { ...spec, name: 'wasps' } });
+    await submit('a', create);
+    const { clusterUid: old } = await outcome('a');
+    await world.store.commit([{ key: tableKeys.closed(old), expectedVersion: 0, put: { closed: true } }]);
+    await submit('b', create);
+    const { clusterUid } = await outcome('b');
+    expect(clusterUid).not.toBe(old);
+    expect(await uids()).toEqual([other.uid, clusterUid]);
   });
 
   it('resizes an existing cluster', async () => {

@@ -2,11 +2,16 @@
  * Executes orders: requests that Lambda functions write to the store because they cannot reach the API over
  * the network. Orders go through the normal API handlers. They are safe to repeat, so another control API can
  * finish an order if this one dies.
+ *
+ * The teardown function cannot wait for an order, because the control API may be down. It marks a cluster as closed
+ * instead, and this class deletes such clusters.
  */
 import {
+  type Abilities,
   type ApiClient,
   ApiError,
   ClusterSpec,
+  fileField,
   type NewNode,
   type NodeView,
   Order,
@@ -14,6 +19,7 @@ import {
   type SelfTestResult,
   sizedGroups,
   tableKeys,
+  withRunnerDefaults,
 } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
@@ -27,6 +33,9 @@ export interface OrdersComponents {
 }
 
 export interface OrdersOptions {
+  /** The image of this control API. */
+  readonly image?: string | undefined;
+  readonly abilities?: Abilities | undefined;
   readonly onError: (message: string) => void;
 }
 
@@ -37,7 +46,7 @@ const TIMEOUT_MS = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
 const MAX_RESULT_CHARACTERS = commitLimits.valueBytes / 4;
 
-type Outcome = Pick<Order, 'state' | 'clusterUid' | 'results' | 'message'>;
+type Outcome = Pick<Order, 'state' | 'clusterUid' | 'image' | 'results' | 'message'>;
 
 export class Orders {
   readonly #components: OrdersComponents;
@@ -65,11 +74,22 @@ export class Orders {
   async #poll(): Promise<void> {
     const { clock, store } = this.#components;
     try {
-      for (const row of await store.list(tableKeys.orders)) this.#take(row);
+      const rows = await store.list(tableKeys.orders);
+      // Delete first. Otherwise an order that follows a teardown could find the old cluster, and reuse it.
+      await this.#deleteClosedClusters();
+      for (const row of rows) this.#take(row);
     } catch (error) {
       this.#options.onError(`could not read orders: ${String(error)}`);
     }
     if (!this.#stopping.signal.aborted) this.#timer = clock.setTimer(POLL_MS, () => void this.#poll());
+  }
+
+  async #deleteClosedClusters(): Promise<void> {
+    const { client, store } = this.#components;
+    for (const { name, uid, state } of await client.listClusters({ query: { nodes: 'none' } })) {
+      if (state === 'active' && (await store.get(tableKeys.closed(uid))))
+        await client.deleteCluster({ params: { cluster: name } });
+    }
   }
 
   #take(row: Row): void {
@@ -102,11 +122,15 @@ export class Orders {
       expectedVersion += 1;
     }
     const outcome = await this.#outcomeOf(order.ask);
+    // The next poll tries again, unless the requester has withdrawn the order by then.
+    if (outcome.state === 'working') return;
     // A conflict is harmless: another control API finished the order, or the requester withdrew it.
     await store.commit([{ key, expectedVersion, put: { ...order, ...outcome } as unknown as Json }]);
   }
 
   async #outcomeOf(ask: Order['ask']): Promise<Outcome> {
+    const { image } = this.#options;
+    if (ask.kind === 'ping') return { state: 'done', ...(image && { image }) };
     try {
       return await (ask.kind === 'create-cluster' ? this.#create(ask.spec) : this.#test(ask));
     } catch (error) {
@@ -122,8 +146,16 @@ export class Orders {
       return { state: 'done', clusterUid: uid };
     } catch (error) {
       if (!(error instanceof ApiError) || error.problem?.code !== 'cluster-exists') throw error;
-      const known = await client.getCluster({ params: { cluster: spec.name } });
-      if (known.state !== 'active' || !equalExceptSize(known.spec, spec)) throw error;
+      const all = await client.listClusters({ query: { nodes: 'none' } });
+      const known = all.find(({ name }) => name === spec.name);
+      if (known?.state !== 'active') return { state: 'working' };
+      const changed = changedFields(known.spec, withRunnerDefaults(spec, this.#options.abilities));
+      if (changed.length > 0) {
+        const message =
+          `Cluster ${spec.name} already exists with another value of ${changed.join(', ')}. ` +
+          'Only its number of nodes can change. Delete it first, or choose another name.';
+        return { state: 'failed', message };
+      }
       await this.#resize(spec);
       return { state: 'done', clusterUid: known.uid };
     }
@@ -147,7 +179,7 @@ export class Orders {
     }
   }
 
-  async #test(ask: Exclude<Order['ask'], { kind: 'create-cluster' }>): Promise<Outcome> {
+  async #test(ask: Extract<Order['ask'], { cluster: string }>): Promise<Outcome> {
     const { client, clock } = this.#components;
     const { cluster } = ask;
     const begun = await (ask.kind === 'run-script'
@@ -161,12 +193,15 @@ export class Orders {
   }
 }
 
-/** Whether two specs are equal apart from their node counts. */
-function equalExceptSize(one: ClusterSpec, other: ClusterSpec): boolean {
-  const { bootstrap, index, peers } = one;
-  // The control API chooses the shaping if the spec names none.
-  const resized = { shaping: one.shaping, joined: one.joined, ...other, bootstrap, index, peers };
-  return JSON.stringify(ClusterSpec.parse(one)) === JSON.stringify(ClusterSpec.parse(resized));
+/** The fields in which two specs differ, apart from their node counts. They have the names that files use. */
+function changedFields(known: ClusterSpec, wanted: ClusterSpec): string[] {
+  const { bootstrap, index, peers, joined } = known;
+  // Parsing puts the keys of both into the same order.
+  const before = ClusterSpec.parse(known);
+  const after = ClusterSpec.parse({ joined, ...wanted, bootstrap, index, peers });
+  return ClusterSpec.keyof()
+    .options.filter((key) => JSON.stringify(before[key]) !== JSON.stringify(after[key]))
+    .map((key) => fileField(key).name);
 }
 
 /** The next node to add or remove to match the spec. The newest slots are removed first. */

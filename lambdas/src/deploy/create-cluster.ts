@@ -31,7 +31,8 @@ export async function createCluster(
 ): Promise<z.infer<typeof StandUpAnswer>> {
   const { clock, store, agreements } = components;
   const deadlineMs = clock.now() + waitMs;
-  await agreements.reopen();
+  if (await agreements.isClosed())
+    throw new Error('The deployment is being destroyed, so it starts no cluster.');
   let uid: string | undefined;
   try {
     uid = (await placeOrder(components, { kind: 'create-cluster', spec }, waitMs)).clusterUid;
@@ -42,6 +43,7 @@ export async function createCluster(
   if (uid === undefined) throw new Error(`the control API created ${spec.name} but returned no uid`);
   for (;;) {
     const slots = await slotStatuses(store, uid);
+    if (await agreements.isClosed(uid)) throw new Error(`Cluster ${spec.name} was deleted while it started.`);
     await checkRefusals(agreements, uid, slots);
     const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');
     if (complete || clock.now() + POLL_MS > deadlineMs) return { cluster: spec.name, uid, complete, slots };

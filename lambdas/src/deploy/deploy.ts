@@ -1,16 +1,18 @@
 /** Actions of `deploy`, the only function that may launch instances. */
 import {
+  ClustersAnswer,
   ConsoleAnswer,
   type DeployRequest,
   LaunchAnswer,
   ListAnswer,
   type MachineToken,
+  PingAnswer,
   StandUpAnswer,
 } from '@skep/contract';
 import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
-import type { OrderComponents } from '../orders.ts';
+import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 import { createCluster } from './create-cluster.ts';
 import type { Launches } from './launch.ts';
 
@@ -24,6 +26,8 @@ export interface DeployComponents extends OrderComponents {
 /** Response schema for each action. */
 export const deployResponses = {
   'stand-up': StandUpAnswer,
+  ping: PingAnswer,
+  clusters: ClustersAnswer,
   launch: LaunchAnswer,
   list: ListAnswer,
   console: ConsoleAnswer,
@@ -37,6 +41,10 @@ export async function deploy(
   switch (request.action) {
     case 'stand-up':
       return createCluster(components, request.spec, request.waitMs);
+    case 'ping':
+      return ping(components, request.waitMs);
+    case 'clusters':
+      return { clusters: await components.agreements.openClusters() };
     case 'launch':
       return { outcomes: await launches.launch(request.machines) };
     case 'list': {
@@ -58,6 +66,16 @@ export async function deploy(
       const text = instance === undefined ? '' : await instances.consoleOutput(instance.instanceId);
       return { text: tail(text, request.tailBytes) };
     }
+  }
+}
+
+async function ping(components: OrderComponents, waitMs: number): Promise<z.infer<typeof PingAnswer>> {
+  try {
+    const { image } = await placeOrder(components, { kind: 'ping' }, waitMs);
+    return { serving: true, image };
+  } catch (error) {
+    if (error instanceof OrderError) return { serving: false };
+    throw error;
   }
 }
 

@@ -43,7 +43,7 @@ export async function handler(event: unknown, context: LambdaContext) {
   const request = readRequest(DeployRequest, event);
   const answer = await deploy(
     components(),
-    request.action === 'stand-up' ? { ...request, waitMs: waitWithin(context, request.waitMs) } : request,
+    'waitMs' in request ? { ...request, waitMs: waitWithin(context, request.waitMs) } : request,
   );
   return deployResponses[request.action].parse(answer);
 }

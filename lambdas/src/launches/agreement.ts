@@ -49,6 +49,8 @@ export const LaunchRow = z.discriminatedUnion('state', [
 ]);
 export type LaunchRow = z.infer<typeof LaunchRow>;
 
+const NameRow = z.object({ uid: z.string() });
+
 /** A launch row and its version, for compare-and-set. */
 export interface VersionedRow {
   readonly row: LaunchRow;
@@ -95,7 +97,8 @@ export class LaunchAgreements {
     ]);
   }
 
-  async isClosed(clusterUid: string): Promise<boolean> {
+  /** Whether the launches of this cluster, or of the whole deployment, are blocked. */
+  async isClosed(clusterUid?: string): Promise<boolean> {
     const closed = await Promise.all([
       this.#store.get(tableKeys.closed(clusterUid)),
       this.#store.get(tableKeys.closed()),
@@ -103,21 +106,21 @@ export class LaunchAgreements {
     return closed.some((row) => row !== undefined);
   }
 
-  /** Blocks new launches in one cluster, or in the whole deployment. */
+  /** Blocks new launches for good, in one cluster, or in the whole deployment. */
   async close(clusterUid?: string): Promise<void> {
     const key = tableKeys.closed(clusterUid);
     // A conflict means that it is already closed.
     await this.#store.commit([{ key, expectedVersion: 0, put: { closed: true } }]);
   }
 
-  /** Allows launches in the deployment again. Closed clusters stay closed, because uids are never reused. */
-  async reopen(): Promise<void> {
-    const key = tableKeys.closed();
-    for (;;) {
-      const row = await this.#store.get(key);
-      if (row === undefined) return;
-      if (await this.#store.commit([{ key, expectedVersion: row.version, remove: true }])) return;
+  /** The control API's clusters, without the closed ones. */
+  async openClusters(): Promise<{ name: string; uid: string }[]> {
+    const open = [];
+    for (const { key, value } of await this.#store.list(tableKeys.names)) {
+      const { uid } = NameRow.parse(value);
+      if (!(await this.isClosed(uid))) open.push({ name: key.slice(tableKeys.names.length), uid });
     }
+    return open;
   }
 
   /** Deletes rows after a teardown. Keeps rows that have changed since they were read. */

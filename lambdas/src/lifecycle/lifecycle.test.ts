@@ -13,20 +13,26 @@ const properties = {
   Teardown: 'teardown-function',
 };
 const image = { Kind: 'image', SourceHash: 'abc123', Build: 'build-function' };
+const controlApi = { ...properties, Kind: 'control-api', Image: 'skep@sha256:2', ControlGroup: 'group' };
 const uid = 'c'.repeat(32);
+const gone = { state: 'gone', left: [], gone: [] };
 
 interface Call {
   readonly name: string;
   readonly request: Record<string, unknown>;
 }
 
-/** Handles one event. `answer` fakes the other functions. The response URL fails `refusals` times. */
+/**
+ * Handles one event. `answer` fakes the other functions. The response URL fails `refusals` times.
+ * `listed` has the uid of the cluster bees for each time that the clusters are listed.
+ */
 async function serve(
   event: Partial<LifecycleEvent>,
   answer: (call: Call, count: number) => unknown,
   {
     withinMs = 600_000,
     refusals = 0,
+    listed = [] as (string | undefined)[],
     parts = { isRollingBack: async () => false } as Partial<StackParts>,
   } = {},
 ) {
@@ -36,6 +42,11 @@ async function serve(
   const functions = {
     async call(name: string, request: unknown) {
       const call = { name, request: request as Record<string, unknown> };
+      if (call.request.action === 'clusters') {
+        const found = listed.shift();
+        const others = [{ name: 'wasps', uid: 'd'.repeat(32) }];
+        return { clusters: found ? [...others, { name: 'bees', uid: found }] : others } as never;
+      }
       calls.push(call);
       return answer(call, calls.length) as never;
     },
@@ -96,22 +107,17 @@ describe('the cluster resource', () => {
     expect(sent).toMatchObject({ method: 'PUT', headers: { 'content-type': '' } });
     expect(answer).toEqual({
       Status: 'SUCCESS',
-      Data: { Uid: uid },
+      Data: { Id: uid },
       StackId: 'arn:aws:cloudformation:eu-north-1:123456789012:stack/bees/1',
       RequestId: 'request-1',
       LogicalResourceId: 'ClusterRunning',
-      PhysicalResourceId: 'skep-ClusterRunning',
+      PhysicalResourceId: uid,
     });
   });
 
   it('does not create a cluster that has expired', async () => {
-    const properties = {
-      Kind: 'cluster',
-      Deploy: 'deploy',
-      Teardown: 'teardown',
-      ExpiresAt: '1970-01-01T00:00:00Z',
-    };
-    const { calls, answer } = await serve({ ResourceProperties: properties }, () => serving);
+    const ResourceProperties = { ...properties, ExpiresAt: '1970-01-01T00:00:00Z' };
+    const { calls, answer } = await serve({ ResourceProperties }, () => serving);
     expect(calls).toEqual([]);
     expect(answer).toMatchObject({ Status: 'FAILED', Reason: expect.stringContaining('time to live ended') });
   });
@@ -173,25 +179,58 @@ describe('the cluster resource', () => {
       (_, count) => ({ state: count < 3 ? 'ending' : 'gone', left: ['i-1 is shutting-down'], gone: [] }),
     );
     expect(calls.map(({ name }) => name)).toEqual(Array(3).fill('teardown-function'));
-    expect(calls[0]!.request).toEqual({ scope: 'cluster', waitMs: 60_000 });
+    expect(calls[0]!.request).toEqual({ scope: 'cluster', clusterUid: 'existing-id', waitMs: 60_000 });
     expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: 'existing-id' });
   });
 
-  it('creates no cluster without a spec, but still calls teardown on deletion', async () => {
-    const { Spec: _, ...platform } = properties;
-    const made = await serve({ ResourceProperties: platform }, () => serving);
-    expect([made.calls, made.answer.Status]).toEqual([[], 'SUCCESS']);
-    const ended = await serve({ RequestType: 'Delete', ResourceProperties: platform }, () => ({
-      state: 'gone',
-      left: [],
-      gone: [],
-    }));
-    expect(ended.calls.map(({ name }) => name)).toEqual(['teardown-function']);
+  const update = { RequestType: 'Update', PhysicalResourceId: uid } as const;
+  const otherUid = 'e'.repeat(32);
+
+  it.each([
+    ['deletes the new cluster', {}, [undefined, uid], [uid]],
+    ['keeps the cluster that it was resizing', update, [uid, uid], []],
+    ['deletes the cluster that it has created again', update, [undefined, otherUid], [otherUid]],
+  ])('after a failed start, %s', async (_, event, listed, deleted) => {
+    const { calls, answer } = await serve(event, () => ({ ...serving, complete: false }), {
+      withinMs: 0,
+      listed,
+    });
+    expect(answer.Status).toBe('FAILED');
+    expect(calls.slice(1).map(({ request }) => request.clusterUid)).toEqual(deleted);
+  });
+
+  it.each([{}, update])(
+    'never takes over or deletes a cluster that someone else has created',
+    async (event) => {
+      const { calls, answer } = await serve(event, () => serving, { listed: [otherUid] });
+      expect(answer).toMatchObject({
+        Status: 'FAILED',
+        Reason: expect.stringContaining('did not create it'),
+      });
+      expect(calls).toEqual([]);
+      expect(answer.PhysicalResourceId).not.toBe(otherUid);
+    },
+  );
+
+  it('deletes nothing in the rollback of a failed creation', async () => {
+    const { answer } = await serve({}, () => serving, { listed: [otherUid] });
+    const deletion = await serve(
+      { RequestType: 'Delete', PhysicalResourceId: String(answer.PhysicalResourceId) },
+      () => gone,
+    );
+    expect([deletion.calls, deletion.answer.Status]).toEqual([[], 'SUCCESS']);
+  });
+
+  it('creates no cluster in a rollback', async () => {
+    const { calls, answer } = await serve(update, () => serving, {
+      parts: { isRollingBack: async () => true },
+    });
+    expect([calls, answer.Status]).toEqual([[], 'SUCCESS']);
   });
 
   it('lists the remaining instances if teardown times out', async () => {
     const { answer } = await serve(
-      { RequestType: 'Delete' },
+      { RequestType: 'Delete', PhysicalResourceId: uid },
       () => ({ state: 'ending', left: ['i-1 is shutting-down'], gone: [] }),
       { withinMs: 0 },
     );
@@ -218,6 +257,65 @@ describe('the cluster resource', () => {
       Status: 'FAILED',
       Reason: expect.stringContaining('invalid resource properties'),
     });
+  });
+});
+
+describe('the control API’s resource', () => {
+  const update = {
+    RequestType: 'Update',
+    PhysicalResourceId: 'skep-Serving',
+    ResourceProperties: controlApi,
+  } as const;
+  const parts = { isRollingBack: async () => false, startGroup: async () => {} };
+  const old = { serving: true, image: 'skep@sha256:1' };
+  const silent = { serving: false };
+
+  it('waits for the new control API, and changes no cluster', async () => {
+    const answers = [old, silent, { serving: true, image: controlApi.Image }];
+    const { calls, answer } = await serve(update, () => answers.shift(), { parts });
+    expect(calls.map(({ request }) => request.action)).toEqual(['ping', 'ping', 'ping']);
+    // A new id would make CloudFormation delete the old resource, and with it all clusters.
+    expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: 'skep-Serving' });
+  });
+
+  it.each([
+    ['does not answer', silent],
+    ['still runs the image skep@sha256:1', old],
+  ])('fails if the control API %s', async (reason, ping) => {
+    const { answer } = await serve(update, () => ping, { parts, withinMs: 0 });
+    expect(answer).toMatchObject({ Status: 'FAILED', Reason: expect.stringContaining(reason) });
+  });
+
+  it('tears down the whole deployment on deletion', async () => {
+    const { calls } = await serve({ ...update, RequestType: 'Delete' }, () => gone);
+    expect(calls).toMatchObject([{ name: 'teardown-function', request: { scope: 'deployment' } }]);
+  });
+});
+
+describe('the check of an update', () => {
+  const deployed = { Kind: 'update-check', Cluster: 'bees', Fixed: { zones: 'a,b' } };
+
+  it.each([
+    [{}, { Cluster: 'wasps' }, 'add -c replace=bees'],
+    [{}, { Cluster: undefined }, 'declares no cluster'],
+    [{}, { Cluster: 'wasps', Replace: 'ants' }, 'add -c replace=bees'],
+    [{}, { Fixed: { zones: 'a,b,c' } }, 'cannot change zones from a,b to a,b,c'],
+    [{}, { Cluster: 'wasps', Replace: 'bees' }, 'SUCCESS'],
+    [{}, { Cluster: undefined, Replace: 'bees' }, 'SUCCESS'],
+    [{ Cluster: undefined }, {}, 'SUCCESS'],
+    [{ Replace: 'ants' }, {}, 'SUCCESS'],
+  ])('answers a change from %j to %j with "%s", and allows its rollback', async (before, after, expected) => {
+    const change = async (from: object, to: object, isRollingBack: boolean) => {
+      const event = {
+        OldResourceProperties: { ...deployed, ...from },
+        ResourceProperties: { ...deployed, ...to },
+      };
+      const parts = { isRollingBack: async () => isRollingBack };
+      const { answer } = await serve({ RequestType: 'Update', ...event }, () => undefined, { parts });
+      return answer.Reason ?? answer.Status;
+    };
+    expect(await change(before, after, false)).toContain(expected);
+    expect(await change(after, before, true)).toBe('SUCCESS');
   });
 });
 
@@ -304,7 +402,7 @@ describe('the parts that CloudFormation cannot manage alone', () => {
       logs: client,
     };
     const parts = stackParts(clients as unknown as StackClients);
-    const { answer } = await serve(event, () => serving, { parts });
+    const { answer } = await serve(event, () => ({ serving: true, image: controlApi.Image }), { parts });
     expect(answer.Status).toBe('SUCCESS');
     return { sent: Object.fromEntries(sent), id: answer.PhysicalResourceId };
   }
@@ -357,7 +455,7 @@ describe('the parts that CloudFormation cannot manage alone', () => {
   it('starts the control API of an expired deployment again', async () => {
     const { sent } = await serveWith({
       RequestType: 'Update',
-      ResourceProperties: { ...properties, ControlGroup: 'group' },
+      ResourceProperties: controlApi,
     });
     expect(sent.UpdateAutoScalingGroup).toEqual({
       AutoScalingGroupName: 'group',
@@ -368,7 +466,7 @@ describe('the parts that CloudFormation cannot manage alone', () => {
 
   const expired = {
     RequestType: 'Update',
-    ResourceProperties: { ...properties, ControlGroup: 'group', ExpiresAt: '1970-01-01T00:00:00Z' },
+    ResourceProperties: { ...controlApi, ExpiresAt: '1970-01-01T00:00:00Z' },
   } as const;
 
   it('rolls back to an expired deployment without starting its control API', async () => {
@@ -384,10 +482,15 @@ describe('the parts that CloudFormation cannot manage alone', () => {
   });
 
   it('finishes a rollback during which the nodes cannot start', async () => {
-    const { answer } = await serve({ RequestType: 'Update' }, () => ({ ...serving, complete: false }), {
-      withinMs: 0,
-      parts: { isRollingBack: async () => true },
-    });
+    const { answer } = await serve(
+      { RequestType: 'Update', PhysicalResourceId: uid },
+      () => ({ ...serving, complete: false }),
+      {
+        listed: [uid],
+        withinMs: 0,
+        parts: { isRollingBack: async () => true },
+      },
+    );
     expect(answer.Status).toBe('SUCCESS');
   });
 });

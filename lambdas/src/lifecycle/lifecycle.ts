@@ -5,7 +5,9 @@
 import {
   BuildAnswer,
   ClusterSpec,
+  ClustersAnswer,
   LifecycleProperties,
+  PingAnswer,
   StandUpAnswer,
   TeardownAnswer,
   withProgramDefaults,
@@ -18,6 +20,7 @@ import * as z from 'zod';
 import { awsRetry } from '../retry.ts';
 import type { PrivateNames } from './private-names.ts';
 import type { StackParts } from './stack-parts.ts';
+import { checkUpdate } from './update-check.ts';
 
 /** https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/crpg-ref-requests.html */
 export const LifecycleEvent = z.object({
@@ -28,6 +31,7 @@ export const LifecycleEvent = z.object({
   LogicalResourceId: z.string(),
   PhysicalResourceId: z.string().optional(),
   ResourceProperties: z.unknown(),
+  OldResourceProperties: z.unknown().optional(),
 });
 export type LifecycleEvent = z.infer<typeof LifecycleEvent>;
 
@@ -40,7 +44,7 @@ export interface LifecycleComponents {
   readonly parts: StackParts;
 }
 
-/** Resource attributes, available through `Fn::GetAtt`. */
+/** Resource attributes, available through `Fn::GetAtt`. `Id` also becomes the resource's id. */
 type Attributes = Readonly<Record<string, string>>;
 
 /** Max wait per function call. The network may drop connections that are idle for longer. */
@@ -55,6 +59,10 @@ const MAX_RESPONSE_ATTEMPTS = 6;
 const MAX_LISTED_SLOTS = 10;
 /** Extra time for a call to return after its `waitMs`. */
 const CALL_MARGIN_MS = 15_000;
+/** Time that is kept for deleting a new cluster which has not started. */
+const CLEAN_UP_MS = 30_000;
+/** The id of a resource whose creation has failed. CloudFormation asks us to delete such a resource too. */
+const NOT_CREATED = 'skep-not-created';
 
 /**
  * Handles an event within `withinMs` and sends the result to CloudFormation. Rejects only if sending fails.
@@ -77,51 +85,88 @@ export async function serveLifecycle(
     answer = { Status: 'FAILED', Reason: message.slice(0, MAX_REASON_LENGTH) };
   }
   const { StackId, RequestId, LogicalResourceId } = event;
+  const firstId = answer.Status === 'SUCCESS' ? `skep-${LogicalResourceId}` : NOT_CREATED;
   await sendResponse(components, event.ResponseURL, {
     ...answer,
     StackId,
     RequestId,
     LogicalResourceId,
     // CloudFormation treats a new id as a replacement and deletes the old resource.
-    PhysicalResourceId: answer.Data?.BalancerName ?? event.PhysicalResourceId ?? `skep-${LogicalResourceId}`,
+    PhysicalResourceId: answer.Data?.Id ?? event.PhysicalResourceId ?? firstId,
   });
 }
 
 async function handleEvent(
   components: LifecycleComponents,
-  { RequestType, ResourceProperties, StackId, PhysicalResourceId }: LifecycleEvent,
+  event: LifecycleEvent,
   deadlineMs: number,
 ): Promise<Attributes> {
-  const { parts, random } = components;
-  const read = LifecycleProperties.safeParse(ResourceProperties);
-  if (RequestType === 'Delete') {
-    // A resource with invalid properties was never created, so there is nothing to delete. An image needs no
-    // action either, because it is deleted with its repository.
-    if (!read.success) return {};
-    if (read.data.Kind === 'cluster') return tearDown(components, read.data, deadlineMs);
-    if (read.data.Kind === 'name') await components.names.remove(read.data.HostedZone, read.data.Name);
-    if (read.data.Kind === 'logs') await parts.deleteLogGroup(read.data.Name, StackId);
+  const read = LifecycleProperties.safeParse(event.ResourceProperties);
+  if (event.RequestType === 'Delete') {
+    // A resource with invalid properties was never created, so there is nothing to delete.
+    if (read.success) await deleteResource(components, event, read.data, deadlineMs);
     return {};
   }
-  if (!read.success) {
-    throw new Error(`invalid resource properties: ${z.prettifyError(read.error)}`);
+  if (!read.success) throw new Error(`invalid resource properties: ${z.prettifyError(read.error)}`);
+  try {
+    return await applyResource(components, event, read.data, deadlineMs);
+  } catch (error) {
+    // A rollback sends the old properties, which may have expired or may be unable to start. The deployment has
+    // already failed, and a failed rollback would also block all further deployments. Only an image has an
+    // attribute that other resources need.
+    if (read.data.Kind !== 'image' && (await isRollback(components, event))) return {};
+    throw error;
   }
-  const { data } = read;
+}
+
+async function isRollback({ parts }: LifecycleComponents, event: LifecycleEvent): Promise<boolean> {
+  return event.RequestType === 'Update' && (await parts.isRollingBack(event.StackId).catch(() => false));
+}
+
+/** An image needs no action, because it is deleted with its repository. */
+async function deleteResource(
+  components: LifecycleComponents,
+  { StackId, PhysicalResourceId = NOT_CREATED }: LifecycleEvent,
+  data: LifecycleProperties,
+  deadlineMs: number,
+): Promise<void> {
+  if (data.Kind === 'name') await components.names.remove(data.HostedZone, data.Name);
+  if (data.Kind === 'logs') await components.parts.deleteLogGroup(data.Name, StackId);
+  if (PhysicalResourceId === NOT_CREATED) return;
+  if (data.Kind === 'control-api')
+    await tearDown(components, data.Teardown, { scope: 'deployment' }, deadlineMs);
+  if (data.Kind === 'cluster')
+    await tearDown(
+      components,
+      data.Teardown,
+      { scope: 'cluster', clusterUid: PhysicalResourceId },
+      deadlineMs,
+    );
+}
+
+/** Creates or updates a resource. */
+async function applyResource(
+  components: LifecycleComponents,
+  event: LifecycleEvent,
+  data: LifecycleProperties,
+  deadlineMs: number,
+): Promise<Attributes> {
+  const { clock, parts, random } = components;
+  const { RequestType, PhysicalResourceId } = event;
+  if ('ExpiresAt' in data && data.ExpiresAt !== undefined && Date.parse(data.ExpiresAt) <= clock.wallTime())
+    throw new Error(`the time to live ended at ${data.ExpiresAt}: deploy again with a later one`);
   switch (data.Kind) {
+    case 'update-check':
+      if (RequestType === 'Update') checkUpdate(event.OldResourceProperties as typeof data, data);
+      return {};
     case 'image':
       return build(components, data, deadlineMs);
+    case 'control-api':
+      if (RequestType === 'Update') await parts.startGroup(data.ControlGroup);
+      await awaitControlApi(components, data, deadlineMs);
+      return {};
     case 'cluster':
-      try {
-        if (data.ExpiresAt !== undefined && Date.parse(data.ExpiresAt) <= components.clock.wallTime())
-          throw new Error(`the time to live ended at ${data.ExpiresAt}: deploy again with a later one`);
-        if (RequestType === 'Update' && data.ControlGroup) await parts.startGroup(data.ControlGroup);
-        return await createCluster(components, data, deadlineMs);
-      } catch (error) {
-        // A rollback sends the old properties, whose cluster may have expired or may be unable to start. The
-        // deployment has already failed, and a failed rollback would also block all further deployments.
-        if (RequestType === 'Update' && (await parts.isRollingBack(StackId).catch(() => false))) return {};
-        throw error;
-      }
+      return applyCluster(components, event, data, deadlineMs);
     case 'logs':
       await whenPermitted(components, deadlineMs, () => parts.createLogGroup(data.Name, data.Deployment));
       return {};
@@ -133,7 +178,7 @@ async function handleEvent(
     }
     case 'balancer-name': {
       const isKept = PhysicalResourceId !== undefined && (await parts.hasBalancer(PhysicalResourceId));
-      return { BalancerName: isKept ? PhysicalResourceId : `skep-${toHex(random.bytes(8))}` };
+      return { Id: isKept ? PhysicalResourceId : `skep-${toHex(random.bytes(8))}` };
     }
     case 'name':
       return {};
@@ -155,18 +200,74 @@ async function build(
   }
 }
 
-/** Creates the cluster, or resizes an existing one. The control API rejects other changes to the spec. */
-async function createCluster(
+/** Compares the image, because the old control API may still answer while its instance shuts down. */
+async function awaitControlApi(
   components: LifecycleComponents,
-  { Spec, Deploy }: LifecycleProperties & { Kind: 'cluster' },
+  { Image, Deploy }: LifecycleProperties & { Kind: 'control-api' },
+  deadlineMs: number,
+): Promise<void> {
+  for (;;) {
+    const request = { action: 'ping', waitMs: nextWaitMs(components.clock, deadlineMs) };
+    const { serving, image } = await call(components, deadlineMs, Deploy, request, PingAnswer);
+    if (image === Image) return;
+    if (components.clock.now() < deadlineMs) continue;
+    const problem = serving ? `still runs the image ${image}` : 'does not answer';
+    throw new Error(`The control API ${problem}. Read the stream control-api in the deployment's log group.`);
+  }
+}
+
+/**
+ * Creates the declared cluster, or resizes it. The control API rejects other changes to the spec. The stack never
+ * takes over a cluster that someone else has created, because a rollback or a later update would delete it.
+ */
+async function applyCluster(
+  components: LifecycleComponents,
+  event: LifecycleEvent,
+  { Spec, Deploy, Teardown }: LifecycleProperties & { Kind: 'cluster' },
   deadlineMs: number,
 ): Promise<Attributes> {
-  if (Spec === undefined) return {};
   const spec = ClusterSpec.parse(withProgramDefaults(JSON.parse(Spec)));
+  const findUid = async () => {
+    const { clusters } = await call(components, deadlineMs, Deploy, { action: 'clusters' }, ClustersAnswer);
+    return clusters.find(({ name }) => name === spec.name)?.uid;
+  };
+  const existing = await findUid();
+  if (existing !== undefined) {
+    if (existing === event.PhysicalResourceId) return standUp(components, Deploy, spec, deadlineMs);
+    throw new Error(
+      `Cluster ${spec.name} exists, but this stack did not create it. Delete it first, or declare another name.`,
+    );
+  }
+  // The cluster was already gone before the update, so a rollback must not bring it back.
+  if (await isRollback(components, event)) return {};
+  try {
+    return await standUp(components, Deploy, spec, deadlineMs - CLEAN_UP_MS);
+  } catch (error) {
+    // CloudFormation never learns this uid, so its rollback cannot delete the cluster. One call terminates the
+    // instances, and the control API does the rest.
+    const clusterUid = await findUid();
+    if (clusterUid !== undefined)
+      await call(
+        components,
+        deadlineMs,
+        Teardown,
+        { scope: 'cluster', clusterUid, waitMs: 0 },
+        TeardownAnswer,
+      );
+    throw error;
+  }
+}
+
+async function standUp(
+  components: LifecycleComponents,
+  deployFunction: string,
+  spec: ClusterSpec,
+  deadlineMs: number,
+): Promise<Attributes> {
   for (;;) {
     const request = { action: 'stand-up', spec, waitMs: nextWaitMs(components.clock, deadlineMs) };
-    const answer = await call(components, deadlineMs, Deploy, request, StandUpAnswer);
-    if (answer.complete && answer.uid !== undefined) return { Uid: answer.uid };
+    const answer = await call(components, deadlineMs, deployFunction, request, StandUpAnswer);
+    if (answer.complete && answer.uid !== undefined) return { Id: answer.uid };
     if (components.clock.now() >= deadlineMs)
       throw new Error(`the cluster is not serving yet: ${missingOf(answer)}`);
   }
@@ -174,13 +275,14 @@ async function createCluster(
 
 async function tearDown(
   components: LifecycleComponents,
-  { Teardown }: LifecycleProperties & { Kind: 'cluster' },
+  teardownFunction: string,
+  target: { scope: 'deployment' } | { scope: 'cluster'; clusterUid: string },
   deadlineMs: number,
-): Promise<Attributes> {
+): Promise<void> {
   for (;;) {
-    const request = { scope: 'cluster', waitMs: nextWaitMs(components.clock, deadlineMs) };
-    const { state, left } = await call(components, deadlineMs, Teardown, request, TeardownAnswer);
-    if (state === 'gone') return {};
+    const request = { ...target, waitMs: nextWaitMs(components.clock, deadlineMs) };
+    const { state, left } = await call(components, deadlineMs, teardownFunction, request, TeardownAnswer);
+    if (state === 'gone') return;
     if (components.clock.now() >= deadlineMs)
       throw new Error(`teardown timed out: ${left.join(', ')}; destroy again to continue`);
   }

@@ -1,5 +1,5 @@
 /**
- * Tears down one cluster or the whole deployment, including instances that the table does not know. Blocks
+ * Tears down clusters or the whole deployment, including instances that the table does not know. Blocks
  * new launches, terminates the instances, then polls until nothing is left.
  */
 import type { TeardownAnswer } from '@skep/contract';
@@ -22,15 +22,38 @@ export class ClusterTeardown {
     this.#components = components;
   }
 
-  /** Waits up to `waitMs` for completion. Without `clusterUid`, covers the whole deployment. Idempotent. */
+  /**
+   * Ends one cluster, or without `clusterUid` all that exist now. Later clusters can still launch their machines.
+   * Waits up to `waitMs` for completion. Idempotent.
+   */
   async end(clusterUid: string | undefined, waitMs: number): Promise<TeardownAnswer> {
+    return this.#endAll(clusterUid === undefined ? await this.#allUids() : [clusterUid], waitMs);
+  }
+
+  /** Like `end` for all clusters, but no machine can ever be launched again. */
+  endDeployment(waitMs: number): Promise<TeardownAnswer> {
+    return this.#endAll([undefined], waitMs);
+  }
+
+  /** Includes the clusters that an earlier call has closed, if they still have launches or instances. */
+  async #allUids(): Promise<string[]> {
+    const { agreements, instances } = this.#components;
+    const open = (await agreements.openClusters()).map(({ uid }) => uid);
+    const withLaunches = [...(await agreements.list()).keys()].map((key) => key.split('/')[1]!);
+    const withInstances = (await instances.list({})).flatMap(({ machine }) => machine?.clusterUid ?? []);
+    return [...new Set([...open, ...withLaunches, ...withInstances])];
+  }
+
+  /** Here and below, an undefined uid stands for the whole deployment. */
+  async #endAll(uids: readonly (string | undefined)[], waitMs: number): Promise<TeardownAnswer> {
     const { clock, agreements } = this.#components;
     const deadlineMs = clock.now() + waitMs;
-    await agreements.close(clusterUid);
+    for (const uid of uids) await agreements.close(uid);
     for (;;) {
-      const left = await this.#endOnce(clusterUid);
+      const left: string[] = [];
+      for (const uid of uids) left.push(...(await this.#endOnce(uid)));
       if (left.length === 0) {
-        await agreements.remove(await agreements.list(clusterUid));
+        for (const uid of uids) await agreements.remove(await agreements.list(uid));
         return { state: 'gone', left, gone: [] };
       }
       if (clock.now() + POLL_MS > deadlineMs) return { state: 'ending', left, gone: [] };

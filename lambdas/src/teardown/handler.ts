@@ -1,6 +1,6 @@
 /** Entry point of the `teardown` function. Only `teardown` and `reap` may terminate instances. */
 import { EC2Client } from '@aws-sdk/client-ec2';
-import { TeardownAnswer, TeardownRequest } from '@skep/contract';
+import { type TeardownAnswer, TeardownRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { deploymentTable } from '../deployment-table.ts';
 import { Ec2Instances } from '../ec2/ec2-instances.ts';
@@ -28,9 +28,12 @@ export async function handler(event: unknown, context: LambdaContext): Promise<T
   const request = readRequest(TeardownRequest, event);
   const waitMs = waitWithin(context, request.waitMs);
   const { machines, cluster } = teardowns();
-  const answer =
-    request.scope === 'machines'
-      ? await machines.end(request.machines, waitMs, request.crash)
-      : await cluster.end(request.clusterUid, waitMs);
-  return TeardownAnswer.parse(answer);
+  switch (request.scope) {
+    case 'machines':
+      return machines.end(request.machines, waitMs, request.crash);
+    case 'cluster':
+      return cluster.end(request.clusterUid, waitMs);
+    case 'deployment':
+      return cluster.endDeployment(waitMs);
+  }
 }

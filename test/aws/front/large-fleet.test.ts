@@ -91,6 +91,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     deploy({ ...components, launches, readLog: async () => '' }, DeployRequest.parse(request));
   const callTeardown = (asked: unknown) => {
     const request = TeardownRequest.parse(asked);
+    if (request.scope === 'deployment') return new ClusterTeardown(components).endDeployment(request.waitMs);
     return request.scope === 'machines'
       ? new MachineTeardown(components).end(request.machines, request.waitMs, request.crash)
       : new ClusterTeardown(components).end(request.clusterUid, request.waitMs);

@@ -978,7 +978,7 @@ class ClusterFile(TypedDict):
     """
     orphan: NotRequired[Literal[0] | str]
     """
-    An agent exits if it cannot reach the control API for this long. Default: 1m.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 10 on AWS.
     """
     redeploymentsPerSlot: NotRequired[int]
     """
@@ -1703,9 +1703,9 @@ class ClusterSpec(TypedDict):
     """
     Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.
     """
-    orphanMs: int
+    orphanMs: NotRequired[int]
     """
-    An agent exits if it cannot reach the control API for this long.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 10 on AWS.
     """
     redeploymentsPerSlot: int
     """

@@ -50,7 +50,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const { host, output } = context;
   // Report a missing CDK before asking for credentials or confirmation.
   findCdk();
-  const { spec, setup } = await readSpec(context, specPath);
+  const { spec, setup, givenName } = await readSpec(context, specPath);
   if (setup !== undefined)
     throw usageError('A deployment runs no setup. Run it yourself, and remove the field.');
   if (filesOf(spec).length > 0)
@@ -77,8 +77,18 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     placement: spec.placement,
     context: appContext,
   });
+  const declared = hasCluster ? (givenName ?? stack.toLowerCase()) : undefined;
+  const current = (await account.stack(stack))?.cluster;
+  const replace = current === declared ? undefined : current;
+  if (replace !== undefined) {
+    const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
+    output.note(
+      `The stack has the cluster ${replace}, but you now declare ${wanted}. This deletes ${replace} and its data.`,
+    );
+  }
+  const action = replace === undefined ? 'Deploy' : `Delete the cluster ${replace}, and deploy`;
   await confirm(context, {
-    text: `Deploy the stack ${stack} to ${region} in account ${identity.account}?`,
+    text: `${action} the stack ${stack} to ${region} in account ${identity.account}?`,
     yes: flags.yes === true,
   });
   await waitForVerification(account, host.clock, (text) => output.note(text));
@@ -88,7 +98,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     deployment,
     account: identity.account,
     expiresAt,
-    context: { ...appContext, ...defined({ spec: specPath, controlInstanceType }) },
+    context: { ...defined({ spec: specPath, controlInstanceType, replace }), ...appContext },
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
   report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost });

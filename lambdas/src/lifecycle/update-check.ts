@@ -1,0 +1,23 @@
+/** Compares an update with the deployed settings. The CDK cannot do that, because it does not know the old values. */
+import type { LifecycleProperties } from '@skep/contract';
+
+type Settings = LifecycleProperties & { Kind: 'update-check' };
+
+/** Throws if the update would delete a cluster that the user has not named, or would change a fixed setting. */
+export function checkUpdate(before: Settings, after: Settings): void {
+  const old = before.Cluster;
+  if (old !== undefined && old !== after.Cluster && old !== after.Replace) {
+    const declared = after.Cluster === undefined ? 'no cluster' : `the cluster ${after.Cluster}`;
+    throw new Error(
+      `The stack has the cluster ${old}, but this update declares ${declared}. To keep ${old}, repeat the options ` +
+        `of the last deployment, such as -c spec. To delete ${old} and its data, add -c replace=${old}.`,
+    );
+  }
+  for (const [name, value] of Object.entries(after.Fixed)) {
+    const deployed = before.Fixed[name] ?? value;
+    if (deployed === value) continue;
+    throw new Error(
+      `A deployed stack cannot change ${name} from ${deployed} to ${value}. Keep the old value, or destroy the stack first.`,
+    );
+  }
+}

@@ -1,0 +1,146 @@
+/** Changes a deployed stack, and counts its clusters and instances after each step. The steps depend on their order. */
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { StandUpAnswer, TeardownAnswer } from '@skep/contract';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { runCli } from 'skep/testing';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { root } from '../../tools/current-build.ts';
+import { DeployedCluster } from './deployed-cluster.ts';
+import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
+
+const STEP_MS = 600_000;
+const oneNode = { bootstrap: 1, peers: 0 };
+const host = createNodeHost();
+let user: EmulatedUser;
+let stack: DeployedCluster;
+let instanceFromRest: string;
+
+function writeFile(content: object): string {
+  const path = join(user.environment.HOME!, 'input.json');
+  writeFileSync(path, JSON.stringify(content));
+  return path;
+}
+
+/** Rejects with the CDK's output if it fails. */
+function cdk(...args: string[]) {
+  const options = [...user.context, '--output', join(user.environment.HOME!, 'assembly')];
+  const env = { ...process.env, ...user.environment, CI: 'false' };
+  return promisify(execFile)(process.execPath, ['node_modules/aws-cdk/bin/cdk', ...args, ...options], {
+    cwd: root,
+    env,
+  });
+}
+
+const deploy = (...context: string[]) =>
+  cdk('deploy', '--require-approval', 'never', ...context.flatMap((each) => ['-c', each]));
+const spec = (name: string, peers = 0) => `spec=${writeFile({ ...oneNode, name, peers })}`;
+const clusters = () => stack.api.listClusters({ query: {} });
+const standUp = (name: string) =>
+  stack.invoke(
+    stack.outputs.DeployFunction!,
+    { action: 'stand-up', spec: { ...oneNode, name } },
+    StandUpAnswer,
+  );
+
+/** Waits until exactly these clusters exist, each with one serving node on one instance. */
+async function expectClusters(...names: string[]): Promise<void> {
+  const observe = async () => ({
+    clusters: (await clusters())
+      .map(({ name, state, nodes }) => `${name} ${state} ${nodes.map((node) => node.state)}`)
+      .sort(),
+    instances: user.machines().length,
+  });
+  const expected = {
+    clusters: names.map((name) => `${name} active serving`).sort(),
+    instances: names.length,
+  };
+  await vi.waitFor(async () => expect(await observe()).toEqual(expected), {
+    timeout: 120_000,
+    interval: 500,
+  });
+}
+
+beforeAll(async () => {
+  user = await emulatedUser();
+  await user.bootstrap();
+  await deploy(spec('first'));
+  stack = await DeployedCluster.of(user, host, 'Skep');
+  await stack.api.createCluster({ body: { ...oneNode, name: 'rest' } });
+  await expectClusters('first', 'rest');
+  instanceFromRest = user.machines()[1]!;
+}, 2 * STEP_MS);
+afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+afterAll(async () => {
+  await host.close();
+  expect((await user?.stop()) ?? []).toEqual([]);
+}, STEP_MS);
+
+describe('a deployed stack', { timeout: STEP_MS }, () => {
+  it('refuses a forgotten spec, and the name of a cluster from REST', async () => {
+    const before = user.machines();
+    await expect(deploy()).rejects.toThrow('add -c replace=first');
+    await expect(deploy(spec('rest'), 'replace=first')).rejects.toThrow('this stack did not create it');
+    await expectClusters('first', 'rest');
+    expect(user.machines()).toEqual(before);
+  });
+
+  it('deletes only the new cluster in a rollback', async () => {
+    const before = user.machines();
+    // The bootstrap node starts, but the peer cannot.
+    const update = () => deploy(spec('second', 1), 'replace=first');
+    await expect(
+      stack.withoutPermission(stack.outputs.DeployFunction!, 'ec2:CreateFleet', update),
+    ).rejects.toThrow('UPDATE_ROLLBACK_COMPLETE');
+    expect(user.account.front.permissions.denials.splice(0).join()).toContain('ec2:CreateFleet');
+    await expectClusters('first', 'rest');
+    expect(user.machines()).toEqual(before);
+  });
+
+  it('deletes only the replaced cluster, and waits for a new control API', async () => {
+    const control = user.controlInstance()!.instanceId;
+    await deploy(spec('second'), 'replace=first', 'controlInstanceType=t3.medium');
+    expect(user.machines()).toEqual([instanceFromRest, expect.any(String)]);
+    expect(user.controlInstance()!.instanceId).not.toBe(control);
+    await expectClusters('second', 'rest');
+  });
+
+  it('gives the nodes of all clusters ten minutes without the control API', async () => {
+    await standUp('called');
+    expect((await clusters()).map(({ spec }) => spec.orphanMs)).toEqual([600_000, 600_000, 600_000]);
+  });
+
+  it('tears down all clusters for good while the control API is down, and frees their names', async () => {
+    const answer = await stack.whileFrozen(user.controlInstance()!, () =>
+      stack.invoke(stack.outputs.TeardownFunction!, { scope: 'cluster' }, TeardownAnswer),
+    );
+    expect([answer.state, user.machines()]).toEqual(['gone', []]);
+    expect(await standUp('called')).toMatchObject({ complete: true });
+    await expectClusters('called');
+    await stack.api.createCluster({ body: { ...oneNode, name: 'rest' } });
+    await expectClusters('called', 'rest');
+  });
+
+  it('gets the declared cluster back with a new expiry time', async () => {
+    await deploy(spec('second'), 'expiresAt=2100-01-01T00:00:00Z');
+    await expectClusters('second', 'called', 'rest');
+  });
+
+  it('removes the declared cluster through skep aws deploy', async () => {
+    const args = ['aws', 'deploy', '--yes', '--context', 'cluster=false', ...user.context];
+    const { code, stderr } = await runCli(args, user.state, user.environment);
+    expect({ code, stderr }).toEqual({
+      code: 0,
+      stderr: expect.stringContaining('This deletes second and its data'),
+    });
+    await expectClusters('called', 'rest');
+  });
+
+  it('removes every cluster in a destroy', async () => {
+    await cdk('destroy', '--force');
+    expect(user.machines()).toEqual([]);
+    expect(await stack.resources()).toEqual([]);
+  });
+});
