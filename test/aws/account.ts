@@ -58,7 +58,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
   try {
     const port = await freePort();
     const ministack = await startMiniStack({
-      listenHost: '0.0.0.0',
+      gateway: network.gateway,
       environment: {
         MINISTACK_HOST: network.gateway,
         // Functions inherit these. NODE_PATH provides the AWS SDK, which the CDK's own functions expect in

@@ -34,7 +34,7 @@ describe('user data of the control plane, on a machine', { timeout: TIMEOUT_MS }
     network = await createVpcNetwork({ docker: new Docker() }, name);
     address = network.gateway.replace(/\.1$/, '.10');
     registry = await Registry.start();
-    emulator = await startMiniStack({ listenHost: '0.0.0.0' });
+    emulator = await startMiniStack({ gateway: network.gateway });
     await makeState(emulator);
     const endpoint = `http://${network.gateway}:${emulator.port}`;
     const userData = renderControlApiUserData({

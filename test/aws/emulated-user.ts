@@ -45,16 +45,22 @@ const root = join(import.meta.dirname, '../..');
 /** The control API's loopback port on its instance. */
 const CONTROL_PORT = 7701;
 
-export async function emulatedUser(): Promise<EmulatedUser> {
-  const image = productImage();
+/** All instances run `image`, whatever source a deployment uploads. */
+export async function emulatedUser(image = productImage()): Promise<EmulatedUser> {
+  const stopping = new AbortController();
+  const pushes: Promise<void>[] = [];
   const atBuilds: string[][] = [];
   const account: Account = await startAccount({
     instanceImage: buildInstanceImage(image),
     build: async (environment, registry) => {
       atBuilds.push(await linkedServices(account));
-      await pushImage(image, environment, registry);
+      const push = pushImage(image, environment, registry, stopping.signal);
+      pushes.push(push);
+      await push;
     },
-    onError: (message) => console.error(message),
+    onError: (message) => {
+      if (!stopping.signal.aborted) console.error(message);
+    },
   });
   const directory = mkdtempSync(join(tmpdir(), 'skep-user-'));
   const living = () => account.front.instances.all().filter(({ state }) => state !== 'terminated');
@@ -94,6 +100,9 @@ export async function emulatedUser(): Promise<EmulatedUser> {
     machines: () => tagged(tagKeys.token).map(({ instanceId }) => instanceId),
     controlInstance,
     async stop() {
+      stopping.abort();
+      // Each push removes its temporary tag when it ends.
+      await Promise.allSettled(pushes);
       await session.close();
       rmSync(directory, { recursive: true, force: true });
       return account.stop();
@@ -107,12 +116,18 @@ async function linkedServices(account: Account): Promise<string[]> {
 }
 
 /** Replaces the CodeBuild build: pushes a prebuilt image with the requested tag. */
-async function pushImage(image: string, environment: BuildEnvironment, registry: string): Promise<void> {
+async function pushImage(
+  image: string,
+  environment: BuildEnvironment,
+  registry: string,
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted();
   const { SKEP_REPOSITORY = '', SKEP_IMAGE_TAG } = environment;
   const pushed = `${registry}/${SKEP_REPOSITORY.split('/').slice(1).join('/')}:${SKEP_IMAGE_TAG}`;
   await execute('docker', ['tag', image, pushed]);
   try {
-    await execute('docker', ['push', '--quiet', pushed]);
+    await execute('docker', ['push', '--quiet', pushed], { signal });
   } finally {
     await execute('docker', ['rmi', '--no-prune', pushed]);
   }

@@ -44,12 +44,11 @@ function isInstalled(command: string): boolean {
 }
 
 /**
- * Starts an emulator and waits until it is ready. Set `listenHost` to 0.0.0.0 if containers must reach it.
+ * Starts an emulator and waits until it is ready. It listens only on 127.0.0.1.
  * The emulator is killed when this process exits.
  */
 export async function startEmulator(
   program: Program,
-  listenHost: string = LOOPBACK,
   extraEnvironment: Readonly<Record<string, string>> = {},
 ): Promise<Emulator> {
   if (!isInstalled(program.command)) {
@@ -64,10 +63,12 @@ export async function startEmulator(
   };
   const child = spawn(
     'setpriv',
-    ['--pdeathsig', 'KILL', '--', pathOf(program.command), ...program.arguments(listenHost, port)],
+    ['--pdeathsig', 'KILL', '--', pathOf(program.command), ...program.arguments(LOOPBACK, port)],
     {
-      env: { ...process.env, ...environment, ...program.environment(listenHost, port), ...extraEnvironment },
+      env: { ...process.env, ...environment, ...program.environment(LOOPBACK, port), ...extraEnvironment },
       stdio: ['ignore', 'pipe', 'pipe'],
+      // A process group of its own lets `stop` also kill the Lambda functions that are running.
+      detached: true,
     },
   );
   let output = '';
@@ -100,7 +101,7 @@ async function serves(child: ChildProcess, url: string): Promise<void> {
 async function end(child: ChildProcess): Promise<void> {
   if (hasEnded(child)) return;
   const ended = once(child, 'exit');
-  child.kill('SIGKILL');
+  process.kill(-child.pid!, 'SIGKILL');
   await ended;
 }
 

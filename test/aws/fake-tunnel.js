@@ -18,13 +18,20 @@ if (option('--document-name') !== 'AWS-StartPortForwardingSession') {
 // A test that kills the command must not leave this process behind.
 const parent = process.ppid;
 setInterval(() => process.ppid === parent || process.exit(), 5_000);
-const { localPortNumber } = JSON.parse(option('--parameters'));
+const { localPortNumber = [0] } = parseParameters(option('--parameters'));
 const [host, port] = process.env.TUNNEL_TARGET.split(':');
-createServer((near) => {
+const server = createServer((near) => {
   const far = connect(Number(port), host);
   near.on('error', () => far.destroy());
   far.on('error', () => near.destroy());
   near.pipe(far).pipe(near);
 }).listen(Number(localPortNumber[0]), '127.0.0.1', () => {
-  console.log(`Port ${localPortNumber[0]} opened for sessionId stand-in.\nWaiting for connections...`);
+  console.log(`Port ${server.address().port} opened for sessionId stand-in.\nWaiting for connections...`);
 });
+
+/** The AWS CLI accepts JSON, or the shorthand `name=value,name=value`. */
+function parseParameters(text) {
+  if (text.trimStart().startsWith('{')) return JSON.parse(text);
+  const pairs = text.split(',').map((pair) => pair.split('='));
+  return Object.fromEntries(pairs.map(([name, value]) => [name, [value]]));
+}

@@ -1,5 +1,5 @@
 """
-Adds missing CloudFormation and Lambda features to MiniStack without changing its installed files.
+Adds missing CloudFormation, IAM and Lambda features to MiniStack without changing its installed files.
 Python runs this file at startup when its folder is in PYTHONPATH.
 """
 
@@ -82,13 +82,29 @@ def _execution_credentials(original):
     return execution_credentials
 
 
+def _create_service_linked_role(original, error):
+    """
+    AWS answers InvalidInput if the role exists, and not EntityAlreadyExists:
+    https://docs.aws.amazon.com/IAM/latest/APIReference/API_CreateServiceLinkedRole.html
+    """
+
+    def create(parameters):
+        status, headers, body = original(parameters)
+        if status != 409:
+            return status, headers, body
+        message = "Service role name has been taken in this account, please try a different suffix."
+        return error(400, "InvalidInput", message, ns="iam")
+
+    return create
+
+
 def _patch():
     from ministack.core import lambda_runtime
 
     # The services import this function by name, so replace it before they load.
     lambda_runtime.execution_credentials = _execution_credentials(lambda_runtime.execution_credentials)
 
-    from ministack.services import ec2, s3
+    from ministack.services import ec2, iam, s3
     from ministack.services.cloudformation import provisioners
 
     handlers = provisioners._RESOURCE_HANDLERS
@@ -102,6 +118,8 @@ def _patch():
     provisioners._sm_secret_string = _secret_string(provisioners._sm_secret_string)
     bucket = handlers["AWS::S3::Bucket"]
     bucket["create"] = _bucket_create(bucket["create"], s3._bucket_tags)
+    action = "CreateServiceLinkedRole"
+    iam._IAM_HANDLERS[action] = _create_service_linked_role(iam._IAM_HANDLERS[action], iam._error)
 
 
 _patch()

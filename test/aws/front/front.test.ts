@@ -9,6 +9,8 @@ import {
   CreateStackCommand,
   DeleteStackCommand,
   DescribeStacksCommand,
+  RollbackStackCommand,
+  UpdateStackCommand,
 } from '@aws-sdk/client-cloudformation';
 import { BatchGetBuildsCommand, CodeBuildClient, StartBuildCommand } from '@aws-sdk/client-codebuild';
 import {
@@ -20,6 +22,7 @@ import {
   RunInstancesCommand,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
+import { CreateServiceLinkedRoleCommand, IAMClient } from '@aws-sdk/client-iam';
 import { ChangeResourceRecordSetsCommand, Route53Client } from '@aws-sdk/client-route-53';
 import { GetBucketTaggingCommand, S3Client } from '@aws-sdk/client-s3';
 import { GetSecretValueCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
@@ -32,7 +35,8 @@ import { type Account, startAccount } from '../account.ts';
 import { buildInstanceImage } from '../instance/image.ts';
 import { openSession } from '../session.ts';
 import type { BuildEnvironment } from './builds.ts';
-import { testTemplate } from './test-stack.ts';
+import { GROUP_TAG } from './scaling-groups.ts';
+import { type TemplateOptions, testTemplate } from './test-stack.ts';
 
 const STACK_NAME = 'Front';
 const START_MS = 900_000;
@@ -340,6 +344,42 @@ exec node -e '
     );
     expect(JSON.parse(SecretString!).token).toMatch(/^[0-9A-Za-z]{64}$/);
   });
+
+  it('answers InvalidInput if a service-linked role exists', async () => {
+    const input = { AWSServiceName: 'autoscaling.amazonaws.com' };
+    const create = () => new IAMClient(client).send(new CreateServiceLinkedRoleCommand(input));
+    await create();
+    await expect(create()).rejects.toMatchObject({ name: 'InvalidInputException' });
+  });
+
+  it(
+    'replaces a group’s instance when an update or a rollback changes its launch template',
+    async () => {
+      const cloudFormation = new CloudFormationClient(client);
+      const update = (options: TemplateOptions) =>
+        cloudFormation.send(
+          new UpdateStackCommand({
+            StackName: STACK_NAME,
+            TemplateBody: JSON.stringify(testTemplate(account, options)),
+            DisableRollback: true,
+          }),
+        );
+      const members = () =>
+        account.front.instances
+          .all()
+          .filter(({ state }) => state !== 'terminated')
+          .filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === GROUP_TAG))
+          .map(({ launch, state }) => `${launch.instanceType} ${state}`);
+
+      await update({ groupSize: 1, instanceType: 't3.small' });
+      await expect.poll(members).toEqual(['t3.small running']);
+      await update({ groupSize: 1, instanceType: 't3.large', fails: true });
+      await expect.poll(members).toEqual(['t3.large running']);
+      await cloudFormation.send(new RollbackStackCommand({ StackName: STACK_NAME }));
+      await expect.poll(members).toEqual(['t3.small running']);
+    },
+    TEST_MS,
+  );
 
   it(
     'terminates a group’s instances when its stack is deleted',

@@ -72,6 +72,7 @@ export class Instances {
   #launching: Promise<unknown> = Promise.resolve();
   /** Boots and terminations in progress. */
   readonly #inFlight = new Set<Promise<void>>();
+  #isStopped = false;
 
   constructor(
     components: { records: Records; guests: Guests },
@@ -117,14 +118,16 @@ export class Instances {
     return console ?? (await guest?.output(CONSOLE_BYTES)) ?? '';
   }
 
-  /** Terminates all instances and waits until their guests are removed. */
+  /** Terminates all instances and waits until their guests are removed. Later launches fail. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     await this.#launching;
     for (const instance of this.#kept.values()) this.#end(instance, userInitiated);
     while (this.#inFlight.size > 0) await Promise.all(this.#inFlight);
   }
 
   async #run(request: RunInstances, extraTags: readonly Tag[]): Promise<Instance> {
+    if (this.#isStopped) throw new Ec2Error('Unavailable', 'The emulated account is shutting down.', 503);
     const { ClientToken: token } = request;
     if (token !== undefined) {
       const isTerminated = (id: string) => this.#get(id).state === 'terminated';

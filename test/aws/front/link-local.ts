@@ -5,6 +5,7 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { isLocalCaller, refuseRemoteCallers } from '../gateway.ts';
 import type { Instances } from './instances.ts';
 import type { Metadata } from './metadata.ts';
 import type { PrivateNames } from './private-names.ts';
@@ -29,12 +30,14 @@ export class LinkLocal {
 
   async listen(host: string): Promise<LinkLocalPorts> {
     this.#socket.on('message', (datagram, { address, port }) => {
+      if (!isLocalCaller(address, host)) return;
       // Drop the query on an error. The client will retry.
-      this.#names.answer(datagram).then(
-        (answer) => this.#socket.send(answer, port, address),
-        () => {},
-      );
+      this.#names
+        .answer(datagram)
+        .then((answer) => this.#socket.send(answer, port, address))
+        .catch(() => {});
     });
+    refuseRemoteCallers(this.#server, host);
     this.#server.listen(0, host);
     this.#socket.bind(0, host);
     await Promise.all([once(this.#server, 'listening'), once(this.#socket, 'listening')]);

@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http';
 import { buffer, text } from 'node:stream/consumers';
+import { refuseRemoteCallers } from '../gateway.ts';
 import type { Call } from './actions.ts';
 import type { Builds } from './builds.ts';
 import type { Ec2 } from './ec2.ts';
@@ -42,6 +43,7 @@ export class MiniStackProxy {
     });
     // Disable the timeout, because a Lambda invocation may take up to 15 minutes.
     server.requestTimeout = 0;
+    refuseRemoteCallers(server, host);
     server.listen(port, host);
     await once(server, 'listening');
     this.#servers.push(server);

@@ -1,6 +1,10 @@
 /**
  * Keeps Auto Scaling groups at their desired capacity. MiniStack stores groups but launches no instances.
  * https://docs.aws.amazon.com/autoscaling/ec2/userguide/auto-scaling-groups.html
+ *
+ * A group also replaces its instances when its launch template version changes, as CloudFormation's rolling update
+ * does with no minimum in service. Unlike on AWS, the stack's update does not wait for that.
+ * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-attribute-updatepolicy.html
  */
 import {
   type AutoScalingClient,
@@ -19,13 +23,15 @@ const instancesOfGroup =
 export class ScalingGroups {
   readonly #autoScaling: AutoScalingClient;
   readonly #instances: Instances;
+  /** The launch template and version of each instance, by instance id. */
+  readonly #templates = new Map<string, string>();
 
   constructor(components: { autoScaling: AutoScalingClient; instances: Instances }) {
     this.#autoScaling = components.autoScaling;
     this.#instances = components.instances;
   }
 
-  /** Launches missing instances. Terminates surplus instances and those of deleted groups. */
+  /** Launches missing instances. Terminates surplus and outdated instances, and those of deleted groups. */
   async reconcile(): Promise<void> {
     const { AutoScalingGroups = [] } = await this.#autoScaling.send(new DescribeAutoScalingGroupsCommand({}));
     for (const group of AutoScalingGroups) await this.#reconcileGroup(group);
@@ -46,6 +52,15 @@ export class ScalingGroups {
   }
 
   async #reconcileGroup(group: AutoScalingGroup): Promise<void> {
+    const outdated = this.#instances
+      .all()
+      .filter((each) => groupOf(each) === group.AutoScalingGroupName && each.state !== 'terminated')
+      .filter(({ instanceId }) => this.#templates.get(instanceId) !== templateOf(group));
+    if (outdated.length > 0) {
+      // A later call launches the new instances, when the old ones are gone.
+      this.#instances.terminate(outdated.map(({ instanceId }) => instanceId));
+      return;
+    }
     const living = this.#living().filter((each) => groupOf(each) === group.AutoScalingGroupName);
     const desired = group.DesiredCapacity ?? 0;
     this.#instances.terminate(living.slice(desired).map(({ instanceId }) => instanceId));
@@ -64,15 +79,20 @@ export class ScalingGroups {
     const propagated = (group.Tags ?? []).flatMap(({ Key = '', Value = '', PropagateAtLaunch }) =>
       PropagateAtLaunch === true ? [{ Key, Value }] : [],
     );
-    await this.#instances.run(request, [
+    const { instanceId } = await this.#instances.run(request, [
       ...propagated,
       { Key: GROUP_TAG, Value: group.AutoScalingGroupName ?? '' },
     ]);
+    this.#templates.set(instanceId, templateOf(group));
   }
 
   #living(): readonly Instance[] {
     return this.#instances.all().filter(({ state }) => state === 'pending' || state === 'running');
   }
+}
+
+function templateOf({ LaunchTemplate }: AutoScalingGroup): string {
+  return `${LaunchTemplate?.LaunchTemplateId}:${LaunchTemplate?.Version}`;
 }
 
 function groupOf({ launch }: Instance): string | undefined {

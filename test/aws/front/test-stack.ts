@@ -1,8 +1,18 @@
 /** A test stack with one resource of each type that the front proxy or `../cloudformation/` extends. */
 import type { Account } from '../account.ts';
 
+export interface TemplateOptions {
+  readonly groupSize?: number;
+  readonly instanceType?: string;
+  /** Adds a resource that fails after the group has changed. */
+  readonly fails?: boolean;
+}
+
 /** Returns a CloudFormation template with the resource ids as outputs. */
-export function testTemplate({ vpcCidr, region, amiParameter }: Account): object {
+export function testTemplate(
+  { vpcCidr, region, amiParameter }: Account,
+  { groupSize = 0, instanceType, fails = false }: TemplateOptions = {},
+): object {
   const resources = {
     Vpc: { Type: 'AWS::EC2::VPC', Properties: { CidrBlock: vpcCidr } },
     Subnet: {
@@ -37,6 +47,7 @@ export function testTemplate({ vpcCidr, region, amiParameter }: Account): object
       Properties: {
         LaunchTemplateData: {
           ImageId: { Ref: 'Ami' },
+          InstanceType: instanceType,
           InstanceInitiatedShutdownBehavior: 'terminate',
           IamInstanceProfile: { Arn: { 'Fn::GetAtt': ['Profile', 'Arn'] } },
           TagSpecifications: [{ ResourceType: 'instance', Tags: [{ Key: 'made-by', Value: 'template' }] }],
@@ -47,10 +58,13 @@ export function testTemplate({ vpcCidr, region, amiParameter }: Account): object
       Type: 'AWS::AutoScaling::AutoScalingGroup',
       Properties: {
         MinSize: '0',
-        MaxSize: '0',
-        DesiredCapacity: '0',
+        MaxSize: String(groupSize),
+        DesiredCapacity: String(groupSize),
         VPCZoneIdentifier: [{ Ref: 'Subnet' }],
-        LaunchTemplate: { LaunchTemplateId: { Ref: 'Template' }, Version: '1' },
+        LaunchTemplate: {
+          LaunchTemplateId: { Ref: 'Template' },
+          Version: { 'Fn::GetAtt': ['Template', 'LatestVersionNumber'] },
+        },
       },
     },
     Queue: { Type: 'AWS::SQS::Queue' },
@@ -92,10 +106,15 @@ export function testTemplate({ vpcCidr, region, amiParameter }: Account): object
       },
     },
   };
+  const failing = {
+    Type: 'AWS::EC2::SecurityGroupIngress',
+    DependsOn: 'Scaled',
+    Properties: { GroupId: 'sg-missing', IpProtocol: '-1' },
+  };
   const named = ['Subnet', 'Template', 'Scaled', 'Queue', 'Zone', 'Project', 'Bucket', 'Secret'];
   return {
     Parameters: { Ami: { Type: 'AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>', Default: amiParameter } },
-    Resources: resources,
+    Resources: fails ? { ...resources, Failing: failing } : resources,
     Outputs: {
       ...Object.fromEntries(named.map((name) => [name, { Value: { Ref: name } }])),
       Group: { Value: { 'Fn::GetAtt': ['Group', 'GroupId'] } },
