@@ -4,7 +4,8 @@
  * from the real Dockerfile whenever its sources change.
  *
  * Run this file as a script to build the image and print its name. The argument `clients` adds the other
- * BitTorrent clients, and `arm64` builds for that architecture.
+ * BitTorrent clients, and `arm64` builds for that architecture. `public` builds on the real `node:24-slim`, for
+ * `npm run aws:local`.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomInt } from 'node:crypto';
@@ -27,6 +28,8 @@ const root = join(import.meta.dirname, '../..');
 
 /** The value of the BASE_IMAGE build argument in tests. */
 export const BASE_IMAGE = 'skep-test-base:24';
+/** The Dockerfile's default for that argument. */
+export const PUBLIC_BASE_IMAGE = 'node:24-slim';
 /** Skep images are tagged with a hash of their sources. */
 const PRODUCT_REPOSITORY = 'skep-test';
 const FIXTURE_REPOSITORY = 'skep-test-fixture';
@@ -61,7 +64,7 @@ const workspaces = [
   'server',
 ];
 
-const flavors = ['plain', 'clients', 'arm64'] as const;
+const flavors = ['plain', 'clients', 'arm64', 'public'] as const;
 type Flavor = (typeof flavors)[number];
 
 /** Returns an unused /22 and its last /26. The choice is random, so that concurrent tests rarely collide. */
@@ -114,7 +117,7 @@ function imageName(flavor: Flavor): string {
   return `${PRODUCT_REPOSITORY}:${sourceHash()}${flavor === 'plain' ? '' : `-${flavor}`}`;
 }
 
-function imageExists(image: string): boolean {
+export function imageExists(image: string): boolean {
   return spawnSync('docker', ['image', 'inspect', image], { stdio: 'ignore' }).status === 0;
 }
 
@@ -135,22 +138,28 @@ function sourceHash(): string {
   return hash.digest('hex').slice(0, 16);
 }
 
-/** Runs a script under a lock that all processes on this computer share. */
+/** Runs a script under a lock that all processes of this user share. Linux may deny access to another user's lock. */
 function runLocked(program: string, argument: string): void {
-  const lock = join(tmpdir(), 'skep-test-image.lock');
+  const lock = join(tmpdir(), `skep-test-image-${process.getuid?.()}.lock`);
   execFileSync('flock', [lock, process.execPath, program, argument], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
 }
 
-function build(flavor: Flavor): string {
-  const image = imageName(flavor);
-  if (imageExists(image)) return image;
+/** Returns the name of a flavor's base image, building it if needed. */
+function baseImage(flavor: Flavor): string {
+  if (flavor === 'public') return PUBLIC_BASE_IMAGE;
   const isArm = flavor === 'arm64';
   const base = isArm ? `${BASE_IMAGE}-arm64` : BASE_IMAGE;
   if (!imageExists(base)) buildBase(base, isArm);
+  return base;
+}
+
+function build(flavor: Flavor): string {
+  const image = imageName(flavor);
+  if (imageExists(image)) return image;
   const buildArguments = {
-    BASE_IMAGE: base,
+    BASE_IMAGE: baseImage(flavor),
     VERSION: 'test',
     REVISION: 'test',
     CLIENTS: flavor === 'clients' ? '1' : '',

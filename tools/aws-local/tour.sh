@@ -1,0 +1,28 @@
+# 1. Deploy three nodes.
+npx cdk deploy -c bootstrap=3 -c peers=0 --require-approval never --outputs-file ~/outputs.json
+
+# 2. Invoke the Lambda functions.
+out() { node -p "require('$HOME/outputs.json').Skep.$1"; }
+invoke() {
+  aws lambda invoke --function-name "$(out "$1")" --payload "$2" \
+    --cli-binary-format raw-in-base64-out --cli-read-timeout 900 /dev/stdout
+}
+invoke DeployFunction '{"action":"list"}'
+invoke RunTestsFunction '{"cluster":"skep"}'
+invoke BuildFunction "{\"sourceHash\":\"$(out SourceHash)\"}"
+invoke ReapFunction '{}'
+
+# 3. Terminate the leader's instance, and wait for its replacement, which has generation 2.
+npx skep aws connect &
+until npx skep nodes 2>/dev/null | grep leader; do sleep 2; done
+aws ec2 terminate-instances --instance-ids "$(npx skep nodes | grep leader | grep -o 'i-[0-9a-f]*')"
+until npx skep nodes | grep ' 2  *serving'; do sleep 2; done
+npx skep status
+kill %%  # closes the tunnel
+
+# 4. Run an experiment on new instances.
+npx skep run tools/aws-local/small-swarm.yaml --runner aws --out ~/runs
+
+# 5. Delete all clusters for good, then destroy the stack.
+invoke TeardownFunction '{"scope":"cluster"}'
+npx cdk destroy --force
