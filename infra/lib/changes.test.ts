@@ -28,7 +28,7 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
   onDemandFallback: [true, 'FunctionsDeploy'],
   expiresAt: ['2030-01-01T00:00:00Z', 'Serving', 'Runningskep', 'FunctionsReap'],
   architecture: ['x86_64', 'BuiltImage', 'ControlPlaneTemplate', 'FleetPeerTemplate'],
-  controlInstanceType: ['c7g.large', 'ControlPlaneTemplate'],
+  controlInstanceType: ['c7g.large', 'Serving', 'ControlPlaneTemplate'],
   amiParameter: ['/own/ami', 'ControlPlaneTemplate', 'FleetPeerTemplate'],
   baseImage: ['example.org/node:24', 'BuiltImage'],
   image: [`example.org/skep@sha256:${'0'.repeat(64)}`, 'Serving', 'ControlPlaneTemplate', 'FunctionsDeploy'],

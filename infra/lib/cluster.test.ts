@@ -102,7 +102,12 @@ describe('deploying again', () => {
 
   it('with a new control API repeats the wait for it', () => {
     template.hasResourceProperties('Custom::SkepControlApi', {
-      Image: { 'Fn::GetAtt': [Match.stringLikeRegexp('BuiltImage'), 'Image'] },
+      Revision: {
+        'Fn::Join': [
+          '',
+          Match.arrayWith([{ 'Fn::GetAtt': [Match.stringLikeRegexp('BuiltImage'), 'Image'] }]),
+        ],
+      },
       TemplateVersion: {
         'Fn::GetAtt': [Match.stringLikeRegexp('ControlPlaneTemplate'), 'LatestVersionNumber'],
       },

@@ -317,9 +317,9 @@ export class Cluster extends Construct {
     const serving = lifecycleResource(this, 'Serving', 'Custom::SkepControlApi', lifecycle, {
       ...shared,
       Kind: 'control-api',
-      Image: this.image,
+      Revision: this.controlPlane.revision,
       ControlGroup: this.controlPlane.group.autoScalingGroupName,
-      // A change of these replaces the control API's instance, so it must repeat the check too.
+      // A change of these also replaces the instance, so it must repeat the wait.
       TemplateVersion: this.controlPlane.launchTemplate.latestVersionNumber,
       Subnets: this.network.vpc.selectSubnets(this.network.controlSubnets).subnetIds,
     });

@@ -75,6 +75,8 @@ export class ControlPlane extends Construct {
   /** The public URL. Undefined without a load balancer. */
   readonly url: string | undefined;
   readonly door: ControlLoadBalancer | undefined;
+  /** The settings whose change replaces the instance. The control API reports them, which tells it from the old one. */
+  readonly revision: string;
   /** Environment variables that the control API and the watchdog Lambda share. */
   readonly environment: Readonly<Record<string, string>>;
 
@@ -120,8 +122,16 @@ export class ControlPlane extends Construct {
     grantInvoke(this.role, [deploy, teardown]);
     this.role.addToPolicy(this.#recordChangeStatement('UPSERT'));
 
+    const host = containerHost({
+      ...props,
+      machineImage: props.machineImage ?? imageAtLaunch(props.architecture),
+    });
+    const access = props.domain === undefined ? 'private' : 'public';
+    this.revision = [props.image, host.instanceType, host.machineImage.getImage(this).imageId, access].join(
+      ',',
+    );
     this.launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
-      ...containerHost({ ...props, machineImage: props.machineImage ?? imageAtLaunch(props.architecture) }),
+      ...host,
       role: this.role,
       securityGroup: this.securityGroup,
       associatePublicIpAddress: true,
@@ -144,7 +154,7 @@ export class ControlPlane extends Construct {
             SKEP_HOSTED_ZONE: this.hostedZone.hostedZoneId,
             SKEP_STATE_DIRECTORY: '/data',
             SKEP_RESULTS_BUCKET: this.state.bundles.bucketName,
-            SKEP_IMAGE: props.image,
+            SKEP_REVISION: this.revision,
             SKEP_NAME: this.name,
             AWS_REGION: stack.region,
           },

@@ -93,7 +93,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     const update = () => deploy(spec('second', 1), 'replace=first');
     await expect(
       stack.withoutPermission(stack.outputs.DeployFunction!, 'ec2:CreateFleet', update),
-    ).rejects.toThrow('UPDATE_ROLLBACK_COMPLETE');
+    ).rejects.toThrow('peer-1@1 could not be launched');
     expect(user.account.front.permissions.denials.splice(0).join()).toContain('ec2:CreateFleet');
     await expectClusters('first', 'rest');
     expect(user.machines()).toEqual(before);

@@ -145,8 +145,8 @@ export const StandUpAnswer = z.object({
   /** Why there are no slots yet. */
   message: z.string().optional(),
 });
-/** `image` is the image of the control API that has answered. */
-export const PingAnswer = z.object({ serving: z.boolean(), image: z.string().optional() });
+/** `revision` names the image and the instance's settings of the control API that has answered. */
+export const PingAnswer = z.object({ serving: z.boolean(), revision: z.string().optional() });
 export const ClustersAnswer = z.object({
   clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid })),
 });
@@ -266,12 +266,12 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
     Fixed: z.record(z.string(), z.string()),
   }),
   /**
-   * Creation and updates wait until a control API with this image answers. Deletion terminates the machines of all
+   * Creation and updates wait until a control API with this revision answers. Deletion terminates the machines of all
    * clusters, also of those that the stack does not declare.
    */
   z.object({
     Kind: z.literal('control-api'),
-    Image: z.string(),
+    Revision: z.string(),
     /** An ISO 8601 time after which the control API is not started. */
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
@@ -326,7 +326,7 @@ export const Order = z.object({
   /** The result of `create-cluster`. */
   clusterUid: ClusterUid.optional(),
   /** The result of `ping`. */
-  image: z.string().optional(),
+  revision: z.string().optional(),
   /** The result of `run-tests` and `run-script`. */
   results: z.array(SelfTestResult).optional(),
   message: z.string().optional(),

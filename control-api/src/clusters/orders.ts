@@ -33,8 +33,8 @@ export interface OrdersComponents {
 }
 
 export interface OrdersOptions {
-  /** The image of this control API. */
-  readonly image?: string | undefined;
+  /** The answer to a ping. */
+  readonly revision?: string | undefined;
   readonly abilities?: Abilities | undefined;
   readonly onError: (message: string) => void;
 }
@@ -46,7 +46,7 @@ const TIMEOUT_MS = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
 const MAX_RESULT_CHARACTERS = commitLimits.valueBytes / 4;
 
-type Outcome = Pick<Order, 'state' | 'clusterUid' | 'image' | 'results' | 'message'>;
+type Outcome = Pick<Order, 'state' | 'clusterUid' | 'revision' | 'results' | 'message'>;
 
 export class Orders {
   readonly #components: OrdersComponents;
@@ -129,8 +129,8 @@ export class Orders {
   }
 
   async #outcomeOf(ask: Order['ask']): Promise<Outcome> {
-    const { image } = this.#options;
-    if (ask.kind === 'ping') return { state: 'done', ...(image && { image }) };
+    const { revision } = this.#options;
+    if (ask.kind === 'ping') return { state: 'done', ...(revision && { revision }) };
     try {
       return await (ask.kind === 'create-cluster' ? this.#create(ask.spec) : this.#test(ask));
     } catch (error) {

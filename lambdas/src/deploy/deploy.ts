@@ -71,8 +71,8 @@ export async function deploy(
 
 async function ping(components: OrderComponents, waitMs: number): Promise<z.infer<typeof PingAnswer>> {
   try {
-    const { image } = await placeOrder(components, { kind: 'ping' }, waitMs);
-    return { serving: true, image };
+    const { revision } = await placeOrder(components, { kind: 'ping' }, waitMs);
+    return { serving: true, revision };
   } catch (error) {
     if (error instanceof OrderError) return { serving: false };
     throw error;

@@ -13,7 +13,7 @@ const properties = {
   Teardown: 'teardown-function',
 };
 const image = { Kind: 'image', SourceHash: 'abc123', Build: 'build-function' };
-const controlApi = { ...properties, Kind: 'control-api', Image: 'skep@sha256:2', ControlGroup: 'group' };
+const controlApi = { ...properties, Kind: 'control-api', Revision: 'skep@sha256:2', ControlGroup: 'group' };
 const uid = 'c'.repeat(32);
 const gone = { state: 'gone', left: [], gone: [] };
 
@@ -267,11 +267,11 @@ describe('the control API’s resource', () => {
     ResourceProperties: controlApi,
   } as const;
   const parts = { isRollingBack: async () => false, startGroup: async () => {} };
-  const old = { serving: true, image: 'skep@sha256:1' };
+  const old = { serving: true, revision: 'skep@sha256:1' };
   const silent = { serving: false };
 
   it('waits for the new control API, and changes no cluster', async () => {
-    const answers = [old, silent, { serving: true, image: controlApi.Image }];
+    const answers = [old, silent, { serving: true, revision: controlApi.Revision }];
     const { calls, answer } = await serve(update, () => answers.shift(), { parts });
     expect(calls.map(({ request }) => request.action)).toEqual(['ping', 'ping', 'ping']);
     // A new id would make CloudFormation delete the old resource, and with it all clusters.
@@ -280,7 +280,7 @@ describe('the control API’s resource', () => {
 
   it.each([
     ['does not answer', silent],
-    ['still runs the image skep@sha256:1', old],
+    ['still has the old settings skep@sha256:1', old],
   ])('fails if the control API %s', async (reason, ping) => {
     const { answer } = await serve(update, () => ping, { parts, withinMs: 0 });
     expect(answer).toMatchObject({ Status: 'FAILED', Reason: expect.stringContaining(reason) });
@@ -402,7 +402,9 @@ describe('the parts that CloudFormation cannot manage alone', () => {
       logs: client,
     };
     const parts = stackParts(clients as unknown as StackClients);
-    const { answer } = await serve(event, () => ({ serving: true, image: controlApi.Image }), { parts });
+    const { answer } = await serve(event, () => ({ serving: true, revision: controlApi.Revision }), {
+      parts,
+    });
     expect(answer.Status).toBe('SUCCESS');
     return { sent: Object.fromEntries(sent), id: answer.PhysicalResourceId };
   }

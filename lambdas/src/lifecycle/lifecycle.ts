@@ -200,18 +200,18 @@ async function build(
   }
 }
 
-/** Compares the image, because the old control API may still answer while its instance shuts down. */
+/** Compares the revision, because the old control API may still answer while its instance shuts down. */
 async function awaitControlApi(
   components: LifecycleComponents,
-  { Image, Deploy }: LifecycleProperties & { Kind: 'control-api' },
+  { Revision, Deploy }: LifecycleProperties & { Kind: 'control-api' },
   deadlineMs: number,
 ): Promise<void> {
   for (;;) {
     const request = { action: 'ping', waitMs: nextWaitMs(components.clock, deadlineMs) };
-    const { serving, image } = await call(components, deadlineMs, Deploy, request, PingAnswer);
-    if (image === Image) return;
+    const { serving, revision } = await call(components, deadlineMs, Deploy, request, PingAnswer);
+    if (revision === Revision) return;
     if (components.clock.now() < deadlineMs) continue;
-    const problem = serving ? `still runs the image ${image}` : 'does not answer';
+    const problem = serving ? `still has the old settings ${revision}` : 'does not answer';
     throw new Error(`The control API ${problem}. Read the stream control-api in the deployment's log group.`);
   }
 }
