@@ -111,7 +111,7 @@ function eventList(table: Readonly<Record<string, z.ZodType>>): string {
 const runnerFacts: Record<string, { node: string; tested: string }> = {
   sim: { node: 'simulated', tested: 'against real runs' },
   process: { node: 'a process', tested: 'on Debian 12' },
-  docker: { node: 'a container', tested: 'on Docker 20.10' },
+  docker: { node: 'a container', tested: 'on Docker 20.10 and 28' },
   kubernetes: { node: 'a pod', tested: 'on a cluster of two nodes' },
   aws: { node: 'an EC2 instance', tested: 'only against emulators' },
 };

@@ -15,7 +15,11 @@ concurrency:
 jobs:
   # The README's commands, as an ordinary user.
   npm-test:
-    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [ubuntu-24.04, macos-15]
+    runs-on: ${{ matrix.system }}
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5

@@ -48,6 +48,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   },
   'This computer:': {
     doctor: async () => (await import('./commands/doctor.ts')).doctorCommand,
+    container: async () => (await import('./commands/container.ts')).containerCommand,
     service: async () => (await import('./commands/service.ts')).serviceCommand,
   },
 };

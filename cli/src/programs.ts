@@ -8,6 +8,11 @@ export const builtFile = (name: string): string => join(import.meta.dirname, nam
 /** Whether the command runs from an installed package rather than from a clone. */
 export const isInstalled = import.meta.dirname.split(sep).includes('node_modules');
 
+/** The folder into which npm has installed Skep, or the dependencies of its clone. */
+export const modulesFolder = isInstalled
+  ? join(import.meta.dirname.split(`${sep}node_modules${sep}`)[0]!, 'node_modules')
+  : builtFile('../../../node_modules');
+
 /** Updates the build's modification time, so that a clone does not delete it while it is in use. */
 export function keepBuild(now: Date): void {
   try {

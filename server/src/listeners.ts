@@ -9,6 +9,7 @@ import {
   type Address,
   formatAddress,
   type Host,
+  HostError,
   type HttpHandler,
   type HttpServer,
   isLoopback,
@@ -39,8 +40,21 @@ export class Listeners {
     this.#endpoint = endpoint;
   }
 
-  /** Listens on the main address and returns it with the bound port. Rejects with `HostError`. */
-  async listen(address: Address): Promise<Address> {
+  /**
+   * Listens on the main address and returns it with the bound port. Rejects with `HostError`.
+   *
+   * A free one of a container's `publishedPorts` is preferred. Docker forwards such a port from the host's loopback
+   * to the container's own address, so the server must listen there too.
+   */
+  async listen(address: Address, publishedPorts: readonly number[] = []): Promise<Address> {
+    for (const port of publishedPorts.filter((each) => address.port === 0 || each === address.port)) {
+      try {
+        await this.listen({ host: '0.0.0.0', port });
+        return { ...address, port };
+      } catch (error) {
+        if (!(error instanceof HostError && error.code === 'address-in-use')) throw error;
+      }
+    }
     const { local } = await this.#serve(address, this.#endpoint);
     this.#main = local;
     return local;

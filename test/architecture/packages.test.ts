@@ -49,6 +49,10 @@ it('the AWS SDK clients have one version', () => {
   expect([...new Set(versions)]).toHaveLength(1);
 });
 
+it('no workspace has its own node_modules, because the containers hide only that of the root', () => {
+  expect(locked.map(([path]) => path).filter((path) => /^[\w-]+\/node_modules\//.test(path))).toEqual([]);
+});
+
 it('no dependency is deprecated', () => {
   expect(locked.filter(([, { deprecated }]) => deprecated)).toEqual([]);
 });

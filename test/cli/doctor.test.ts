@@ -32,7 +32,8 @@ it('fails if a named runner is not ready', async () => {
   const { code, stdout } = await doctor(['docker', '--image', 'mine:1', '--timeout', '60', '--json']);
   const { ok, results } = JSON.parse(stdout);
   expect([code, ok, results.length]).toEqual([1, false, 1]);
-  expect(results[0].checks.slice(0, 3)).toMatchObject([
+  expect(results[0].checks).toMatchObject([
+    { state: 'ok' },
     { state: 'ok' },
     { state: 'ok' },
     { state: 'missing', fix: 'docker build -t mine:1 .' },

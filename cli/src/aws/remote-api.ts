@@ -10,10 +10,11 @@ import type { Context } from '../context.ts';
 import { apiClient } from '../daemon/connect.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { freePort } from '../free-port.ts';
 import { printable } from '../terminal/format.ts';
 import { aborted, until } from '../timing.ts';
 import type { TargetDeployment } from './deployment.ts';
-import { freePort, openTunnel, requireSessionManager, type Tunnel } from './session-manager.ts';
+import { openTunnel, requireSessionManager, type Tunnel } from './session-manager.ts';
 import type { StackOutputs } from './stack-outputs.ts';
 
 /** The control API's loopback port on its instance. */

@@ -1,5 +1,6 @@
 /** `skep doctor` checks the requirements of each runner and of the other BitTorrent clients. */
 import { clientPrograms } from '@skep/contract';
+import { installing } from '@skep/control-api/remedies';
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import { type AwsFlags, withAccountOptions } from '../aws/flags.ts';
@@ -8,21 +9,14 @@ import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
 import { usageError } from '../failure.ts';
 import type { RunnerFlags } from '../runners/choice.ts';
 import { hasKubernetesFlags, runnersFor, withKubernetesOptions } from '../runners/registry.ts';
-import {
-  aptInstall,
-  checkAll,
-  checkLines,
-  isReady,
-  type Requirement,
-  succeeds,
-} from '../runners/requirement.ts';
+import { checkAll, checkLines, isReady, type Requirement, succeeds } from '../runners/requirement.ts';
 
 interface DoctorFlags extends RunnerFlags, AwsFlags {
   readonly timeout: number;
 }
 
 const clientRequirements = Object.entries(clientPrograms).map(
-  ([name, { probe, debian }]): Requirement => ({ name, fix: aptInstall(debian), check: succeeds(probe) }),
+  ([name, { probe, debian }]): Requirement => ({ name, ...installing(debian), check: succeeds(probe) }),
 );
 const subjects = [...runnersFor('run'), { name: 'clients', requirements: () => clientRequirements }];
 /** These runners work without further programs, so a failure means that the installation is broken. */

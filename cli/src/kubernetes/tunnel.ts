@@ -9,9 +9,9 @@ import {
   signalProcess,
 } from '@skep/p2p-core/process-identity';
 import { sleep } from '@skep/p2p-core/timing';
-import { freePort } from '../aws/session-manager.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { freePort } from '../free-port.ts';
 import type { KubernetesTarget } from '../runners/choice.ts';
 import { until } from '../timing.ts';
 import { awaitControlApi } from './pod-status.ts';

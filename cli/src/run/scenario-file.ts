@@ -136,7 +136,7 @@ export function runnerIssues(
   plan: ScenarioPlan,
   flags: { readonly image?: string },
 ): readonly ScenarioIssue[] {
-  const limits = runnerLimits(plan, runner.name, runner);
+  const limits = runnerLimits(plan, runner.name, runner.localAbilities);
   if (limits.length > 0) return limits;
   // The setup may build or pull the image.
   const images = imagesOf(withPlannedPeers(plan.cluster, plan.timeline));

@@ -1,4 +1,5 @@
 import { ClusterSpec } from '@skep/contract';
+import { hasApt, installing } from '@skep/control-api/remedies';
 import { AwsAccount } from '../aws/account.ts';
 import { type AccountCheck, accountChecks } from '../aws/account-checks.ts';
 import { deploymentSize } from '../aws/cost/deployment-size.ts';
@@ -9,7 +10,7 @@ import { isInstalled } from '../programs.ts';
 import type { RunOptions } from '../run/run-options.ts';
 import { estimateOnAws, priceOnAws } from './estimates.ts';
 import { remoteRuns } from './remote.ts';
-import { aptInstall, type Requirement, succeeds } from './requirement.ts';
+import { type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
 
 const PLUGIN_PACKAGE = 'session-manager-plugin.deb';
@@ -27,10 +28,14 @@ const requirements: readonly Requirement[] = [
           () => ({ state: 'missing' }),
         ),
   },
-  { name: 'the AWS CLI', fix: aptInstall('awscli'), check: succeeds('command -v aws') },
+  { name: 'the AWS CLI', ...installing('awscli'), check: succeeds('command -v aws') },
   {
     name: 'the Session Manager plugin',
-    fix: `curl -fO https://s3.amazonaws.com/${PLUGIN_FOLDER}/${PLUGIN_PACKAGE} && sudo dpkg -i ${PLUGIN_PACKAGE}`,
+    ...(hasApt()
+      ? {
+          fix: `curl -fO https://s3.amazonaws.com/${PLUGIN_FOLDER}/${PLUGIN_PACKAGE} && sudo dpkg -i ${PLUGIN_PACKAGE}`,
+        }
+      : { advice: 'Follow "Install the Session Manager plugin" in the user guide of AWS Systems Manager.' }),
     check: succeeds('command -v session-manager-plugin'),
   },
 ];

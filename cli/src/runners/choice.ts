@@ -24,6 +24,8 @@ export type KubernetesTarget = z.infer<typeof KubernetesTarget>;
 export const RunnerChoice = z.strictObject({
   name: z.string().min(1),
   image: z.string().min(1).optional(),
+  /** The address of the Docker engine. A later change of Docker's context must not move a running cluster. */
+  dockerHost: z.string().optional(),
   /** Files and folders that the nodes may read. Undefined if access is not restricted. */
   content: z.array(z.string()).optional(),
   /** The value of SKEP_SEEDBOX. Only the daemon of `skep ui` has it. */
@@ -41,6 +43,7 @@ export type RunnerChoice = z.infer<typeof RunnerChoice>;
 export function runnerEnvironment({
   name,
   image,
+  dockerHost,
   content,
   seedbox,
   firstNode,
@@ -48,6 +51,7 @@ export function runnerEnvironment({
   return {
     SKEP_RUNNER: name,
     ...(image !== undefined && { SKEP_IMAGE: image }),
+    ...(dockerHost !== undefined && { DOCKER_HOST: dockerHost }),
     ...(content !== undefined && { SKEP_CONTENT: JSON.stringify(content) }),
     ...(seedbox !== undefined && { SKEP_SEEDBOX: seedbox }),
     ...(firstNode !== undefined && { SKEP_FIRST_NODE: firstNode }),

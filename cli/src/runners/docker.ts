@@ -6,9 +6,9 @@ import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
 import { version } from '@skep/p2p-core/version';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { engineRequirements, usableEngine } from './docker-engine.ts';
 import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';
-import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 
 export const DEFAULT_IMAGE = `skep:${version}`;
 
@@ -16,22 +16,26 @@ export const dockerRunner = localRunner({
   name: 'docker',
   nodeIs: 'a container',
   usesImage: true,
-  requirements: ({ image = DEFAULT_IMAGE }) => [
-    { name: 'the docker command', fix: aptInstall('docker.io'), check: succeeds('command -v docker') },
-    {
-      name: 'access to a running Docker engine',
-      fix: 'sudo systemctl start docker && sudo usermod -aG docker "$USER" && newgrp docker',
-      check: engineAccepts('version'),
-    },
-    {
-      name: `the image ${image}`,
-      fix: `docker build -t ${image} .`,
-      check: engineAccepts('image', 'inspect', '--', image),
-    },
-  ],
-  choice: ({ image = DEFAULT_IMAGE }, content) => ({ name: 'docker', image, content: [...content] }),
+  requirements: ({ image = DEFAULT_IMAGE }) => engineRequirements(image),
+  choice: ({ image = DEFAULT_IMAGE }, content) => ({
+    name: 'docker',
+    image,
+    dockerHost: usableEngine(),
+    content: [...content],
+  }),
   clientPlace: ({ image = DEFAULT_IMAGE }) => ({
-    shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
+    shell: [
+      'docker',
+      '--host',
+      usableEngine(),
+      'run',
+      '--rm',
+      '--pull=never',
+      '--network=none',
+      '--',
+      image,
+      'sh',
+    ],
     advice: (packages) =>
       `The image ${image} lacks ${packages}. Run ` +
       '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
@@ -39,33 +43,16 @@ export const dockerRunner = localRunner({
   // The runner reports other failures itself, such as an engine that does not respond.
   lacksImage: (image) => /no such image/i.test(String(inspect(image).stderr)),
   imageId: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
-  async exec(node) {
+  async exec(node, { dockerHost = usableEngine() }) {
     const container = containerName(node) + (node.hasImage ? '-program' : '');
-    const docker = ['docker', '--host', engineOf(process.env), 'exec', node.isTerminal ? '-it' : '-i'];
+    const docker = ['docker', '--host', dockerHost, 'exec', node.isTerminal ? '-it' : '-i'];
     return { line: [...docker, container, ...execInContainer(node.hasImage)] };
   },
   ownMachines: () => new OwnContainers(),
 });
 
-/** Skep ignores Docker's contexts. */
-const engineOf = (env: NodeJS.ProcessEnv) => env.DOCKER_HOST || 'unix:///var/run/docker.sock';
-
 const inspect = (image: string) =>
-  spawnSync('docker', ['--host', engineOf(process.env), 'image', 'inspect', '--format={{.Id}}', '--', image]);
-
-/** Runs a `docker` command on the engine that Skep uses. */
-function engineAccepts(...args: string[]): Requirement['check'] {
-  return async (env, signal) => {
-    const engine = engineOf(env);
-    const { isOffline } = await import('@skep/p2p-core/host/node');
-    if (isOffline(env) && !engine.startsWith('unix:'))
-      return {
-        state: 'unknown',
-        note: 'Skipped, because SKEP_OFFLINE is set and DOCKER_HOST is not a socket.',
-      };
-    return succeeds('docker "$@"', '--host', engine, ...args)(env, signal);
-  };
-}
+  spawnSync('docker', ['--host', usableEngine(), 'image', 'inspect', '--format={{.Id}}', '--', image]);
 
 const ownerPattern = /^command\.(\d+)\.(\d+)\.[0-9a-f]+$/;
 
@@ -104,7 +91,7 @@ class OwnContainers implements OwnMachines {
 async function removeRemains(matches: (owner: string) => boolean): Promise<void> {
   const remains = await import('@skep/control-api/docker-remains');
   try {
-    await remains.removeRemains(matches);
+    await remains.removeRemains(matches, /^unix:\/\/(.+)/.exec(usableEngine())?.[1]);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new CliError('engine', exitCodes.machine, `${why.slice(0, 1).toUpperCase()}${why.slice(1)}.`, {

@@ -7,7 +7,7 @@ import type { Runner } from './runner.ts';
 
 interface LocalRunner
   extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements' | 'exec'>>,
-    Pick<Runner, 'usesImage' | 'lacksImage' | 'kernelProblem' | 'rootProblem' | 'imageId'> {
+    Pick<Runner, 'usesImage' | 'lacksImage' | 'localAbilities' | 'imageId'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
 }

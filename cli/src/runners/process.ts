@@ -1,5 +1,6 @@
 import type { NodeView } from '@skep/contract';
-import { execInProcess, namespaceNeeds, namespaceProblem, rootProblem } from '@skep/control-api/namespaces';
+import { execInProcess, localAbilities, namespaceNeeds } from '@skep/control-api/namespaces';
+import { describeRemedy, installing, USE_THE_CONTAINER } from '@skep/control-api/remedies';
 import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -11,35 +12,40 @@ import { sleep } from '@skep/p2p-core/timing';
 import { stateDirectory } from '../state-directory.ts';
 import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';
-import { type Requirement, succeeds } from './requirement.ts';
+import { after, type Requirement, succeeds } from './requirement.ts';
 
 /** Skep creates missing folders, so the nearest existing one must be writable. */
 const CAN_WRITE = `p=$1; while [ ! -e "$p" ]; do p=\${p%/*}; p=\${p:-/}; done; [ -d "$p" ] && [ -w "$p" ]`;
 
-const requirements: readonly Requirement[] = [
-  {
-    name: 'a writable state folder',
-    fix: 'export SKEP_STATE="$PWD/skep-state"',
-    check: (env, signal) => succeeds(CAN_WRITE, stateDirectory(env))(env, signal),
-  },
-  ...namespaceNeeds.map(({ name, fix, script }) => ({
+const stateFolder: Requirement = {
+  name: 'a writable state folder',
+  fix: 'export SKEP_STATE="$PWD/skep-state"',
+  check: (env, signal) => succeeds(CAN_WRITE, stateDirectory(env))(env, signal),
+};
+
+function systemRequirements(): Requirement[] {
+  if (process.platform !== 'linux') {
+    const onlyFor = 'programs, other clients, attacks and the field `network`';
+    return [{ name: 'Linux', onlyFor, advice: USE_THE_CONTAINER, check: async () => ({ state: 'missing' }) }];
+  }
+  const checks = namespaceNeeds.map(({ script }) => succeeds(script));
+  return namespaceNeeds.map(({ name, remedy }, index) => ({
     name,
     onlyFor: 'NAT, and network faults for programs and other clients',
-    fix,
-    check: succeeds(script),
-  })),
-];
+    ...remedy(),
+    check: after(checks.slice(0, index), checks[index]!),
+  }));
+}
 
 export const processRunner = localRunner({
   name: 'process',
   nodeIs: 'a process',
-  requirements: () => requirements,
+  requirements: () => [stateFolder, ...systemRequirements()],
   choice: () => ({ name: 'process' }),
-  kernelProblem: namespaceProblem,
-  rootProblem,
+  localAbilities,
   clientPlace: () => ({
     shell: ['sh'],
-    advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
+    advice: (packages) => `A client is not installed. ${describeRemedy(installing(packages))}`,
   }),
   exec: async ({ machine }) => ({
     line: execInProcess(machine),

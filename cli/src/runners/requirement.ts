@@ -16,8 +16,10 @@ export interface Requirement {
   readonly name: string;
   /** Set if only some features need the requirement. Completes "needed only for …". */
   readonly onlyFor?: string;
-  /** The shell command that meets the requirement on Debian. */
+  /** The shell command that meets the requirement on this computer. */
   readonly fix?: string;
+  /** Says what to do, if no command can. */
+  readonly advice?: string;
   /** Whether `unknown` counts as ready, because users may lack the permission to check. */
   readonly mayBeUnknown?: boolean;
   /** `signal` aborts after a timeout. With SKEP_OFFLINE, it may contact only a cluster that the user has named. */
@@ -34,12 +36,12 @@ export function checkAll(
 ): Promise<Check[]> {
   const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs, awaited: () => 'the check' };
   return Promise.all(
-    requirements.map(async ({ check, fix, ...requirement }) => {
+    requirements.map(async ({ check, fix, advice, ...requirement }) => {
       const finding = await within(limits, (signal) => check(env, signal)).catch((error: Error): Finding => {
         interrupts.signal.throwIfAborted();
         return { state: 'unknown', note: error.message };
       });
-      return { ...requirement, ...(finding.state === 'missing' && { fix }), ...finding };
+      return { ...requirement, ...(finding.state === 'missing' && { fix, note: advice }), ...finding };
     }),
   );
 }
@@ -58,7 +60,20 @@ export function checkLines(checks: readonly Check[]): string[] {
     .map((line) => `  ${line}`);
 }
 
-export const aptInstall = (packages: string): string => `sudo apt-get install ${packages}`;
+/** Returns a check that runs only if the `earlier` ones pass. Otherwise it would fail too, and give useless advice. */
+export function after(
+  earlier: readonly Requirement['check'][],
+  check: Requirement['check'],
+): Requirement['check'] {
+  return async (env, signal) => {
+    for (const each of earlier) {
+      const { state } = await each(env, signal);
+      signal.throwIfAborted();
+      if (state !== 'ok') return { state: 'unknown', note: 'Skipped, because it needs the parts above.' };
+    }
+    return check(env, signal);
+  };
+}
 
 /** Returns a check that passes if the shell script succeeds. The script gets `args` as `$1` and so on. */
 export function succeeds(script: string, ...args: string[]): Requirement['check'] {

@@ -1,4 +1,4 @@
-import type { Abilities, NodeView, RunRecord, ScenarioPlan } from '@skep/contract';
+import type { LocalAbilities, NodeView, RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, RunSize } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/node';
 import type { AwsFlags, RegionFlags } from '../aws/flags.ts';
@@ -37,8 +37,7 @@ export interface Runner {
   readonly usesStack?: boolean;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
   requirements(flags: RunnerFlags & AwsFlags): readonly Requirement[];
-  readonly kernelProblem?: Abilities['kernelProblem'];
-  readonly rootProblem?: Abilities['rootProblem'];
+  readonly localAbilities?: LocalAbilities;
   /** Implemented by runners that can look for other BitTorrent clients before a run. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Whether the image of a group is known to be missing. */

@@ -35,6 +35,8 @@ export interface Abilities {
   readonly loopback?: boolean;
   /** Whether kernel shaping needs rights that users often lack. A cluster then gets it only if it must. */
   readonly kernelNeedsRights?: boolean;
+  /** Says what to do if this computer is not Linux. Other systems have only one loopback address for all nodes. */
+  readonly linuxProblem?: (() => string | undefined) | undefined;
   /** Says why the kernel of this computer cannot shape the network, and what to do. */
   readonly kernelProblem?: (() => string | undefined) | undefined;
   /** Says why Skep cannot act as root on this computer, or cannot switch to `user`, and what to do. */
@@ -42,7 +44,7 @@ export interface Abilities {
 }
 
 /** The abilities that are known only on the computer that runs the nodes. */
-export type LocalAbilities = Pick<Abilities, 'kernelProblem' | 'rootProblem'>;
+export type LocalAbilities = Pick<Abilities, 'linuxProblem' | 'kernelProblem' | 'rootProblem'>;
 
 const containers = { runsPrograms: true, runsImages: true };
 

@@ -19,6 +19,7 @@ import {
   withPrerequisites,
 } from '@skep/check';
 import { privateNetwork } from '@skep/control-api/namespaces';
+import { describeRemedy, installing } from '@skep/control-api/remedies';
 import { version } from '@skep/p2p-core/version';
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseInteger, parseSize } from '../../arguments.ts';
@@ -220,9 +221,7 @@ function subjectOf(
   const known: KnownClient = knownClients[client]!;
   const { status, stdout, stderr } = spawnSync('sh', ['-c', known.version], { encoding: 'utf8' });
   if (status !== 0)
-    throw notFoundError(
-      `${client} is not installed. On Debian, run \`sudo apt-get install ${known.debian}\`.`,
-    );
+    throw notFoundError(`${client} is not installed. ${describeRemedy(installing(known.debian))}`);
   return {
     name: `${client} ${/\d+(\.\d+){1,2}/.exec(stdout + stderr)?.[0] ?? ''}`.trim(),
     command: known.command,

@@ -1,6 +1,5 @@
 /** Builds a small tar archive, the format that Docker requires for copying files into a container. */
-import { concatBytes } from '@skep/p2p-core/bytes';
-import { pack } from 'tar-stream';
+import { packTar, type TarEntry } from 'modern-tar';
 
 export interface ArchiveEntry {
   /** Relative path with '/' separators. Directory paths end in '/'. */
@@ -11,14 +10,15 @@ export interface ArchiveEntry {
   readonly text?: string;
 }
 
-export async function archiveOf(entries: readonly ArchiveEntry[]): Promise<Uint8Array> {
-  const archive = pack();
-  for (const { path, mode, userId, text } of entries) {
-    const type = path.endsWith('/') ? 'directory' : 'file';
-    archive.entry({ name: path, mode, uid: userId, gid: userId, type, mtime: new Date(0) }, text ?? '');
-  }
-  archive.finalize();
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of archive) chunks.push(chunk as Uint8Array);
-  return concatBytes(chunks);
+export function archiveOf(entries: readonly ArchiveEntry[]): Promise<Uint8Array> {
+  return packTar(entries.map(tarEntryOf));
+}
+
+function tarEntryOf({ path, mode, userId, text = '' }: ArchiveEntry): TarEntry {
+  const body = new TextEncoder().encode(text);
+  const type = path.endsWith('/') ? 'directory' : 'file';
+  return {
+    header: { name: path, size: body.length, mode, uid: userId, gid: userId, type, mtime: new Date(0) },
+    body,
+  };
 }

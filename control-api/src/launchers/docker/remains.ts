@@ -22,8 +22,11 @@ export async function removeLabelled(engine: DockerEngine, withLabels: Labels): 
 }
 
 /** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches. */
-export async function removeRemains(matchesOwner: (owner: string) => boolean): Promise<void> {
-  const engine = new DockerEngine();
+export async function removeRemains(
+  matchesOwner: (owner: string) => boolean,
+  socketPath?: string,
+): Promise<void> {
+  const engine = new DockerEngine(socketPath === undefined ? {} : { socketPath });
   const made = [...(await engine.containers()), ...(await engine.networks())];
   const owners = new Set(made.flatMap(({ labels: found }) => found[labels.owner] ?? []));
   for (const owner of owners) {

@@ -97,7 +97,7 @@ export class ProcessAddresses {
     if (ownHosts && !isLinux) {
       throw new LaunchError(
         'no-free-address',
-        '`network`, `clients` and `attackers` need an address for each node: use Linux or the docker runner',
+        'only Linux has a loopback address for each node: use `skep container`',
       );
     }
     const hosts = isLinux ? this.#ownHosts(count, taken) : [];

@@ -37,7 +37,7 @@ import { fixedAddresses, ProcessAddresses } from './addresses.ts';
 import { type MachineName, ProcessDirectories } from './directories.ts';
 import { isStartedWith } from './environments.ts';
 import { rotateLog, tailOfLog } from './logs.ts';
-import { Namespaces, namespaceProblem, rootProblem } from './namespaces.ts';
+import { localAbilities, Namespaces } from './namespaces.ts';
 import { signalDescendants } from './tree.ts';
 
 export interface ProcessLauncherOptions {
@@ -79,7 +79,7 @@ const OWNER_ONLY = 0o600;
 const agentFlags = ['--max-semi-space-size=2'];
 
 export class ProcessLauncher implements Launcher {
-  readonly abilities = { ...runnerAbilities.process, kernelProblem: namespaceProblem, rootProblem };
+  readonly abilities = { ...runnerAbilities.process, ...localAbilities };
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
