@@ -1,4 +1,4 @@
-/** Helpers for values of unknown type: parsed JSON and caught errors. */
+/** Helpers for values that may be anything or nothing: parsed JSON, caught errors and optional fields. */
 
 /** Returns undefined if `text` is not valid JSON. */
 export function jsonOf(text: string): unknown {
@@ -12,4 +12,9 @@ export function jsonOf(text: string): unknown {
 /** Returns the message of an error, or any other thrown value as text. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
+}
+
+/** Leaves out the fields that are undefined. A spread of the result then overwrites no other value with undefined. */
+export function defined<T extends object>(fields: T): { [K in keyof T]: Exclude<T[K], undefined> } {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 }

@@ -123,7 +123,7 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
   const hasNothing = run === undefined && clusters !== undefined && cluster === undefined;
   return (
     <>
-      <Bar {...{ linked }}>
+      <Bar linked={linked}>
         <select
           class="which"
           aria-label="Cluster"
@@ -138,14 +138,14 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
           ))}
           {isAdmin.value && <option value={NEW_CLUSTER}>New cluster…</option>}
         </select>
-        <Views {...{ hasStudies, player }} />
+        <Views hasStudies={hasStudies} player={player} />
       </Bar>
       <main>
         {player?.live && <Refresher key={cluster?.uid} player={player} live={player.live} />}
         {view.value === 'experiments' ? (
           <ExperimentsView />
         ) : player ? (
-          <Playing key={run ?? cluster?.uid} {...{ player, loading }} />
+          <Playing key={run ?? cluster?.uid} player={player} loading={loading} />
         ) : hasNothing ? (
           endedRun ? (
             runEnded
@@ -190,13 +190,13 @@ export function Playing({ player, loading }: { player: Player; loading: Componen
   const lostAtMs = player.live?.lostAtMs.value;
   return (
     <div class={lostAtMs === undefined ? 'playing' : 'playing stale'}>
-      {lostAtMs !== undefined && <ConnectionLost {...{ lostAtMs }} />}
+      {lostAtMs !== undefined && <ConnectionLost lostAtMs={lostAtMs} />}
       {!isReady ? (
         loading
       ) : view.value === 'files' ? (
-        <ClusterFiles {...{ player }} />
+        <ClusterFiles player={player} />
       ) : (
-        <ClusterView {...{ player }} />
+        <ClusterView player={player} />
       )}
     </div>
   );

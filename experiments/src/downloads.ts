@@ -1,5 +1,7 @@
 /** Tracks the downloads of one file from the control API's node views. Does no I/O. */
+
 import { type ContentPlan, type DownloadSummary, isTorrentPeer, type NodeView } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { ExperimentContent } from './content.ts';
 
 interface Leech {
@@ -91,7 +93,7 @@ export class DownloadTracker {
       .flatMap(({ slot, finished }) => (finished === undefined ? [] : [{ slot, ...finished }]))
       .sort((one, other) => one.tookMs - other.tookMs || (one.slot < other.slot ? -1 : 1));
     const times = this.leeches.map((leech) => leech.finished?.tookMs);
-    return withoutUndefined({
+    return defined({
       content: plan.name,
       infoHash: content.infoHash,
       lengthBytes: content.lengthBytes,
@@ -158,8 +160,4 @@ export function timeQuantile(times: readonly (number | undefined)[], share: numb
     .filter((time): time is number => Number.isFinite(time))
     .sort((one, other) => one - other);
   return known[Math.max(0, Math.ceil(share * times.length) - 1)];
-}
-
-export function withoutUndefined<T extends object>(fields: T): { [K in keyof T]: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 }

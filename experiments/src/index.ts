@@ -6,7 +6,7 @@ export {
   runExperiment,
 } from './experiment.ts';
 export { generatedContent } from './generated-content.ts';
-export { instanceWarnings } from './observe/instances.ts';
+export { instanceWarnings } from './instances.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';
 export { renderReport } from './report/page.ts';
@@ -21,6 +21,7 @@ export { formatEstimate, formatSigned, formatValue } from './statistics/format.t
 export { comparedGroups } from './statistics/groups.ts';
 export { overviewText } from './statistics/overview.ts';
 export type { StudySummary } from './statistics/summary.ts';
+export { toCsv } from './statistics/table.ts';
 export { coverageOf } from './statistics/values.ts';
 export { inlineScripts } from './study/inline-scripts.ts';
 export { inlineStrategies } from './study/inline-strategies.ts';
@@ -45,5 +46,4 @@ export {
   ScenarioSource,
 } from './study/scenario-source.ts';
 export { shellCommand } from './study/shell-command.ts';
-export { toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';

@@ -2,8 +2,10 @@
  * Reads and validates deployment settings from the CDK context (`-c key=value`, or `context` in cdk.json).
  * The result does not depend on the clock or the AWS account.
  */
+
 import { dirname, resolve } from 'node:path';
 import { ClusterFile, ClusterName, fileField, scenarioIssues, withProgramDefaults } from '@skep/contract';
+import { defined, messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
@@ -173,9 +175,7 @@ function parseSpec(path: string, text: string): object {
   try {
     return parse(text, yamlOptions) ?? {};
   } catch (error) {
-    throw new Error(
-      `${path} is not valid YAML: ${String(error instanceof Error ? error.message : error).split('\n')[0]}`,
-    );
+    throw new Error(`${path} is not valid YAML: ${messageOf(error).split('\n')[0]}`);
   }
 }
 
@@ -186,8 +186,4 @@ function checked<T extends z.ZodType>(schema: T, value: unknown, where: string):
     `${path.join('.')}: ${message}`.replace(/^: /, ''),
   );
   throw new Error(`${where} is invalid: ${issues.join('; ')}`);
-}
-
-function defined<T extends object>(values: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as never;
 }

@@ -96,9 +96,19 @@ function bundle(source: string | undefined): lambda.Code {
     if (!existsSync(entry)) throw new Error(`The handler of the function ${name} is missing: ${entry}`);
   const tryBundle = (outdir: string) => {
     buildSync({
-      ...{ absWorkingDir: join(dir, '../..'), entryPoints, outdir, outExtension: { '.js': '.mjs' } },
-      ...{ bundle: true, splitting: true, platform: 'node', target: 'node24', format: 'esm' },
-      ...{ mainFields: ['module', 'main'], sourcemap: true, sourcesContent: false, logLevel: 'warning' },
+      absWorkingDir: join(dir, '../..'),
+      entryPoints,
+      outdir,
+      outExtension: { '.js': '.mjs' },
+      bundle: true,
+      splitting: true,
+      platform: 'node',
+      target: 'node24',
+      format: 'esm',
+      mainFields: ['module', 'main'],
+      sourcemap: true,
+      sourcesContent: false,
+      logLevel: 'warning',
       // CommonJS packages load Node's own modules with `require`.
       banner: {
         js: "import { createRequire } from 'node:module';const require = createRequire(import.meta.url);",

@@ -1,12 +1,13 @@
 #!/usr/bin/env node
+import { readFileSync } from 'node:fs';
+import { AgentConfig } from '@skep/contract/cluster/agent';
 /**
  * The image's health check. Exits with 0 if the container's program is healthy, and with 1 otherwise.
  *
  * If SKEP_CONFIG is set, it checks the agent's health port. Otherwise it checks the control API over plain
  * HTTP at SKEP_LOCAL_LISTEN, SKEP_LISTEN or 127.0.0.1:7700, in that order of preference.
  */
-import { readFileSync } from 'node:fs';
-import { AgentConfig } from '@skep/contract/cluster/agent';
+import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 
 const TIMEOUT_MS = 4_000;
@@ -30,7 +31,7 @@ try {
   console.log(await response.text());
   process.exitCode = response.ok ? 0 : 1;
 } catch (error) {
-  console.log(error instanceof Error ? error.message : String(error));
+  console.log(messageOf(error));
   process.exitCode = 1;
 } finally {
   await host.close();

@@ -30,7 +30,7 @@ const linked = () => ({ scenario: scenarioId.peek(), seed: seed.peek(), t: curre
 
 const Playground = () => (
   <>
-    <Bar {...{ linked }}>
+    <Bar linked={linked}>
       <select
         class="which"
         aria-label="Scenario"
@@ -140,8 +140,8 @@ function Stage() {
   if (player === undefined) return loading;
   return (
     <>
-      <Refresher {...{ player }} live={player.live!} />
-      <Playing {...{ player, loading }} />
+      <Refresher player={player} live={player.live!} />
+      <Playing player={player} loading={loading} />
     </>
   );
 }

@@ -46,7 +46,10 @@ const film = (bytes: number, pieceSize: number, seeders = 1) => ({ name: 'film',
 
 const sybilSetup = (reputation: 'none' | 'shares'): PlaygroundSetup => ({
   cluster: {
-    ...{ ...base, peers: 16, reputation, uploadBytesPerSecond: 40 * KiB },
+    ...base,
+    peers: 16,
+    reputation,
+    uploadBytesPerSecond: 40 * KiB,
     groups: { sybils: { attack: 'sybil', count: 1, identities: 40, subnets: 1 } },
   },
   file: film(2 * MiB, 32 * KiB, 3),
@@ -55,7 +58,10 @@ const sybilSetup = (reputation: 'none' | 'shares'): PlaygroundSetup => ({
 const lookupSetup = (isAttacked: boolean): PlaygroundSetup => ({
   cluster: {
     // Rare reports save processor time.
-    ...{ ...base, peers: 64, reportIntervalMs: 3_000, uploadBytesPerSecond: 256 * KiB },
+    ...base,
+    peers: 64,
+    reportIntervalMs: 3_000,
+    uploadBytesPerSecond: 256 * KiB,
     ...(isAttacked && { groups: { fakes: { attack: 'eclipse', count: 1, identities: 8 } } }),
   },
   file: {
@@ -164,7 +170,10 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     opening: { seconds: 50, picture: 'swarm' },
     setup: {
       cluster: {
-        ...{ ...textbook, peers: 35, seedForMs: 0, uploadBytesPerSecond: 40 * KiB },
+        ...textbook,
+        peers: 35,
+        seedForMs: 0,
+        uploadBytesPerSecond: 40 * KiB,
         groups: { riders: { attack: 'free-ride', count: 10 } },
       },
       file: film(6 * MiB, 32 * KiB, 3),

@@ -184,7 +184,11 @@ it('counts the instances of others, Spot by itself, and the free addresses of an
   ] as const) {
     await ec2.send(
       new RunInstancesCommand({
-        ...{ ImageId: 'ami-12345678', InstanceType: 'c5.large', MinCount: count, MaxCount: count, SubnetId },
+        ImageId: 'ami-12345678',
+        InstanceType: 'c5.large',
+        MinCount: count,
+        MaxCount: count,
+        SubnetId,
         TagSpecifications: [{ ResourceType: 'instance', Tags: [{ Key: tagKeys.deployment, Value }] }],
       }),
     );

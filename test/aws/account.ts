@@ -74,8 +74,14 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
     const front = await startFront(
       { docker },
       {
-        ...{ upstream: ministack.url, port, region, account: ACCOUNT_ID },
-        ...{ network: label, gateway: network.gateway, label, onError },
+        upstream: ministack.url,
+        port,
+        region,
+        account: ACCOUNT_ID,
+        network: label,
+        gateway: network.gateway,
+        label,
+        onError,
         build: (environment) => build(environment, `127.0.0.1:${port}`),
       },
     );
@@ -83,14 +89,12 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
     await registerAmi(ministack, region, instanceImage);
     return {
       environment: { ...ministack.environment, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` },
-      ...{
-        region,
-        vpcCidr: network.cidr,
-        gateway: network.gateway,
-        amiParameter: AMI_PARAMETER,
-        front,
-        label,
-      },
+      region,
+      vpcCidr: network.cidr,
+      gateway: network.gateway,
+      amiParameter: AMI_PARAMETER,
+      front,
+      label,
       cdkEnvironment: `aws://${ACCOUNT_ID}/${region}`,
       urlForInstances: `http://${network.gateway}:${port}`,
       stop: async () => {

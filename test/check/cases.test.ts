@@ -21,13 +21,14 @@ function run(
   // With the default stack size, endless recursion ends in a real SIGSEGV, as it does in C.
   const command = `${before}BUG=${bug} '${process.execPath}' --stack-size=${stackKib} buggy-client.ts${after}`;
   const job = {
-    ...{
-      command,
-      startIn: import.meta.dirname,
-      clientHost: '127.0.0.1',
-      peerHosts: ['127.0.0.2', '127.0.0.3'],
-    },
-    ...{ timeoutMs, maxMemoryBytes: 2 ** 30, root: join(folder, String(++port)), port },
+    command,
+    startIn: import.meta.dirname,
+    clientHost: '127.0.0.1',
+    peerHosts: ['127.0.0.2', '127.0.0.3'],
+    timeoutMs,
+    maxMemoryBytes: 2 ** 30,
+    root: join(folder, String(++port)),
+    port,
   };
   return runCase(each, job, new AbortController().signal);
 }
@@ -98,8 +99,16 @@ it('does not wait for a worker that hangs after it has printed its outcome', {
   timeout: 20_000,
 }, async () => {
   const suite = {
-    ...{ command: '', startIn: '', clientHost: '', peerHosts: [], timeoutMs: 0, maxMemoryBytes: 0 },
-    ...{ worker: ['sh', '-c', `echo '{"verdict":"passed"}'; sleep 600`], folder, jobs: 1, onResult() {} },
+    command: '',
+    startIn: '',
+    clientHost: '',
+    peerHosts: [],
+    timeoutMs: 0,
+    maxMemoryBytes: 0,
+    worker: ['sh', '-c', `echo '{"verdict":"passed"}'; sleep 600`],
+    folder,
+    jobs: 1,
+    onResult() {},
   };
   const results = await runSuite(createNodeHost(), cases.slice(0, 1), suite, new AbortController().signal);
   expect(results).toMatchObject([{ id: 'download/single-file', verdict: 'passed' }]);

@@ -26,7 +26,9 @@ function file(name: string, fields: object): string {
 
 it('runs the setup once for a study, and reports nothing about a ring', async () => {
   const path = file('plain', {
-    ...{ cluster, setup: 'echo made | tee -a made', repeats: 2 },
+    cluster,
+    setup: 'echo made | tee -a made',
+    repeats: 2,
     timeline: [{ at: '500ms', fault: { kind: 'crash', nodes: { lowest: 'app.rank' }, for: '200ms' } }],
     expect: { metrics: [{ metric: 'app.rank.max', atLeast: 1 }] },
   });

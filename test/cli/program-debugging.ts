@@ -40,7 +40,9 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
         },
       };
       const scenario = {
-        ...{ name: 'debug', cluster: { reportInterval: '500ms', groups }, sampleInterval: '500ms' },
+        name: 'debug',
+        cluster: { reportInterval: '500ms', groups },
+        sampleInterval: '500ms',
         timeline: [
           {
             when: { metric: 'app.errors', atLeast: 1 },

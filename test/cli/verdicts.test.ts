@@ -196,10 +196,8 @@ it.concurrent('dates a recovery by the line of the program, not by the next samp
     'quick',
     `say(up=1)\n${keepPrinting}`,
     {
-      ...{
-        sampleInterval: '8s',
-        timeline: [{ at: '0s', fault: { kind: 'crash', nodes: 'app-1', for: '1s' } }],
-      },
+      sampleInterval: '8s',
+      timeline: [{ at: '0s', fault: { kind: 'crash', nodes: 'app-1', for: '1s' } }],
       expect: { metrics: [{ metric: 'app.up', atLeast: 1, within: '5s', from: 'lastFault' }] },
     },
     2,

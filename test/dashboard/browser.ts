@@ -15,10 +15,12 @@ export function startBrowser({ hasMotion = false, downloads = '' } = {}): Promis
   return launch(
     isFirefox
       ? {
-          ...{ browser: 'firefox', executablePath },
+          browser: 'firefox',
+          executablePath,
           extraPrefsFirefox: {
             'ui.prefersReducedMotion': Number(!hasMotion),
-            ...{ 'browser.download.folderList': 2, 'browser.download.dir': downloads },
+            'browser.download.folderList': 2,
+            'browser.download.dir': downloads,
           },
         }
       : {

@@ -52,8 +52,15 @@ export async function startLargeCluster() {
       const { revision } = await agent.client.report({
         params,
         body: {
-          ...{ machine: agent.id, attempt: 1, state: 'serving', lamport: 1, revision: agent.revision },
-          ...{ waitMs: 0, dhtNodes: 9, events: [], torrents: [{ ...holding, ...counters }] },
+          machine: agent.id,
+          attempt: 1,
+          state: 'serving',
+          lamport: 1,
+          revision: agent.revision,
+          waitMs: 0,
+          dhtNodes: 9,
+          events: [],
+          torrents: [{ ...holding, ...counters }],
           details: [{ infoHash, pieces, sources: [] }],
         },
       });

@@ -69,7 +69,9 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   await tab.sees('.rows rect title', 'app-2: cut off');
 
   const scenario = {
-    ...{ name: 'apps', cluster, for: '10s' },
+    name: 'apps',
+    cluster,
+    for: '10s',
     timeline: [{ at: '3s', fault: { kind: 'partition', nodes: 'app-2', for: '7s' } }],
     expect: { metrics: [{ metric: 'app.open', atLeast: 8, holds: 'atEnd' }] },
   };

@@ -12,8 +12,15 @@ vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 /** The size of each printed unit in the tables. */
 const units: Record<string, number> = {
-  ...{ '': 1, ms: 1, s: 1_000, '%': 0.01, '×': 1 },
-  ...{ KiB: 2 ** 10, 'KiB/s': 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
+  '': 1,
+  ms: 1,
+  s: 1_000,
+  '%': 0.01,
+  '×': 1,
+  KiB: 2 ** 10,
+  'KiB/s': 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
 };
 const read = (file: string) => readFileSync(join(reportFolder, file), 'utf8');
 let report: Report;

@@ -51,7 +51,11 @@ function negotiate(isOutgoing: boolean, input: Uint8Array, policy: 'prefer' | 'r
   };
   const tcp = { remote: peer, local: peer, send, destroy: close } as Partial<TcpConnection> as TcpConnection;
   const endpoint: Endpoint = {
-    ...{ isClosed: false, attach() {}, close, onClose: close, onBytes: ({ length }) => length >> 1 },
+    isClosed: false,
+    attach() {},
+    close,
+    onClose: close,
+    onBytes: ({ length }) => length >> 1,
     onOpen() {
       result.isOpen = true;
     },

@@ -132,7 +132,9 @@ class Fixture {
       await create('--tracker', urls[0], '--force');
       const hasSeed = async () => (await scrape(nodeHost, urls[1], fromHex(infoHash)!)).seeds > 0;
       return {
-        ...{ file, forLeech: `${magnet}&tr=${encodeURIComponent(urls[0])}`, skepArgs: ['--no-dht'] },
+        file,
+        forLeech: `${magnet}&tr=${encodeURIComponent(urls[0])}`,
+        skepArgs: ['--no-dht'],
         client: { port, hasUdpTracker: true, encryption: 'require' as const },
         waitForSeed: () => vi.waitUntil(hasSeed, { timeout: TIMEOUT_MS, interval: 200 }),
       };

@@ -265,8 +265,15 @@ it.each([
   'judges "%s" when a value becomes %s just before the deadline of %s',
   (combination, action, holds, outcome) => {
     const given: Case = {
-      ...{ combination, holds, first: [1], bounds: [1, 2], steps: [{ tick: 152, node: 0, action }] },
-      ...{ window: [3_000, 15_000], endsLate: true, isIgnoring: false, hasOnlyFlags: false },
+      combination,
+      holds,
+      first: [1],
+      bounds: [1, 2],
+      steps: [{ tick: 152, node: 0, action }],
+      window: [3_000, 15_000],
+      endsLate: true,
+      isIgnoring: false,
+      hasOnlyFlags: false,
     };
     expect(skep(given).outcome).toBe(outcome);
   },

@@ -17,8 +17,12 @@ async function run(cluster: object, source?: string) {
     expect: { downloads: { within: '10m' } },
   });
   const record = await runInSim(plan, {
-    ...{ seed: '1', version: '', signal: new AbortController().signal },
-    ...{ onEvent() {}, onProgress() {}, onSample: (sample) => samples.push(sample) },
+    seed: '1',
+    version: '',
+    signal: new AbortController().signal,
+    onEvent() {},
+    onProgress() {},
+    onSample: (sample) => samples.push(sample),
   });
   expect(record.verdict, record.problem).toBe('passed');
   const served = samples.flatMap(({ torrents }) => torrents.map(({ detail }) => detail?.served?.length ?? 0));

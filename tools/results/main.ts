@@ -50,7 +50,9 @@ function renew(name: string): string {
   const { findings, table, results } =
     'args' in study ? runBenchmark(name, study) : runScenario(study, out, more);
   const record = {
-    ...{ command, commit, date: new Date().toISOString().slice(0, 10) },
+    command,
+    commit,
+    date: new Date().toISOString().slice(0, 10),
     machine: `${availableParallelism()} cores (${cpus()[0]?.model}) with Node ${process.versions.node}`,
     seconds: Math.round((Date.now() - startMs) / 1_000),
     ...findings,

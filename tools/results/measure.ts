@@ -27,7 +27,9 @@ interface Race {
 /** Shows the program's progress, and returns its output. A failed study has an output too. */
 function outputOf(program: string, args: readonly string[]): { stdout: string; passed: boolean } {
   const { stdout, status, signal } = spawnSync(program, args, {
-    ...{ cwd: root, encoding: 'utf8', maxBuffer: Infinity },
+    cwd: root,
+    encoding: 'utf8',
+    maxBuffer: Infinity,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   if (!stdout || status === null || status > 128)
@@ -48,7 +50,8 @@ export function runScenario(study: ScenarioStudy, out: string, more: readonly st
   const results = readResults(folder ?? bundle!);
   const { verdict, expectations } = analyse(results);
   const findings: Findings = {
-    ...{ passed: verdict === 'passed', expectations },
+    passed: verdict === 'passed',
+    expectations,
     ...(study.goals && { goals: judgeGoals(results, study.goals) }),
     ...(study.keepsDownloads && { downloadsMs: downloadsOf(results) }),
     ...(study.example && { example: exampleOf(folder ? firstBundle(folder, study.example) : bundle!) }),
@@ -110,8 +113,11 @@ export function runBenchmark(name: string, { args }: Benchmark): Measurement {
   const json: Race | NonNullable<Findings['rows']> = JSON.parse(stdout);
   if (!('sides' in json)) return { findings: { passed, rows: json, output: tableOf(json) } };
   const rows = json.sides.map(({ name, version, seconds, cpuSeconds, memoryMegabytes }) => ({
-    ...{ name, version },
-    ...{ seconds, cpuSeconds, memoryMegabytes },
+    name,
+    version,
+    seconds,
+    cpuSeconds,
+    memoryMegabytes,
   }));
   const runs = json.sides.flatMap(({ name: variant, secondsByRound }) =>
     secondsByRound.map((seconds, at) => ({

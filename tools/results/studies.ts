@@ -50,7 +50,10 @@ const real = (
   runner: ScenarioStudy['runner'],
   more: Partial<ScenarioStudy> = {},
 ): Study => ({
-  ...{ class: 'real', topic, scenario, runner },
+  class: 'real',
+  topic,
+  scenario,
+  runner,
   ...more,
 });
 

@@ -6,8 +6,13 @@ const HOUR_MS = 3_600_000;
 const everySecond = (seconds: number, slots: readonly string[]): Sample[] =>
   Array.from({ length: seconds }, (_, second) =>
     slots.map((slot) => ({
-      ...{ slot, infoHash: 'ab', sinceMs: second * 1_000 - 1_000, atMs: second * 1_000 },
-      ...{ haveBytes: second, downloadedBytes: second, uploadedBytes: 0 },
+      slot,
+      infoHash: 'ab',
+      sinceMs: second * 1_000 - 1_000,
+      atMs: second * 1_000,
+      haveBytes: second,
+      downloadedBytes: second,
+      uploadedBytes: 0,
     })),
   ).flat();
 

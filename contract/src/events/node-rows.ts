@@ -33,8 +33,13 @@ export interface NodeRow {
 }
 
 const outageAfter: Partial<Record<StoryEvent['kind'], Outage | 'none'>> = {
-  ...{ 'program-stopped': 'down', 'program-failed': 'down', 'node-dead': 'down', 'node-removed': 'gone' },
-  ...{ 'program-started': 'starting', 'program-ready': 'none', 'program-exited': 'finished' },
+  'program-stopped': 'down',
+  'program-failed': 'down',
+  'node-dead': 'down',
+  'node-removed': 'gone',
+  'program-started': 'starting',
+  'program-ready': 'none',
+  'program-exited': 'finished',
 } as const;
 const outageOfFault: Record<string, Outage> = { partition: 'cut off', degrade: 'slowed down' };
 const endsPause = ['program-resumed', 'program-stopped', 'program-failed', 'node-dead', 'node-removed'];

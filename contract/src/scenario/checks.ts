@@ -351,7 +351,9 @@ function countNodes(plan: ScenarioPlan): Record<string, number> {
     );
   const counts = {
     ...Object.fromEntries(groupNames(cluster).map((name) => [name, 0])),
-    ...{ bootstrap: cluster.bootstrap, index: cluster.index, peer: names.length },
+    bootstrap: cluster.bootstrap,
+    index: cluster.index,
+    peer: names.length,
     seeder: inAllFiles(countSeeders),
     leech: inAllFiles((file) => countLeeches(file, torrentPeers)),
   } as Record<string, number>;

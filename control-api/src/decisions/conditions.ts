@@ -4,6 +4,7 @@
  * Network conditions apply per remote address. The control API does not shape its own traffic, so nodes apply
  * the delay and loss of both directions to their requests. This keeps the round-trip time correct.
  */
+
 import {
   CONTROL_API_NODE,
   type Conditions,
@@ -15,6 +16,7 @@ import {
   type NetworkSpec,
   type PathConditions,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { addressedSlots, hostOf } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
@@ -46,8 +48,7 @@ export function baseConditions(
   if (modelsNetwork) return {};
   const link = linkOf(network, state.about.spec, slot.slot);
   const { jitterMs, lossRate } = network;
-  const pathTo = (delayMs?: number): Path =>
-    withoutUndefined({ delayMs: delayMs || undefined, jitterMs, lossRate });
+  const pathTo = (delayMs?: number): Path => defined({ delayMs: delayMs || undefined, jitterMs, lossRate });
   const toControlApi = bothWays(
     pathTo(latencyBetweenMs(network, state.about.spec, slot.slot, CONTROL_API_NODE)),
   );
@@ -150,13 +151,13 @@ function sideConditions(
         downBytesPerSecond,
         ...rest
       } = fault;
-      const path = withoutUndefined(rest);
+      const path = defined(rest);
       const remotes = { named: others, other: nodes, both: others && [...new Set([...others, ...nodes])] }[
         side
       ];
       const isWorse = Object.keys(path).length > 0;
       return nonEmpty({
-        link: side !== 'other' ? withoutUndefined({ upBytesPerSecond, downBytesPerSecond }) : {},
+        link: side !== 'other' ? defined({ upBytesPerSecond, downBytesPerSecond }) : {},
         paths: isWorse ? pathsOf(remotes, [], state, networkContext, path) : [],
       });
     }
@@ -211,7 +212,7 @@ function bothWays(path: Path): Path {
   const twice = (amount: number | undefined) =>
     amount === undefined ? undefined : Math.min(amount * 2, MAX_DELAY_MS);
   const either = (rate: number | undefined) => (rate === undefined ? undefined : 1 - (1 - rate) ** 2);
-  return withoutUndefined({
+  return defined({
     ...path,
     delayMs: twice(path.delayMs),
     jitterMs: twice(path.jitterMs),
@@ -225,8 +226,4 @@ function setOf(nodes: readonly FaultNode[]): ReadonlySet<string> {
   const set = new Set(nodes);
   sets.set(nodes, set);
   return set;
-}
-
-function withoutUndefined<T extends object>(fields: T): T {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
 }

@@ -6,8 +6,16 @@ import { type ClusterSnapshot, prometheusText } from './prometheus.ts';
 
 const infoHash = 'a'.repeat(40);
 const holding: TorrentHolding = {
-  ...{ infoHash, state: 'downloading', lengthBytes: 100, haveBytes: 40, peers: 2 },
-  ...{ downloadRate: 5, uploadRate: 1, downloadedBytes: 41, uploadedBytes: 7, wastedBytes: 1 },
+  infoHash,
+  state: 'downloading',
+  lengthBytes: 100,
+  haveBytes: 40,
+  peers: 2,
+  downloadRate: 5,
+  uploadRate: 1,
+  downloadedBytes: 41,
+  uploadedBytes: 7,
+  wastedBytes: 1,
 };
 const empty = { nowMs: 0, clusters: [], studies: [], downloads: [] };
 const params = { cluster: 'bees' };
@@ -65,14 +73,22 @@ it('reports pieces by copies, transfers and reputation, each series once', async
   const peer = { priority: 5, direct: 3, reported: 2, sentBytes: 0 };
   const link = { to: 'peer-1', bytesPerSecond: 4 };
   const cluster: ClusterSnapshot = {
-    ...{ ...view, torrents: [], faults: [], redeployments: [], healings: [] },
+    ...view,
+    torrents: [],
+    faults: [],
+    redeployments: [],
+    healings: [],
     detail: {
       infoHash,
       pieces: [1, 3].map((count) => encodePieceMap(4, (index) => index < count)),
       links: [link, link],
     },
     reputation: {
-      ...{ slot: 'peer-1', policy: 'shares', peerCount: 2, banCount: 0, bans: [] },
+      slot: 'peer-1',
+      policy: 'shares',
+      peerCount: 2,
+      banCount: 0,
+      bans: [],
       peers: ['a\x01', 'a\x02'].map((address) => ({ ...peer, address, isOnParole: false, witnesses: [] })),
     },
   };
@@ -101,7 +117,10 @@ it('needs no more lines for 1,000 peers than for one', async () => {
   const peer = { ...view.nodes[1]!, torrents: [holding] };
   const textFor = (length: number, eachPeer = false) => {
     const cluster: ClusterSnapshot = {
-      ...{ ...view, faults: [], redeployments: [], healings: [] },
+      ...view,
+      faults: [],
+      redeployments: [],
+      healings: [],
       nodes: Array.from({ length }, (_, at) => ({ ...peer, slot: `peer-${at + 1}` })),
       torrents: [{ infoHash, name: 'film', magnet: '', lengthBytes: 100, seeds: [], leeches: 'all' }],
     };
@@ -133,11 +152,10 @@ it('reports downloads and studies, and escapes their names', () => {
 it('reports the metrics of programs by group, and on request by node', async () => {
   const view = await (await startCluster()).admin.getCluster({ params });
   const nodes = [2, 6].map((delayMs, at) => ({
-    ...{ ...view.nodes[1]!, slot: `peer-${at + 1}` },
-    ...{
-      group: 'app',
-      program: { state: 'ready' as const, starts: 1, appliedFaults: [], metrics: { delayMs } },
-    },
+    ...view.nodes[1]!,
+    slot: `peer-${at + 1}`,
+    group: 'app',
+    program: { state: 'ready' as const, starts: 1, appliedFaults: [], metrics: { delayMs } },
   }));
   const clusters = [{ ...view, nodes, torrents: [], faults: [], redeployments: [], healings: [] }];
   const text = prometheusText({ ...empty, clusters }, true);

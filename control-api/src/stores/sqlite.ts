@@ -4,8 +4,10 @@
  * The connection holds an exclusive lock, so that two control APIs cannot manage the same machines. It uses
  * WAL mode with full sync, so an acknowledged commit survives kill -9 and power loss.
  */
+
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { ClusterEvent } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { type EncodedEvent, type EncodedWrite, encodeCommit } from './encoded-commit.ts';
@@ -148,7 +150,7 @@ function attempt<T>(what: string, action: () => T): T {
   try {
     return action();
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     const hint = /locked|busy/.test(reason)
       ? ' (is another control API running on this state directory?)'
       : '';

@@ -46,7 +46,7 @@ export function HealingCard({ player }: { player: Player }) {
         {healing.wasLeader ? 'The leader' : 'It'} {fateOf(healing)}.{' '}
         {isOver ? 'This is where the time went.' : 'The steps so far:'}
       </p>
-      <Steps {...{ healing, timeMs }} />
+      <Steps healing={healing} timeMs={timeMs} />
       {isOver && (
         <Action kind="plain" onClick={() => player.playFrom(fromMs - 1_000)}>
           Replay this

@@ -22,15 +22,15 @@ export function ClusterView({ player }: { player: Player }) {
   return (
     <div class="cluster">
       <section class="stage" id="stage" tabIndex={-1} aria-label="The cluster">
-        <Headline {...{ player, view }} />
-        <Tabs {...{ player }} />
-        <view.Picture {...{ player }} />
-        <Legend {...{ player, view }} />
-        <div class="toolbar">{player.live && <Toolbar {...{ player }} />}</div>
+        <Headline player={player} view={view} />
+        <Tabs player={player} />
+        <view.Picture player={player} />
+        <Legend player={player} view={view} />
+        <div class="toolbar">{player.live && <Toolbar player={player} />}</div>
       </section>
-      <Side {...{ player, view }} />
-      <NodeList {...{ player }} />
-      <Timeline {...{ player }} />
+      <Side player={player} view={view} />
+      <NodeList player={player} />
+      <Timeline player={player} />
     </div>
   );
 }
@@ -77,11 +77,11 @@ function Side({ player, view }: { player: Player; view: View }) {
   return (
     <aside class="side" aria-label="Details and events">
       <div ref={cards} class="cards">
-        <view.Card {...{ player }} />
-        {node && <NodeCard {...{ player, node }} />}
+        <view.Card player={player} />
+        {node && <NodeCard player={player} node={node} />}
       </div>
-      <ActiveFaults {...{ player }} />
-      <Feed {...{ player }} />
+      <ActiveFaults player={player} />
+      <Feed player={player} />
     </aside>
   );
 }

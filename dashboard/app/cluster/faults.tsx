@@ -28,11 +28,15 @@ const duration = (value: string) => <Field label="For how long" name="for" value
 
 const forms: Readonly<Record<Kind, Form>> = {
   crash: {
-    ...{ action: 'Kill', confirm: 'Kill it', title: (subject) => `Kill ${subject}?` },
+    action: 'Kill',
+    confirm: 'Kill it',
+    title: (subject) => `Kill ${subject}?`,
     build: (nodes) => ({ kind: 'crash', nodes }),
   },
   restart: {
-    ...{ action: 'Restart', confirm: 'Restart it', title: (subject) => `Restart ${subject}?` },
+    action: 'Restart',
+    confirm: 'Restart it',
+    title: (subject) => `Restart ${subject}?`,
     effect: 'Its machine is killed, and a new one starts at once.',
     fields: (
       <Choice label="Its disk" name="disk" options={{ keep: 'Keep the data', lose: 'Lose the data' }} />
@@ -40,17 +44,23 @@ const forms: Readonly<Record<Kind, Form>> = {
     build: (nodes, { text }) => ({ kind: 'restart', nodes, disk: text('disk') as 'keep' | 'lose' }),
   },
   pause: {
-    ...{ action: 'Pause', confirm: 'Pause it', title: (subject) => `Pause ${subject}?` },
+    action: 'Pause',
+    confirm: 'Pause it',
+    title: (subject) => `Pause ${subject}?`,
     fields: duration('4s'),
     build: (nodes, { ms }) => ({ kind: 'pause', nodes, forMs: ms('for') }),
   },
   partition: {
-    ...{ action: 'Cut off', confirm: 'Cut it off', title: (subject) => `Cut off ${subject}?` },
+    action: 'Cut off',
+    confirm: 'Cut it off',
+    title: (subject) => `Cut off ${subject}?`,
     fields: duration('15s'),
     build: (nodes, { ms }) => ({ kind: 'partition', nodes, way: 'both', forMs: ms('for') }),
   },
   degrade: {
-    ...{ action: 'Slow down', confirm: 'Slow it down', title: (subject) => `Slow down ${subject}?` },
+    action: 'Slow down',
+    confirm: 'Slow it down',
+    title: (subject) => `Slow down ${subject}?`,
     effect: 'All its traffic is delayed, and its link can be limited.',
     fields: (
       <>
@@ -61,12 +71,18 @@ const forms: Readonly<Record<Kind, Form>> = {
       </>
     ),
     build: (nodes, { ms, rate, number }) => ({
-      ...{ kind: 'degrade', nodes, forMs: ms('for'), delayMs: ms('delay'), lossRate: number('loss') / 100 },
+      kind: 'degrade',
+      nodes,
+      forMs: ms('for'),
+      delayMs: ms('delay'),
+      lossRate: number('loss') / 100,
       ...(rate('rate') > 0 && { upBytesPerSecond: rate('rate'), downBytesPerSecond: rate('rate') }),
     }),
   },
   clock: {
-    ...{ action: 'Skew clock', confirm: 'Skew it', title: (subject) => `Skew the clock of ${subject}?` },
+    action: 'Skew clock',
+    confirm: 'Skew it',
+    title: (subject) => `Skew the clock of ${subject}?`,
     effect: 'Its time of day becomes wrong. Timeouts and leases do not use that clock, so they should hold.',
     fields: (
       <>
@@ -82,7 +98,9 @@ const forms: Readonly<Record<Kind, Form>> = {
     }),
   },
   disk: {
-    ...{ action: 'Fill disk', confirm: 'Fill it', title: (subject) => `Fill the disk of ${subject}?` },
+    action: 'Fill disk',
+    confirm: 'Fill it',
+    title: (subject) => `Fill the disk of ${subject}?`,
     effect: 'Its writes fail, so its downloads stop until there is room again. No real disk fills up.',
     fields: duration('30s'),
     build: (nodes, { ms }) => ({ kind: 'disk', nodes, forMs: ms('for'), full: true }),
@@ -117,7 +135,7 @@ export function askFault(player: Player, kind: Kind, candidates: readonly string
   const refusal = refusalOf(player, kind) ?? (candidates.length === 0 && 'The cluster has no such node now.');
   if (refusal) tell(refusal);
   else if (kind === 'crash' && player.isSimulated) void attempt(() => killAtOnce(player, candidates[0]!));
-  else show(<FaultDialog {...{ player, kind, candidates }} />);
+  else show(<FaultDialog player={player} kind={kind} candidates={candidates} />);
 }
 
 /** The picture shows a kill a moment later. Until then, a second key press would hit the same node. */

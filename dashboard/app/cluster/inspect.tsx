@@ -9,7 +9,7 @@ import { Sign } from '../shell/sign.tsx';
 import { Table } from '../shell/table.tsx';
 
 export const showLog = (cluster: string, slot: string, newest: number) =>
-  show(<Log {...{ cluster, slot, newest }} />);
+  show(<Log cluster={cluster} slot={slot} newest={newest} />);
 
 function Log({ cluster, slot, newest }: { cluster: string; slot: string; newest: number }) {
   const [generation, setGeneration] = useState(newest);
@@ -39,7 +39,8 @@ function Log({ cluster, slot, newest }: { cluster: string; slot: string; newest:
   );
 }
 
-export const showReputation = (cluster: string, slot: string) => show(<Reputation {...{ cluster, slot }} />);
+export const showReputation = (cluster: string, slot: string) =>
+  show(<Reputation cluster={cluster} slot={slot} />);
 
 function Reputation(params: { cluster: string; slot: string }) {
   const { value, error } = usePoll('', () => api.getReputation({ params }), 5_000, isSimulated);
@@ -69,7 +70,7 @@ function Reputation(params: { cluster: string; slot: string }) {
   );
 }
 
-export const showDiagram = (cluster: string) => show(<Diagram {...{ cluster }} />);
+export const showDiagram = (cluster: string) => show(<Diagram cluster={cluster} />);
 
 function Diagram(params: { cluster: string }) {
   const load = async () => (await api.drawEvents({ params, query: { limit: 300 } })).text();
@@ -99,7 +100,7 @@ export function askTests(cluster: string, hasSelfTests: boolean): void {
           params: { cluster, test: randomId() },
           body: { file: script.name, source: await script.text() },
         }));
-    show(<Tests {...{ cluster, run }} />);
+    show(<Tests cluster={cluster} run={run} />);
   }
   show(
     <Dialog title="Test the nodes" confirm="Run the tests" onConfirm={start}>

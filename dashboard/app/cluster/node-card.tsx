@@ -58,7 +58,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
             .join(', ')}
         </p>
       )}
-      {pieces && <PieceBar {...{ pieces }} label={`The pieces that ${slot} has`} />}
+      {pieces && <PieceBar pieces={pieces} label={`The pieces that ${slot} has`} />}
       <dl class="facts">
         {[...Object.entries(facts), ...readings].map(
           ([name, value]) =>

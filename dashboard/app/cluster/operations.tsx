@@ -84,12 +84,10 @@ export function createCluster(onCreated: () => void): void {
   async function confirm({ text, number, rate }: Values) {
     const { name } = await api.createCluster({
       body: {
-        ...{
-          name: text('name'),
-          bootstrap: number('bootstrap'),
-          index: number('index'),
-          peers: number('peers'),
-        },
+        name: text('name'),
+        bootstrap: number('bootstrap'),
+        index: number('index'),
+        peers: number('peers'),
         uploadBytesPerSecond: rate('upload'),
       },
     });

@@ -46,25 +46,34 @@ export function Picture({ player }: { player: Player }) {
   const links = player.recording.detailAt(moment.torrent?.infoHash, moment.timeMs)?.links ?? [];
   return (
     <div ref={ref} class={isSmall ? 'picture small' : 'picture'}>
-      {width > 0 && !isDetailed && <CanvasCells {...{ peers, layout, width, height }} />}
+      {width > 0 && !isDetailed && (
+        <CanvasCells peers={peers} layout={layout} width={width} height={height} />
+      )}
       {width > 0 && (
         <svg
-          {...{ width, height }}
+          width={width}
+          height={height}
           role="group"
           aria-label="Bootstrap nodes in a ring, around a honeycomb of peers"
         >
-          <Rope {...{ members, layout, moment }} />
-          {isDetailed && <Cells {...{ peers, layout }} />}
+          <Rope members={members} layout={layout} moment={moment} />
+          {isDetailed && <Cells peers={peers} layout={layout} />}
           {isDetailed && moment.spread.downloadRate > 0 && (
             <Transfers
-              {...{ links, cellRadius }}
+              links={links}
+              cellRadius={cellRadius}
               placeOf={(slot) => places.get(slot)}
               timeMs={moment.timeMs}
             />
           )}
-          <ControlApi {...{ moment, layout, places }} at={apiPlace} />
-          <Ring {...{ members, layout, moment }} leaseLeft={leaseLeft(player.recording, moment.timeMs)} />
-          <IndexNodes nodes={index.slice(0, isSmall ? 2 : MAX_INDEX_NODES)} {...{ layout }} />
+          <ControlApi moment={moment} layout={layout} places={places} at={apiPlace} />
+          <Ring
+            members={members}
+            layout={layout}
+            moment={moment}
+            leaseLeft={leaseLeft(player.recording, moment.timeMs)}
+          />
+          <IndexNodes nodes={index.slice(0, isSmall ? 2 : MAX_INDEX_NODES)} layout={layout} />
           {peers !== all && (
             <text class="note" x={isSmall ? 0 : 4} y={height - 6}>
               One cell is {peersPerCell(all.length)} peers, sorted by state.

@@ -22,7 +22,7 @@ export const ringView: View = {
   headlineOf: (player) => headlineOf(player.moment.value),
   Card: ({ player }) =>
     player.moment.value.nodes.some(({ slot }) => slot === selected.value) ? null : (
-      <HealingCard {...{ player }} />
+      <HealingCard player={player} />
     ),
   legendOf: ({ moment: { value } }) => (value.torrent ? [...legend, ...dataLegend] : legend),
 };

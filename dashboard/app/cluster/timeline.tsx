@@ -46,10 +46,12 @@ export function Timeline({ player }: { player: Player }) {
   const [tracks, marks] = useMemo(
     () => [
       <g key="tracks">
-        <Tracks {...{ recording, frame, nowMs }} torrent={metric ? undefined : torrent} />
-        {metric && <MetricLines {...{ recording, frame, nowMs, metric, slot }} />}
+        <Tracks recording={recording} frame={frame} nowMs={nowMs} torrent={metric ? undefined : torrent} />
+        {metric && (
+          <MetricLines recording={recording} frame={frame} nowMs={nowMs} metric={metric} slot={slot} />
+        )}
       </g>,
-      <Marks key="marks" {...{ recording, frame, nowMs }} />,
+      <Marks key="marks" recording={recording} frame={frame} nowMs={nowMs} />,
     ],
     [recording, width, height, frame.fromMs, frame.toMs, torrent, metric, slot, second, markCount],
   );
@@ -76,10 +78,10 @@ export function Timeline({ player }: { player: Player }) {
             </svg>
           </button>
           <span class="clock">{formatClock(timeMs - recording.startMs)}</span>
-          {isFollowing && !player.isSimulated ? <span class="live">live</span> : <Speed {...{ player }} />}
+          {isFollowing && !player.isSimulated ? <span class="live">live</span> : <Speed player={player} />}
         </div>
         {recording.readings.lines.size > 0 ? (
-          <MetricChoice {...{ player }} />
+          <MetricChoice player={player} />
         ) : (
           <p class="figure">
             {hasTorrents && (
@@ -91,7 +93,7 @@ export function Timeline({ player }: { player: Player }) {
         )}
         <p class="figure">
           {metric ? (
-            <MetricRange {...{ player, metric }} />
+            <MetricRange player={player} metric={metric} />
           ) : (
             hasTorrents && (
               <>
@@ -124,7 +126,7 @@ export function Timeline({ player }: { player: Player }) {
           onInput={({ currentTarget }) => player.stopAt(frame.fromMs + currentTarget.valueAsNumber)}
         />
         {width > 0 && (
-          <svg {...{ width, height }} aria-hidden="true">
+          <svg width={width} height={height} aria-hidden="true">
             {tracks}
             <rect
               class="veil"

@@ -34,7 +34,8 @@ export function Curves({ variants, limitMs, lit }: CurvesProps) {
     <div ref={ref} class="curves">
       {width > 0 && (
         <svg
-          {...{ width, height }}
+          width={width}
+          height={height}
           role="img"
           aria-label="Completion curves. The main figures are also given as text."
         >

@@ -82,7 +82,8 @@ export function ExperimentsView() {
         {study ? (
           <Study
             key={study.id}
-            {...{ study, edit }}
+            study={study}
+            edit={edit}
             others={studies!.filter((each) => each !== study && each.runs.finished > 0)}
           />
         ) : (

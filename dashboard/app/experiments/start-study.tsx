@@ -38,7 +38,9 @@ export function StartStudy({
   async function start(values: Values) {
     await api.createStudy({
       body: {
-        ...{ id, scenario: values.all('scenario')[0]!.replaceAll('\r\n', '\n'), seed: values.text('seed') },
+        id,
+        scenario: values.all('scenario')[0]!.replaceAll('\r\n', '\n'),
+        seed: values.text('seed'),
         runner: (values.text('runner') || undefined) as 'sim' | undefined,
         repeats: values.number('repeats') || undefined,
       },
@@ -48,7 +50,7 @@ export function StartStudy({
   }
 
   return (
-    <Dialog {...{ title }} confirm="Run it" onConfirm={start} isWide>
+    <Dialog title={title} confirm="Run it" onConfirm={start} isWide>
       <div class="fields">
         {runners.length > 0 && (
           <Choice

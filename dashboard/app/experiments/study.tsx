@@ -50,7 +50,7 @@ export function Study({ study, others, edit }: StudyProps) {
     <>
       <h1>{study.question}</h1>
       <Problem text={error} />
-      {!hasEnded(study) && <Progress {...{ study }} />}
+      {!hasEnded(study) && <Progress study={study} />}
       {answer && study.runs.finished > 0 && (
         <p class="verdict">
           <Sign name={hasEnded(study) ? (signs[answer.verdict] ?? 'doubt') : 'new'} size={22} />
@@ -71,12 +71,12 @@ export function Study({ study, others, edit }: StudyProps) {
                   Complete downloads{' '}
                   <span>by time. Line: the median run. Band: the middle 80 % of the runs.</span>
                 </figcaption>
-                <Curves {...{ variants, lit }} limitMs={answer.downloadLimitMs} />
+                <Curves variants={variants} lit={lit} limitMs={answer.downloadLimitMs} />
               </figure>
             )}
-            <Asked {...{ study, answer, others, edit }} />
+            <Asked study={study} answer={answer} others={others} edit={edit} />
           </div>
-          <Variants {...{ variants, lit, setLit }} metrics={answer.metrics} />
+          <Variants variants={variants} lit={lit} setLit={setLit} metrics={answer.metrics} />
           {answer.warnings.map((warning) => (
             <p key={warning} class="hint">
               {warning.replace(/ If the study has stopped.*/, '').replace('--repeats', 'repeats of')}
@@ -166,10 +166,10 @@ function Asked({ study, answer, others, edit }: StudyProps & { answer: StudyAnsw
             Change and run
           </Action>
         )}
-        <Action {...{ refusal }} onClick={() => download(api.getStudyTable, `${study.name}.csv`)}>
+        <Action refusal={refusal} onClick={() => download(api.getStudyTable, `${study.name}.csv`)}>
           Data
         </Action>
-        <Action {...{ refusal }} onClick={() => download(api.getStudyReport, `${study.name}.html`)}>
+        <Action refusal={refusal} onClick={() => download(api.getStudyReport, `${study.name}.html`)}>
           Report
         </Action>
       </div>
@@ -247,7 +247,7 @@ function Variants({ variants, metrics, lit, setLit }: VariantsProps) {
               <td>{estimates[metric]?.median ?? '–'}</td>
               <td>{name.endsWith('(compared)') ? '' : estimates[metric]?.difference}</td>
               <td>
-                <Strip {...{ runs, metric, range, limit }} colour={colourOf(place)} />
+                <Strip runs={runs} metric={metric} range={range} limit={limit} colour={colourOf(place)} />
               </td>
               <td class={passed < runs.length ? 'in-dead' : ''}>
                 {passed} of {runs.length}

@@ -38,19 +38,19 @@ export function ClusterFiles({ player }: { player: Player }) {
       <FilesLayout
         rows={torrents.map((each) => rowOf(player, each))}
         selected={torrent?.infoHash}
-        header={canAdd && <AddBox {...{ add }} />}
+        header={canAdd && <AddBox add={add} />}
         emptyText={
           canAdd
             ? 'The cluster has no files. Add one, and all peers download it.'
             : 'The cluster has no files at this moment.'
         }
       >
-        {torrent && <Selected {...{ player, torrent }} />}
+        {torrent && <Selected player={player} torrent={torrent} />}
         {live && (
-          <Search {...{ cluster }} hasIndex={recording.slots.some((slot) => slot.startsWith('index'))} />
+          <Search cluster={cluster} hasIndex={recording.slots.some((slot) => slot.startsWith('index'))} />
         )}
       </FilesLayout>
-      <Timeline {...{ player }} />
+      <Timeline player={player} />
     </div>
   );
 }
@@ -74,7 +74,10 @@ function rowOf(player: Player, torrent: RecordedTorrent): TorrentRow {
   const activity =
     stalledMs > 0 ? stalledWords(stalledMs) : torrent.lengthBytes === 0 ? 'looks for peers' : 'spreads';
   return {
-    ...{ ...torrent, ...spread, group, uploadRate },
+    ...torrent,
+    ...spread,
+    group,
+    uploadRate,
     share: isComplete ? 1 : spread.share,
     progress: `${complete} of ${countOf(leeches, 'copy', 'copies')}`,
     state: hasError ? 'error on a node' : group === 'active' ? activity : group,
@@ -89,7 +92,7 @@ function Selected({ player, torrent }: { player: Player; torrent: RecordedTorren
       <figcaption>{name}</figcaption>
       <div class="row">
         <Action onClick={() => visit({ view: 'cluster', picture: 'pieces' })}>Show the pieces</Action>
-        {player.allowsActions && <Actions {...{ player, torrent }} />}
+        {player.allowsActions && <Actions player={player} torrent={torrent} />}
         {magnet && <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>}
       </div>
       <Problem text={problemOf(player, infoHash)} />
@@ -149,7 +152,7 @@ function Actions({
   return (
     <>
       {!isSimulated && (
-        <Action onClick={() => show(<SaveDialog {...{ name }} load={() => api.copyTorrent({ params })} />)}>
+        <Action onClick={() => show(<SaveDialog name={name} load={() => api.copyTorrent({ params })} />)}>
           Save to this computer
         </Action>
       )}

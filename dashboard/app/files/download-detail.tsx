@@ -80,7 +80,7 @@ export function Detail({ infoHash }: { infoHash: string }) {
 function Rows({ heads, rows }: { heads: readonly string[]; rows: readonly string[][] }) {
   if (rows.length === 0) return null;
   return (
-    <Table look="detail" {...{ heads }}>
+    <Table look="detail" heads={heads}>
       {rows.map((cells, row) => (
         <tr key={row}>
           {cells.map((cell, column) => (

@@ -44,11 +44,11 @@ export function OwnFiles() {
       header={
         <>
           <Problem text={error && `${error} The page keeps trying.`} />
-          {isAdmin.value && <AddBox {...{ add }} />}
+          {isAdmin.value && <AddBox add={add} />}
         </>
       }
     >
-      {download && <Selected {...{ download, refresh }} />}
+      {download && <Selected download={download} refresh={refresh} />}
     </FilesLayout>
   );
 }
@@ -74,7 +74,9 @@ function rowOf(download: DownloadView): TorrentRow {
     error: isDamaged(download) ? 'waits for its files' : 'error',
   };
   return {
-    ...{ ...download, name, share },
+    ...download,
+    name,
+    share,
     progress: `${formatShare(share)}, ${countOf(peers, 'peer')}`,
     group: state === 'stopped' || state === 'error' ? 'stopped' : state === 'seeding' ? 'complete' : 'active',
     state: `${isStalled ? stalledWords(stalledMs) : words[state]}${download.warnings ? ', has a warning' : ''}`,
@@ -86,7 +88,8 @@ const ratioField = (value: number | undefined, placeholder: string) => (
   <Field
     label="Stop sharing at ratio"
     name="ratio"
-    {...{ value, placeholder }}
+    value={value}
+    placeholder={placeholder}
     range={[0, 10_000]}
     step="any"
     isOptional
@@ -187,9 +190,7 @@ function Selected({ download, refresh }: { download: DownloadView; refresh: () =
               refusal={
                 (lengthBytes === 0 || haveBytes < lengthBytes) && 'Wait until the download is complete.'
               }
-              onClick={() =>
-                show(<SaveDialog {...{ name }} load={() => api.listDownloadFiles({ params })} />)
-              }
+              onClick={() => show(<SaveDialog name={name} load={() => api.listDownloadFiles({ params })} />)}
             >
               Save a copy
             </Action>
@@ -202,12 +203,14 @@ function Selected({ download, refresh }: { download: DownloadView; refresh: () =
         <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>
       </div>
       <Problem text={message} />
-      {isAdmin.value && (state === 'error' || download.remedy) && <Remedies {...{ download, refresh }} />}
+      {isAdmin.value && (state === 'error' || download.remedy) && (
+        <Remedies download={download} refresh={refresh} />
+      )}
       {download.warnings?.slice(0, MAX_WARNINGS).map((text) => (
-        <Problem key={text} {...{ text }} />
+        <Problem key={text} text={text} />
       ))}
-      {pieces && pieces.pieceCount > 0 && <PieceBar {...{ pieces }} label="The pieces that are on disk" />}
-      <Detail {...{ infoHash }} />
+      {pieces && pieces.pieceCount > 0 && <PieceBar pieces={pieces} label="The pieces that are on disk" />}
+      <Detail infoHash={infoHash} />
     </figure>
   );
 }

@@ -14,7 +14,7 @@ export function PieceBar({ pieces, label }: { pieces: PieceMap; label: string })
       role="img"
       aria-label={label}
     >
-      <path {...{ d }} />
+      <path d={d} />
     </svg>
   );
 }

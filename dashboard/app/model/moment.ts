@@ -79,8 +79,13 @@ export const states: Readonly<Record<State, { word: string; sign: SignName; colo
 };
 
 const lifeByNodeState: Readonly<Record<NodeView['state'], Life>> = {
-  ...{ launching: 'starting', joined: 'joining', serving: 'serving', stopping: 'stopped' },
-  ...{ dead: 'dead', failed: 'failed', stopped: 'stopped' },
+  launching: 'starting',
+  joined: 'joining',
+  serving: 'serving',
+  stopping: 'stopped',
+  dead: 'dead',
+  failed: 'failed',
+  stopped: 'stopped',
 } as const;
 
 /** Whether the node has a machine that has started and is not known to be dead. */

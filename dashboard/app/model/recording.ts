@@ -36,8 +36,11 @@ const DETAIL_LIFE_MS = 6_000;
 const roleOrder = ['bootstrap', 'index', 'peer'];
 
 const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
-  ...{ 'program-started': 'starting', 'program-ready': 'serving', 'program-failed': 'failed' },
-  ...{ 'program-stopped': 'stopped', 'program-exited': 'stopped' },
+  'program-started': 'starting',
+  'program-ready': 'serving',
+  'program-failed': 'failed',
+  'program-stopped': 'stopped',
+  'program-exited': 'stopped',
 } as const;
 
 export class Recording {

@@ -149,7 +149,11 @@ export const Field = ({ label, name, value, placeholder, isOptional, range, step
   <label class="field">
     {label}
     <input
-      {...{ name, placeholder, step, required: !isOptional, defaultValue: String(value ?? '') }}
+      name={name}
+      placeholder={placeholder}
+      step={step}
+      required={!isOptional}
+      defaultValue={String(value ?? '')}
       {...((range && { type: 'number', min: range[0], max: range[1] }) as object)}
       autocomplete="off"
     />

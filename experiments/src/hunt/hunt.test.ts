@@ -215,11 +215,9 @@ describe('a hunt', () => {
       const failure = subject(trial);
       const record: RunRecord = {
         ...inconclusiveRecord(study, study.runs[0]!, ''),
-        ...{
-          verdict: failure ? 'failed' : 'passed',
-          expectations: failure ? [failure] : [],
-          durationMs: 30_000,
-        },
+        verdict: failure ? 'failed' : 'passed',
+        expectations: failure ? [failure] : [],
+        durationMs: 30_000,
       };
       return { ...trial, record, ...more };
     };

@@ -250,7 +250,9 @@ function randomTimeline(targets: Targets, seed: string, number: number): Timed[]
     const fault = faultOf(
       targets,
       {
-        ...{ kind, scope: pick(scopes), forMs: rounded(logUniform(minMs, maxMs)) },
+        kind,
+        scope: pick(scopes),
+        forMs: rounded(logUniform(minMs, maxMs)),
         lossRate: Math.round(logUniform(5, 80)) / 100,
         losing: kind === 'crash' && random.float() < 0.5 ? losing : undefined,
       },

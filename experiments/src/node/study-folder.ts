@@ -7,9 +7,9 @@ import { dirname, join } from 'node:path';
 import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contract';
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
+import { rowsOf, toCsv } from '../statistics/table.ts';
 import { type PlannedRun, planOfManifest, type StudyPlan } from '../study/plan.ts';
 import { type FinishedRun, resultsOfRun, resultsOfStudy, type StudyResults } from '../study/results.ts';
-import { rowsOf, toCsv } from '../study/table.ts';
 import { BundleWriter, isSameBundle, placeBundle } from './bundle-writer.ts';
 import {
   draftOf,

@@ -1,4 +1,5 @@
 /** The figures of each group in a run. */
+
 import {
   type ChokeReason,
   type ClusterView,
@@ -10,7 +11,8 @@ import {
   type RunSample,
   type ScenarioPlan,
 } from '@skep/contract';
-import { type DownloadTracker, timeQuantile, withoutUndefined } from '../downloads.ts';
+import { defined } from '@skep/contract/unknown-values';
+import { type DownloadTracker, timeQuantile } from '../downloads.ts';
 import { namedMetrics } from '../named-metrics.ts';
 import { mean } from '../statistics/bootstrap.ts';
 import { InconclusiveRun } from '../subject.ts';
@@ -78,7 +80,7 @@ export class GroupWatch {
   records(): RunRecord['groups'] {
     if (this.#groups.size === 0) return undefined;
     return this.#each().map(({ name, client, downloads, settings }) =>
-      withoutUndefined({ name, downloads: downloads.length, client, strategy: settings?.strategy }),
+      defined({ name, downloads: downloads.length, client, strategy: settings?.strategy }),
     );
   }
 

@@ -8,7 +8,8 @@ import {
   type RunRecord,
   type WorkloadMetricName,
 } from '@skep/contract';
-import { timeQuantile, withoutUndefined } from '../downloads.ts';
+import { defined } from '@skep/contract/unknown-values';
+import { timeQuantile } from '../downloads.ts';
 import { namedMetrics, worstNodeMetrics } from '../named-metrics.ts';
 import { mean, quantile } from '../statistics/bootstrap.ts';
 import { isHealingMetric } from '../statistics/values.ts';
@@ -49,7 +50,7 @@ export function measurementsOf(observer: Observer): Measurements {
     ...worstNodeMetrics(observer.plan),
   ]);
   const redeployments = observer.redeployments();
-  return withoutUndefined({
+  return defined({
     durationMs,
     ...own,
     metrics: { ...metrics, ...own.metrics },
@@ -57,7 +58,7 @@ export function measurementsOf(observer: Observer): Measurements {
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,
-      ...withoutUndefined({ group: memberOf(observer.view.spec, slot)?.group }),
+      ...defined({ group: memberOf(observer.view.spec, slot)?.group }),
       seeder: downloads.some(({ start }) => start.seeders.includes(slot)),
       uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
@@ -73,7 +74,7 @@ export function measurementsOf(observer: Observer): Measurements {
     healing:
       healing.lastEndMs === undefined || !clusterKindOf(observer.view.spec).electsLeader
         ? undefined
-        : withoutUndefined({
+        : defined({
             faults: faults.length,
             lastFaultEndedMs: Math.round(healing.lastEndMs),
             healedAfterMs: metrics.healingTime,
@@ -108,7 +109,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     start.seeders.some((slot) => memberOf(observer.view.spec, slot)?.client === 'custom'),
   );
   const healedAfterMs = observer.healing.healedAfterMs(observer.now());
-  return withoutUndefined({
+  return defined({
     downloadMedian: timeQuantile(times, 0.5),
     downloadP95: timeQuantile(times, 0.95),
     downloadP99: timeQuantile(times, 0.99),

@@ -70,7 +70,11 @@ export class NodeValues {
       const start = program?.starts ?? generation;
       const hasLeft = before?.life === 'left';
       this.#readings.set(slot, {
-        ...{ slot, group, life, start, atMs },
+        slot,
+        group,
+        life,
+        start,
+        atMs,
         isSilent: life === 'running' && heardAgoMs !== undefined && this.#audit.isSilent(node),
         // The control API forgets the last report of a machine that has ended.
         values: lastMetricsOf(node) ?? (before?.start === start ? before.values : {}),

@@ -22,7 +22,10 @@ export function studyAnswer(
   // The cases of an overview have different workloads, so the report compares neither curves nor medians.
   const isComparable = summary.overview === undefined;
   return {
-    ...{ question, verdict, headline, scenario },
+    question,
+    verdict,
+    headline,
+    scenario,
     sentence: [summary.failure, sentence, summary.changes].filter(Boolean).join(' '),
     warnings: [...summary.warnings],
     expectations: [...summary.expectations],

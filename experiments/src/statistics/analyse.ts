@@ -6,8 +6,8 @@ import {
   runMetricNames,
   type ScenarioPlan,
 } from '@skep/contract';
+import { instanceWarnings } from '../instances.ts';
 import { worstNodeMetrics } from '../named-metrics.ts';
-import { instanceWarnings } from '../observe/instances.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';

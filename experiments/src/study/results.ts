@@ -80,11 +80,20 @@ export function inconclusiveRecord(
 ): RunRecord {
   const { runner, image, versions } = manifest;
   return {
-    ...{ format: BUNDLE_FORMAT, scenario: name, seed, runner, versions },
+    format: BUNDLE_FORMAT,
+    scenario: name,
+    seed,
+    runner,
+    versions,
     ...(image && { image }),
     verdict: 'inconclusive',
     problem,
     metrics: {},
-    ...{ expectations: [], downloads: [], peers: [], faults: [], redeployments: [], violations: [] },
+    expectations: [],
+    downloads: [],
+    peers: [],
+    faults: [],
+    redeployments: [],
+    violations: [],
   };
 }

@@ -50,7 +50,10 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
   const { report, perNode, perSample, perTorrentSample } = bundleBytes;
   const sampleBytes = nodes * perSample + peers * content.length * perTorrentSample;
   return {
-    ...{ plan, peers, nodes, durationMs },
+    plan,
+    peers,
+    nodes,
+    durationMs,
     contentBytes: content.reduce((sum, { bytes }) => sum + bytes, 0),
     transferBytes: downloads.reduce((sum, { bytes }) => sum + bytes, 0),
     resultBytes: report + nodes * perNode + Math.ceil(durationMs / plan.sampleIntervalMs) * sampleBytes,

@@ -8,8 +8,16 @@ export function madeUpRun(seconds: number, fields: Partial<RunRecord> = {}): Run
   const finished = tookMs < Infinity ? [{ slot: 'peer-2', generation: 1, tookMs }] : [];
   const file = { content: 'file', infoHash: 'a'.repeat(40), lengthBytes: 1, leeches: 1 };
   return {
-    ...{ format: BUNDLE_FORMAT, scenario: 'made-up', seed: '1', runner: 'sim', versions: { skep: '0' } },
-    ...{ expectations: [], peers: [], faults: [], redeployments: [], violations: [] },
+    format: BUNDLE_FORMAT,
+    scenario: 'made-up',
+    seed: '1',
+    runner: 'sim',
+    versions: { skep: '0' },
+    expectations: [],
+    peers: [],
+    faults: [],
+    redeployments: [],
+    violations: [],
     verdict: 'passed',
     durationMs: 60_000,
     metrics: tookMs < Infinity ? { downloadMedian: tookMs, downloadLast: tookMs } : {},

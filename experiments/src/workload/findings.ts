@@ -1,5 +1,7 @@
 /** Applies the checks of a workload, and describes each result in one sentence with its evidence. */
+
 import { type ExpectationOutcome, type Fault, faultDurationMs, type WorkloadPlan } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import {
   type Add,
   acknowledgedIn,
@@ -39,7 +41,6 @@ type Finals = ReturnType<typeof finalReads>;
 type Check = (evidence: Evidence, finals: Finals) => Problem | string | undefined;
 
 const time = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
-const countOf = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 const readBy = ({ slot, beganMs }: Read) => `the read of ${slot} at ${time(beganMs)}`;
 const capitalised = (text: string) => text[0]!.toUpperCase() + text.slice(1);
 

@@ -4,6 +4,7 @@
  * 2. The nodes add and read during the timeline, and for the time of `recovery` after it.
  * 3. They end their adds, and read until the final checks hold or that time has passed again.
  */
+
 import {
   type ClusterView,
   type ExpectationOutcome,
@@ -18,8 +19,8 @@ import {
   type WorkloadState,
 } from '@skep/contract';
 import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
+import { defined } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
-import { withoutUndefined } from '../downloads.ts';
 import type { Observer } from '../observe/observer.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
@@ -147,7 +148,7 @@ export class WorkloadRun {
     ];
     const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
     const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
-    return withoutUndefined({
+    return defined({
       acknowledged: acknowledgedIn(this.#history).length,
       lost: this.#lost?.length,
       stale: staleReads(this.#history).length,

@@ -2,6 +2,7 @@
  * Launches each machine at most once. The protocol in `launches/agreement.ts` makes it safe to run
  * concurrently with other launches and teardowns, and to be killed at any point.
  */
+
 import {
   type FleetSettings,
   formatMachineId,
@@ -12,6 +13,7 @@ import {
   type Role,
   tableKeys,
 } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Compute, Random } from '@skep/p2p-core/host';
 import { backoffMs, mapLimit, sleep } from '@skep/p2p-core/timing';
@@ -119,7 +121,7 @@ export class Launches {
       try {
         return { token, ...(await this.#launch(order)) } as LaunchOutcome;
       } catch (error) {
-        const message = error instanceof Error ? error.message : String(error);
+        const message = messageOf(error);
         return { token, outcome: 'not-launched', message: `${formatMachineId(order.machine)}: ${message}` };
       }
     });

@@ -1,5 +1,7 @@
 /** One torrent in a client. The agent times and verifies it from the outside, in the same way for all clients. */
+
 import type { TorrentHolding } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
@@ -45,7 +47,7 @@ export class ClientTorrent {
     this.#job = { ...job, metainfo: { ...job.metainfo, trackers, nodes: [] } };
     this.#disk = new DiskCheck(components.host, job.metainfo.info, job.folder);
     this.#running = this.#run().catch((error) => {
-      this.#failure = error instanceof Error ? error.message : String(error);
+      this.#failure = messageOf(error);
     });
   }
 

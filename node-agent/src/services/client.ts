@@ -1,6 +1,7 @@
 /** Runs a peer's client in a cluster with a mix of clients, and gives it the peer's torrents. */
 
 import type { Command, RunClient, RunningClient } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { HttpServer } from '@skep/p2p-core/host';
 import { ClientTorrent } from '../clients/client-torrent.ts';
 import { warmUpDiskCheck } from '../clients/disk-check.ts';
@@ -87,7 +88,7 @@ export class ClientService implements Service {
   /** A machine without its client is dead, so the agent exits and the cluster replaces it. */
   #fail(error: unknown): void {
     if (this.#end.signal.aborted) return;
-    const message = (error instanceof Error ? error.message : String(error)).slice(0, 400);
+    const message = messageOf(error).slice(0, 400);
     this.#context.emit({ kind: 'client-failed', data: { message } });
     this.#context.onFailed(message);
   }

@@ -2,7 +2,9 @@
  * The ring, DHT, disk and clock checks of a self-test. Each resolves with a description of its measurement,
  * or rejects with a description of the failure.
  */
+
 import { formatMachineId } from '@skep/contract/cluster/identity';
+import { messageOf } from '@skep/contract/unknown-values';
 import { equalBytes } from '@skep/p2p-core/bytes';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { type Address, formatAddress, type Host } from '@skep/p2p-core/host';
@@ -128,7 +130,7 @@ export async function checkClock(
     try {
       controlMs = await trial.unlessAborted(controlTime(trial.signal));
     } catch (error) {
-      trial.awaits(`the control API’s time (${error instanceof Error ? error.message : error})`);
+      trial.awaits(`the control API’s time (${messageOf(error)})`);
       await sleep(clock, RETRY_MS, trial.signal);
       continue;
     }

@@ -1,6 +1,8 @@
 /** Runs the scripts of self-test runs in the background. Each run's script starts at most once. */
+
 import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
 import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
+import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/p2p-core/host';
 import type { Program } from '../programs/programs.ts';
 import type { ProgramService } from './program.ts';
@@ -86,7 +88,7 @@ export class ScriptService implements Service {
       const ending = await this.#awaitExit(program, command.script.limitMs, signal);
       return { ...ending, output: program.output().slice(-scriptLimits.outputCharacters) };
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       return { outcome: 'inconclusive', detail: message.slice(0, MAX_DETAIL_LENGTH) };
     } finally {
       await host.files.remove(directory).catch(() => undefined);

@@ -2,8 +2,10 @@
  * Runs self-tests in the background, once per command id. Each check has a timeout. The service removes a
  * test's files and torrents when its command is withdrawn.
  */
+
 import type { Command, MachineId, SelfTestCheck } from '@skep/contract';
 import { formatMachineId } from '@skep/contract/cluster/identity';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Node } from '@skep/p2p-core';
 import type { Address, Host } from '@skep/p2p-core/host';
 import type { DhtBootstrapService } from './dht-bootstrap.ts';
@@ -221,7 +223,7 @@ class Run {
       (measured) => ({ outcome: 'passed' as const, detail: measured }),
       (error: unknown) => ({
         outcome: error instanceof TrialSkipped ? ('skipped' as const) : ('failed' as const),
-        detail: error instanceof Error ? error.message : String(error),
+        detail: messageOf(error),
       }),
     );
     return {

@@ -1,5 +1,7 @@
 /** Adds and removes torrents as commanded, and reports their state. */
+
 import type { Command, NodeEvent, TorrentHolding, TorrentSettings } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { AddOptions } from '@skep/p2p-core';
 import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -163,7 +165,7 @@ export class TorrentService implements Service {
         this.#fetching.delete(infoHash);
       })
       .catch((error) => {
-        fetching.failure = error instanceof Error ? error.message : String(error);
+        fetching.failure = messageOf(error);
       });
   }
 

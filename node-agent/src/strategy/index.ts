@@ -180,7 +180,8 @@ export function strategyStarter(callMs: number = strategyLimits.callMs): StartSt
     const policies = {
       piecePolicy: {
         pickPiece: own.pickPiece ? pickPiece : defaults.pickPiece,
-        ...{ onPiece: hook('onPiece'), onComplete: hook('onComplete') },
+        onPiece: hook('onPiece'),
+        onComplete: hook('onComplete'),
       },
       blockPolicy: {
         pickRequest: own.pickRequest ? pickRequest : defaults.pickRequest,

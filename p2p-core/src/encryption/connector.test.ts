@@ -98,7 +98,9 @@ class End implements Endpoint {
   handler!: Pick<Endpoint, 'onBytes' | 'onOpen'>;
   #left: Uint8Array = new Uint8Array();
   readonly raw = {
-    ...{ highWaterBytes: Infinity, queuedBytes: 0, destroy: () => this.close() },
+    highWaterBytes: Infinity,
+    queuedBytes: 0,
+    destroy: () => this.close(),
     send: (bytes: Uint8Array) => (this.outgoing = concatBytes([this.outgoing, bytes])),
   } as unknown as TcpConnection;
 

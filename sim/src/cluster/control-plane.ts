@@ -1,5 +1,7 @@
 /** Runs the control API of a simulated cluster, and restarts it after a crash. */
+
 import { type ApiClient, createApiClient } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { type ControlApi, createControlApi } from '@skep/control-api';
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
@@ -141,9 +143,7 @@ export class ControlPlane {
       try {
         return await this.#serve(host);
       } catch (error) {
-        this.#components.log(
-          `the control API could not start: ${error instanceof Error ? error.message : error}`,
-        );
+        this.#components.log(`the control API could not start: ${messageOf(error)}`);
         await sleep(host.clock, START_RETRY_MS);
       }
     }

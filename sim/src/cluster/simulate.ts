@@ -2,7 +2,9 @@
  * The test API for simulated clusters: start a cluster, inject faults and wait for results in virtual time.
  * Failures include the random seed and the last log lines.
  */
+
 import type { ClusterSpec } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { describeContent, type ExperimentContent } from '@skep/experiments';
 import { ClusterWorld, type ClusterWorldOptions } from './cluster-world.ts';
 import { type FleetOptions, fleetPresets } from './fleet.ts';
@@ -261,7 +263,7 @@ export async function forSeeds(
     try {
       await property(seed);
     } catch (error) {
-      const detail = error instanceof Error ? error.message : String(error);
+      const detail = messageOf(error);
       const message = detail.startsWith(`seed ${seed}:`) ? detail : `seed ${seed}: ${detail}`;
       throw new Error(`${message}\nreplay: ${replay(seed)}`, { cause: error });
     }

@@ -7,7 +7,9 @@ async function run(source: string, rest: object = {}) {
   const scenario = Scenario.parse({
     name: 'test',
     cluster: {
-      ...{ bootstrap: 1, peers: 4, upload: '64 KiB/s' },
+      bootstrap: 1,
+      peers: 4,
+      upload: '64 KiB/s',
       groups: { mine: { count: '50%', strategy: 'mine.ts', params: { step: 2 } } },
     },
     content: [{ name: 'a.bin', bytes: '256 KiB', pieceSize: '16 KiB' }],
@@ -17,8 +19,12 @@ async function run(source: string, rest: object = {}) {
   });
   const events: RunEvent[] = [];
   const record = await runInSim(scenario, {
-    ...{ seed: '1', version: 'test', signal: new AbortController().signal },
-    ...{ onEvent: (event) => events.push(event), onSample() {}, onProgress() {} },
+    seed: '1',
+    version: 'test',
+    signal: new AbortController().signal,
+    onEvent: (event) => events.push(event),
+    onSample() {},
+    onProgress() {},
   });
   return { record, events };
 }

@@ -73,7 +73,10 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
   const store = new MemoryStore();
   const own = { deployment: 'Skep' };
   const components = {
-    ...{ clock, random, compute, store },
+    clock,
+    random,
+    compute,
+    store,
     agreements: new LaunchAgreements({ store }),
     instances: new Ec2Instances({ ec2 }, own),
     interfaces: new Ec2NetworkInterfaces({ ec2 }, own),

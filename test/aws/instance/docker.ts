@@ -71,8 +71,17 @@ async function run(args: string[]): Promise<void> {
   const { values } = parseArgs({
     args: args.slice(0, at),
     options: {
-      ...{ ...unconfined, ...ignored, ...logging, ...confinement },
-      ...{ name: one, env: many, 'env-file': one, mount: many, user: one, workdir: one, detach: flag },
+      ...unconfined,
+      ...ignored,
+      ...logging,
+      ...confinement,
+      name: one,
+      env: many,
+      'env-file': one,
+      mount: many,
+      user: one,
+      workdir: one,
+      detach: flag,
     },
   });
   const image = JSON.parse(readFileSync(imageFile(reference), 'utf8')) as ImageConfig;

@@ -129,7 +129,12 @@ class CellRun {
     const stateDirectory = this.#path('client');
     for (const folder of [stateDirectory, directory]) mkdirSync(folder, { recursive: true });
     const running = await client.start({
-      ...{ torrent, directory, stateDirectory, host, commandPrefix, port: await freePort('127.0.0.1') },
+      torrent,
+      directory,
+      stateDirectory,
+      host,
+      commandPrefix,
+      port: await freePort('127.0.0.1'),
       hasUdpTracker: source === 'magnet',
       transport: link === 'utp' ? 'utp' : 'tcp',
       ...(link === 'encrypted' && { encryption: 'require' }),

@@ -69,8 +69,14 @@ export class SyntheticAgent implements LinkSubject {
     const infoHash = this.command('hold-torrent')?.infoHash;
     const bytes = Math.min(LENGTH_BYTES, Math.round(performance.now() * BYTES_PER_MS));
     const holding = {
-      ...{ lengthBytes: LENGTH_BYTES, haveBytes: bytes, downloadedBytes: bytes, uploadedBytes: bytes },
-      ...{ wastedBytes: 0, downloadRate: 1e6, uploadRate: 1e6, peers: 50 },
+      lengthBytes: LENGTH_BYTES,
+      haveBytes: bytes,
+      downloadedBytes: bytes,
+      uploadedBytes: bytes,
+      wastedBytes: 0,
+      downloadRate: 1e6,
+      uploadRate: 1e6,
+      peers: 50,
     };
     const details = this.#detailed.map((infoHash) => ({
       infoHash,

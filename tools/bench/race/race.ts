@@ -66,7 +66,9 @@ export async function race(
     const sides = results.map(({ client, rounds }) => {
       const medians = mediansOf(rounds);
       return {
-        ...{ name: client.name, version: client.version(), ...medians },
+        name: client.name,
+        version: client.version(),
+        ...medians,
         secondsByRound: rounds.map(({ seconds }) => seconds),
         rateMegabytes: (shape.leeches * lengthBytes) / medians.seconds / 1e6,
         skepToIt: medians.seconds / ours.seconds,

@@ -3,7 +3,9 @@
  * the containers exist, adds and removes nodes when services are scaled, and seeds the content from the first
  * peer.
  */
+
 import { type ApiClient, ApiError, type ClusterView, Role } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { toBase64 } from '@skep/p2p-core/bytes';
 import type { Host, Timer } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
@@ -60,7 +62,7 @@ export class ComposeFollower {
     if (this.#stopped) return;
     this.#timer = this.#components.host.clock.setTimer(POLL_MS, () => {
       this.#poll()
-        .catch((error) => this.#reportError(error instanceof Error ? error.message : String(error)))
+        .catch((error) => this.#reportError(messageOf(error)))
         .finally(() => this.#schedule());
     });
   }

@@ -106,8 +106,14 @@ async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
     { host },
     {
       server: `https://127.0.0.1:${(server.address() as AddressInfo).port}`,
-      ...{ credentials, namespace: 'lab', release: 'skep', image: 'skep:1', testNetwork: false },
-      ...{ pod: { resources: { limits: { memory: '1Gi' } } }, scheduleTimeoutSeconds: 900, fenceMs: 600_000 },
+      credentials,
+      namespace: 'lab',
+      release: 'skep',
+      image: 'skep:1',
+      testNetwork: false,
+      pod: { resources: { limits: { memory: '1Gi' } } },
+      scheduleTimeoutSeconds: 900,
+      fenceMs: 600_000,
       ...options,
     },
   );

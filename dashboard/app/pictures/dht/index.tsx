@@ -24,7 +24,7 @@ export const Picture: View['Picture'] = ({ player }) => {
   return (
     <div class="picture lookup">
       <section tabIndex={0} aria-label="The lookup">
-        {useMemo(() => lookup && <Ladder {...{ lookup, timeMs }} />, [lookup, timeMs])}
+        {useMemo(() => lookup && <Ladder lookup={lookup} timeMs={timeMs} />, [lookup, timeMs])}
       </section>
     </div>
   );
@@ -44,7 +44,7 @@ export const headlineOf: View['headlineOf'] = (player) => {
 export const Card: View['Card'] = ({ player }) => {
   const { lookups, shown } = lookupsOf(player);
   const [all, lookup] = [lookups.value, shown.value];
-  return useMemo(() => lookup && <Steps {...{ player, all, lookup }} />, [all, lookup]);
+  return useMemo(() => lookup && <Steps player={player} all={all} lookup={lookup} />, [all, lookup]);
 };
 
 function Steps({

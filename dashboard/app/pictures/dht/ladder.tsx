@@ -66,7 +66,7 @@ export function Ladder({ lookup, timeMs }: { lookup: RecordedLookup; timeMs: num
                 <svg class="named" viewBox="0 -0.5 1 1" preserveAspectRatio="none" aria-hidden="true">
                   <path d={`M0 ${y}C0.6 ${y} 0 0 1 0`} />
                 </svg>
-                <Mark {...{ kind }} />
+                <Mark kind={kind} />
               </td>
               <td class="who">{node.slot ?? 'fake'}</td>
               {idOf(node.id)}

@@ -5,8 +5,14 @@ import { chooseLookup, resultOf, rowsAt, sentencesOf, sharedBits } from './model
 const id = (start: string) => start.padEnd(40, '0');
 const answer = (atMs: number, peers = 0) => ({ atMs, nodes: 8, peers });
 const lookup: RecordedLookup = {
-  ...{ number: 2, slot: 'peer-1', ownId: id('00'), key: id('ff'), isAnnounce: false },
-  ...{ startMs: 100, endMs: 300, peers: 2 },
+  number: 2,
+  slot: 'peer-1',
+  ownId: id('00'),
+  key: id('ff'),
+  isAnnounce: false,
+  startMs: 100,
+  endMs: 300,
+  peers: 2,
   asked: [
     {
       slot: 'peer-2',

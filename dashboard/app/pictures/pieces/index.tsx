@@ -75,7 +75,7 @@ export const Card: View['Card'] = ({ player }) => {
   return (
     <div class="card">
       <h2>Who has the pieces</h2>
-      <Bars {...{ bars }} total={columns.length} />
+      <Bars bars={bars} total={columns.length} />
       <p>Peers can trade only if they have different pieces. A piece with one copy dies with its owner.</p>
       {unit === 'part' && <p>Each part is a run of pieces. A peer has it when it has them all.</p>}
       {unknown > 0 && <p>The picture omits {countOf(unknown, 'peer')} whose pieces are unknown.</p>}
@@ -84,7 +84,7 @@ export const Card: View['Card'] = ({ player }) => {
 };
 
 const cellOf = (colour: string) => (
-  <Icon {...{ colour }}>
+  <Icon colour={colour}>
     <path d="M-6-6H6V6H-6Z" />
   </Icon>
 );

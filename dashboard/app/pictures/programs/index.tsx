@@ -46,8 +46,8 @@ export const headlineOf: View['headlineOf'] = ({ moment, recording }) => wordsOf
 
 export const Picture: View['Picture'] = ({ player }) => (
   <div class="picture programs">
-    <Overlay {...{ player }} />
-    <Rows {...{ player }} />
+    <Overlay player={player} />
+    <Rows player={player} />
   </div>
 );
 
@@ -72,7 +72,7 @@ function Overlay({ player }: { player: Player }) {
   const drawn = links.filter(({ bytesPerSecond }, place) => place < MAX_LINKS || bytesPerSecond === 0);
   return (
     <div ref={ref} class="overlay">
-      <svg {...{ width, height }} role="group" aria-label="The nodes and the traffic between them">
+      <svg width={width} height={height} role="group" aria-label="The nodes and the traffic between them">
         {drawn.map(({ ends, bytesPerSecond }) => {
           const [a, b] = [places.get(ends[0])!, places.get(ends[1])!];
           const weight = Math.sqrt(bytesPerSecond / (links[0]!.bytesPerSecond || 1));
@@ -176,7 +176,7 @@ function Rows({ player }: { player: Player }) {
 
 export const legendOf: View['legendOf'] = (player) => {
   const links = linksAt(player.moment.value, player.recording);
-  const icon = (colour: string, shape: ComponentChild) => <Icon {...{ colour }}>{shape}</Icon>;
+  const icon = (colour: string, shape: ComponentChild) => <Icon colour={colour}>{shape}</Icon>;
   const fastest = links[0]?.bytesPerSecond;
   const entries = [
     ...groupsOf(player).map(
@@ -197,7 +197,7 @@ export const legendOf: View['legendOf'] = (player) => {
 
 export const Card: View['Card'] = ({ player }) => {
   const node = player.moment.value.nodes.find(({ slot }) => slot === selected.value);
-  return node ? <Log {...{ player }} slot={node.slot} generation={node.generation} /> : null;
+  return node ? <Log player={player} slot={node.slot} generation={node.generation} /> : null;
 };
 
 /** The lines up to the playhead. A live cluster offers only the end of a log. */

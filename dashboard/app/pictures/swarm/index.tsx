@@ -59,14 +59,14 @@ export const Picture: View['Picture'] = ({ player }) => {
 function shapeOf(band: Band) {
   const { corners, colour } = lookOf(band);
   return (
-    <Icon {...{ colour }}>
+    <Icon colour={colour}>
       <polygon points={corners.map(({ x, y }) => `${6 * x},${6 * y}`).join(' ')} />
     </Icon>
   );
 }
 
 const arrowOf = (colour: string) => (
-  <Icon {...{ colour }}>
+  <Icon colour={colour}>
     <path d="M-8-1H1V-4L8 0 1 4V1H-8Z" />
   </Icon>
 );
@@ -99,7 +99,12 @@ export const Card: View['Card'] = ({ player }) => {
   const slot = selected.value;
   const queue = detail?.pieces.find((each) => each.slot === slot)?.queue;
   const card = useMemo(
-    () => (queue ? <Queue slot={slot!} {...{ queue, bands }} /> : <Reasons {...{ slot, bands, flows }} />),
+    () =>
+      queue ? (
+        <Queue slot={slot!} queue={queue} bands={bands} />
+      ) : (
+        <Reasons slot={slot} bands={bands} flows={flows} />
+      ),
     [flows, slot, bands.length],
   );
   return <div class="card reasons">{card}</div>;
@@ -120,7 +125,7 @@ function Reasons({ slot, bands, flows }: Omit<Swarm, 'detail'> & { slot: string 
               <h3>
                 {shapeOf(band)} {capital(band.name)}
               </h3>
-              <Bars {...{ bars }} total={flows.length} />
+              <Bars bars={bars} total={flows.length} />
             </div>
           )
         );

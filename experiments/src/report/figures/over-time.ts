@@ -47,7 +47,9 @@ export function overTimeFigures({ variants, repeats }: StudyResults, { keyMetric
     const names = isByNode ? slots.sort() : groups;
     const colourOf = (name: string) => `var(--v${[1, 4, 3, 5, 2, 0][names.indexOf(name) % MAX_COLOURS]})`;
     const panels = examples.map(({ name, run, lines }) => ({
-      ...{ scale, levels, limits: [] },
+      scale,
+      levels,
+      limits: [],
       height: variants.length > 1 ? 130 : 200,
       title:
         [variants.length > 1 && name, ...groups.map((group) => coverageOf(run, `${group}.${metric}`))]

@@ -110,8 +110,13 @@ class Tracker {
       const event = (['completed', 'stopped'] as const).find((name) => name === searchParams.get('event'));
       const numberOf = (name: string) => Number(/^\d+$/.exec(searchParams.get(name) ?? '')?.[0]);
       const announce: AnnounceRequest = {
-        ...{ infoHash: infoHashes[0], peerId: new Uint8Array(20), uploadedBytes: 0, downloadedBytes: 0 },
-        ...{ port: numberOf('port'), leftBytes: numberOf('left'), event },
+        infoHash: infoHashes[0],
+        peerId: new Uint8Array(20),
+        uploadedBytes: 0,
+        downloadedBytes: 0,
+        port: numberOf('port'),
+        leftBytes: numberOf('left'),
+        event,
         peersWanted: numberOf('numwant') >= 0 ? numberOf('numwant') : undefined,
       };
       const peers = this.table.announce(announce, from.host, this.#host.clock.now());

@@ -17,8 +17,12 @@ import {
 const infoHash = Uint8Array.from({ length: 20 }, (_, index) => 0xff - index * 11);
 const local = { host: '127.0.0.1', port: 0 };
 const requestOf = (port: number, leftBytes = 1) => ({
-  ...{ infoHash, peerId: new Uint8Array(20).fill(0x70), port },
-  ...{ uploadedBytes: 3, downloadedBytes: 2 ** 32, leftBytes },
+  infoHash,
+  peerId: new Uint8Array(20).fill(0x70),
+  port,
+  uploadedBytes: 3,
+  downloadedBytes: 2 ** 32,
+  leftBytes,
 });
 
 function newHost() {
@@ -114,7 +118,10 @@ test.each([
   const { host, urlOf } = await ownTracker();
   await announce(host, urlOf(first), requestOf(7001, 0));
   expect(await announce(host, urlOf(second), requestOf(7002))).toMatchObject({
-    ...{ peers: [{ host: '127.0.0.1', port: 7001 }], seeds: 1, leeches: 1, intervalMs: 120_000 },
+    peers: [{ host: '127.0.0.1', port: 7001 }],
+    seeds: 1,
+    leeches: 1,
+    intervalMs: 120_000,
   });
   const completed = await announce(host, urlOf(second), { ...requestOf(7002, 0), event: 'completed' });
   expect(completed).toMatchObject({ seeds: 2, leeches: 0 });

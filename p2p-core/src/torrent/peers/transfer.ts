@@ -247,8 +247,12 @@ export class Transfer {
     const { peers, events, piecePolicy, host } = this.#parts;
     const { have } = this.store;
     const progress = () => ({
-      ...{ nowMs: host.clock.now(), startedMs: this.#startedMs, index },
-      ...{ pieceCount: have.size, haveCount: have.count, has: (each: number) => have.has(each) },
+      nowMs: host.clock.now(),
+      startedMs: this.#startedMs,
+      index,
+      pieceCount: have.size,
+      haveCount: have.count,
+      has: (each: number) => have.has(each),
     });
     this.#haves.add(index);
     piecePolicy.onPiece?.(progress());

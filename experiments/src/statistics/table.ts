@@ -1,8 +1,8 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
 import { studyFiles } from '@skep/contract';
-import { coverageOf, metricNamesOf, metricOf } from '../statistics/values.ts';
-import type { PlannedRun } from './plan.ts';
-import type { FinishedRun } from './results.ts';
+import type { PlannedRun } from '../study/plan.ts';
+import type { FinishedRun } from '../study/results.ts';
+import { coverageOf, metricNamesOf, metricOf } from './values.ts';
 
 type Cell = string | number | boolean | null;
 export type Row = Readonly<Record<string, Cell>>;
