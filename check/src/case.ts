@@ -1,5 +1,7 @@
 /** The type of a case, and the function that runs one. */
+
 import { createNodeHost } from '@skep/p2p-core/host/node';
+import type { Verdict } from './session.ts';
 import { Ending, Session, type Settings } from './session.ts';
 import { Torrent, type TorrentOptions, utf8 } from './torrent.ts';
 
@@ -24,12 +26,6 @@ export interface Case {
   /** Resolves only with evidence that the client met the situation and did the right thing. Silence is none. */
   run(session: Session): Promise<void>;
 }
-
-/**
- * A case is `inconclusive` if it saw neither a bug nor evidence of the right behaviour. It is `skipped` if an earlier
- * one failed or was inconclusive, or if this computer cannot run it.
- */
-export type Verdict = 'passed' | 'failed' | 'inconclusive' | 'unsupported' | 'skipped';
 
 export interface Outcome {
   readonly verdict: Verdict;

@@ -1,6 +1,7 @@
 /** Results as text and as a file of expected failures. */
-import type { Verdict } from './case.ts';
+
 import { cases } from './cases/index.ts';
+import type { Verdict } from './session.ts';
 import type { Result } from './suite.ts';
 
 /** A result, compared with the file of expected failures. */

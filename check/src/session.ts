@@ -5,7 +5,6 @@ import { nodePrograms } from '@skep/node-agent/node-programs';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Address, Host, TcpConnection, TcpHandler } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
-import type { Verdict } from './case.ts';
 import { Client } from './client.ts';
 import { Exchange } from './exchange.ts';
 import { contains, filesIn, wrongFile } from './files.ts';
@@ -329,3 +328,9 @@ export class Session {
     this.client = new Client(program, this.exchange, this.host.clock, maxMemoryBytes);
   }
 }
+
+/**
+ * A case is `inconclusive` if it saw neither a bug nor evidence of the right behaviour. It is `skipped` if an earlier
+ * one failed or was inconclusive, or if this computer cannot run it.
+ */
+export type Verdict = 'passed' | 'failed' | 'inconclusive' | 'unsupported' | 'skipped';

@@ -19,7 +19,9 @@ export const problemOf = (verdict: Verdict) =>
 
 /** `record` is absent if the run is missing. */
 export function caseOfRun(group: string, name: string, record: RunRecord | undefined): TestCase {
-  const missed = (record?.expectations ?? []).filter(({ outcome }) => outcome !== 'passed');
+  const byOutcome = Object.groupBy(record?.expectations ?? [], ({ outcome }) => outcome);
+  // The first line becomes the message, so a failure must come before the undecided checks.
+  const missed = [...(byOutcome.failed ?? []), ...(byOutcome['not-judged'] ?? [])];
   const lines = [
     record?.problem ?? [],
     missed.map(({ expectation, detail }) => `${expectation}: ${detail}`),

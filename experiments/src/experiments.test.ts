@@ -1,9 +1,11 @@
 /** Tests the parts of experiments that do no I/O. */
+
 import { ClusterSpec, type ClusterView, type NodeView, type ScenarioPlan } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { minimumDistributionMs, slotRates } from './bound.ts';
 import { DownloadTracker, timeQuantile } from './downloads.ts';
-import { HealingWatch } from './healing-watch.ts';
+import { FaultLog } from './observe/fault-log.ts';
+import { HealingWatch } from './observe/healing-watch.ts';
 import { type Draw, needsLeader, resolveFault } from './selectors.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './verdicts/expectations.ts';
 
@@ -222,9 +224,10 @@ describe('healing', () => {
   const healthy = () => [node('bootstrap-1'), node('bootstrap-2'), node('peer-1')];
 
   it('is not confirmed while a crashed machine still appears to be serving', () => {
-    const watch = new HealingWatch(spec);
+    const faults = new FaultLog();
+    const watch = new HealingWatch(spec, faults);
     watch.observe(view(healthy()), 0);
-    watch.injected({ kind: 'crash', nodes: ['bootstrap-2'] }, healthy(), 1_000);
+    watch.expectFault(faults.begin({ kind: 'crash', nodes: ['bootstrap-2'] }, healthy(), 1_000));
     watch.observe(view(healthy()), 2_000);
     expect(watch.healedAfterMs(60_000)).toBeUndefined();
     const replaced = view([node('bootstrap-1'), node('bootstrap-2', { generation: 2 }), node('peer-1')]);
@@ -239,9 +242,12 @@ describe('healing', () => {
     ['a missing leader', view([node('bootstrap-1')], ''), 'the ring has no leader'],
     ['a lease held by the watchdog', view([node('bootstrap-1')], 'watchdog'), 'the ring has no leader'],
   ])('%s restarts the wait', (_what, inconclusive, unhealthyReason) => {
-    const watch = new HealingWatch(spec);
+    const faults = new FaultLog();
+    const watch = new HealingWatch(spec, faults);
     watch.observe(view([node('bootstrap-1')]), 0);
-    watch.injected({ kind: 'pause', nodes: ['bootstrap-1'], forMs: 2_000 }, [node('bootstrap-1')], 0);
+    watch.expectFault(
+      faults.begin({ kind: 'pause', nodes: ['bootstrap-1'], forMs: 2_000 }, [node('bootstrap-1')], 0),
+    );
     watch.observe(view([node('bootstrap-1')]), 1_000);
     watch.observe(inconclusive, 5_000);
     expect(watch.unhealthyReason(inconclusive)).toBe(unhealthyReason);
@@ -251,9 +257,10 @@ describe('healing', () => {
   });
 
   it('ignores new nodes and dead nodes whose role is not healed', () => {
-    const watch = new HealingWatch({ ...spec, heal: ['bootstrap'] });
+    const faults = new FaultLog();
+    const watch = new HealingWatch({ ...spec, heal: ['bootstrap'] }, faults);
     watch.observe(view(healthy()), 0);
-    watch.injected({ kind: 'crash', nodes: ['peer-1'] }, healthy(), 0);
+    watch.expectFault(faults.begin({ kind: 'crash', nodes: ['peer-1'] }, healthy(), 0));
     const nodes = [
       node('bootstrap-1'),
       node('peer-1', { state: 'dead' }),
@@ -272,7 +279,7 @@ describe('expectations', () => {
     unfinished: [],
     runMetrics: () => ({}),
     downloads: [],
-    healing: new HealingWatch(spec),
+    healing: new HealingWatch(spec, new FaultLog()),
     unhealthyReason: undefined,
     violations: [],
     ...fields,
@@ -331,8 +338,9 @@ describe('expectations', () => {
   });
 
   it('healed: fails after the deadline, but only once the timeline has finished', () => {
-    const healing = new HealingWatch(spec);
-    healing.injected({ kind: 'crash', nodes: ['peer-1'] }, [node('peer-1')], 0);
+    const faults = new FaultLog();
+    const healing = new HealingWatch(spec, faults);
+    healing.expectFault(faults.begin({ kind: 'crash', nodes: ['peer-1'] }, [node('peer-1')], 0));
     const expectation = only({ healed: { withinMs: 5_000 } });
     expect(expectation.evaluate(observations({ healing, nowMs: 9_000 })).outcome).toBe('undecided');
     expect(expectation.evaluate(observations({ healing, nowMs: 9_001 })).outcome).toBe('failed');
@@ -342,8 +350,11 @@ describe('expectations', () => {
   });
 
   it('invariants: passes only after the last fault has taken full effect', () => {
-    const healing = new HealingWatch(spec);
-    healing.injected({ kind: 'pause', nodes: ['peer-1'], forMs: 2_000 }, [node('peer-1')], 1_000);
+    const faults = new FaultLog();
+    const healing = new HealingWatch(spec, faults);
+    healing.expectFault(
+      faults.begin({ kind: 'pause', nodes: ['peer-1'], forMs: 2_000 }, [node('peer-1')], 1_000),
+    );
     const evaluate = (nowMs: number) => only({}, 'sim').evaluate(observations({ healing, nowMs })).outcome;
     expect([evaluate(1_001), evaluate(6_999), evaluate(7_000)]).toEqual(['undecided', 'undecided', 'passed']);
   });

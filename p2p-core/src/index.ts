@@ -1,6 +1,6 @@
 export type { EncryptionPolicy } from './encryption/connector.ts';
+export type { PieceAlgorithm } from './host/host.ts';
 export * from './host/host.ts';
-export type { PieceAlgorithm } from './host/merkle.ts';
 export * from './host/transport.ts';
 export * from './node.ts';
 export type { TransportPolicy } from './peer-port.ts';

@@ -3,10 +3,12 @@
  * when each program printed. Skep sees only one report per second, each of them late. All values are inside their
  * bounds, so only their age can fail a run.
  */
+
 import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Audit } from '../../experiments/src/observe/audit.ts';
+import { FaultLog } from '../../experiments/src/observe/fault-log.ts';
 import { NodeValues } from '../../experiments/src/observe/node-values.ts';
 import { type Sources, sampleOf } from '../../experiments/src/observe/sampled-metrics.ts';
 import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/verdicts/expectations.ts';
@@ -122,7 +124,8 @@ function skep(given: Case) {
     expect: { metrics: [{ metric: 'app.x', ...fields, ...(isIgnoring && { missing: 'ignore' }) }] },
   });
   const [expectation] = expectationsOf(plan.expect, 'process', 1_000);
-  const nodeValues = new NodeValues(plan, new Audit(plan));
+  const faults = new FaultLog();
+  const nodeValues = new NodeValues(plan, new Audit(plan, faults), faults);
   for (let nowMs = 0; nowMs <= END_MS; nowMs += 1_000) {
     const views = programs.map((program, at) => {
       const heardAgoMs = 1_000 - program.reportsAtMs;
@@ -146,7 +149,12 @@ function skep(given: Case) {
     });
     nodeValues.observe(views as unknown as NodeView[], nowMs);
     const faultSpans = nowMs < fault.atMs ? [] : [{ ...fault, nodes: ['store-1'] }];
-    expectation!.sample!(sampleOf({ nodeValues, downloads: [], faultSpans } as unknown as Sources, nowMs));
+    expectation!.sample!(
+      sampleOf(
+        { nodeValues, downloads: [], faults: { records: () => faultSpans } } as unknown as Sources,
+        nowMs,
+      ),
+    );
   }
   const healing = { lastEndMs: faultEndMs, settleMs: 6_000 };
   return outcomeOf(expectation!, {

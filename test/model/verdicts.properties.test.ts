@@ -2,10 +2,12 @@
  * Compares Skep's verdicts with a plain model of rules 1, 3 and 4 of docs/reference/verdicts.md. The model sees the whole
  * history. Skep sees only what real agents would send: one report per sample, and the crossings.
  */
+
 import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Audit } from '../../experiments/src/observe/audit.ts';
+import { FaultLog } from '../../experiments/src/observe/fault-log.ts';
 import { NodeValues } from '../../experiments/src/observe/node-values.ts';
 import { type Sources, sampleOf } from '../../experiments/src/observe/sampled-metrics.ts';
 import { watchesOf } from '../../experiments/src/verdicts/crossings.ts';
@@ -190,7 +192,8 @@ function skep(given: Case) {
     },
   });
   const [expectation] = expectationsOf(plan.expect, 'process', 1_000);
-  const nodeValues = new NodeValues(plan, new Audit(plan));
+  const faults = new FaultLog();
+  const nodeValues = new NodeValues(plan, new Audit(plan, faults), faults);
   let atMs = 0;
   const watches = given.first.map((_, at) =>
     watchMetrics(watchesOf(plan.expect.metrics!), { now: () => atMs }, ({ kind, data }) => {
@@ -217,7 +220,7 @@ function skep(given: Case) {
     if (atMs % 1_000 === 0) {
       nodeValues.observe(views as unknown as NodeView[], atMs + lagMs);
       expectation!.sample!(
-        sampleOf({ nodeValues, downloads: [], faultSpans: [] } as unknown as Sources, atMs + lagMs),
+        sampleOf({ nodeValues, downloads: [], faults } as unknown as Sources, atMs + lagMs),
       );
     }
     atMs += TICK_MS;

@@ -7,27 +7,13 @@ import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
 import { decideChangeTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
-import type { PackStore } from '../ports/packs.ts';
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
-import type { Gateway } from '../seedbox/gateway.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
 import { type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
-import type { Uploads } from '../seedbox/uploads.ts';
 import { equalSecrets } from './credentials.ts';
-import type { HandlerComponents, Handlers } from './handlers.ts';
+import type { HandlerComponents, Handlers } from './handler-types.ts';
 import { ProblemError } from './problems.ts';
 import { reportedTorrentView, torrentView } from './views.ts';
-
-/** The caller closes these parts. The control API refuses the calls that need a missing one. */
-export interface FileComponents {
-  /** Only `skep ui` has a seedbox. A control API with a seedbox refuses clusters. */
-  readonly seedbox?: Seedbox;
-  readonly gateway?: Gateway;
-  readonly uploads?: Uploads;
-  readonly packs?: PackStore;
-  /** The folder that `~` stands for at the start of a path. */
-  readonly homeFolder?: string;
-}
 
 const TICKET_MS = 3_600_000;
 const MAX_LISTED_FILES = 1_000;

@@ -2,7 +2,7 @@
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { RecentHealings } from '../healing/recent-healings.ts';
-import type { HandlerComponents, Handlers } from './handlers.ts';
+import type { HandlerComponents, Handlers } from './handler-types.ts';
 import { prometheusText } from './prometheus.ts';
 import { clusterView, faultView, redeploymentView, reportedTorrentView } from './views.ts';
 

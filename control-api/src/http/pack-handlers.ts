@@ -3,7 +3,7 @@ import { type ClusterSpec, filesOf, hasEnded } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import { NO_STORAGE } from './file-handlers.ts';
-import type { HandlerComponents, Handlers } from './handlers.ts';
+import type { HandlerComponents, Handlers } from './handler-types.ts';
 import { ProblemError } from './problems.ts';
 
 const idsOf = ({ about }: ClusterRecord) => Object.values(about.spec.packs ?? {}).map(({ id }) => id);

@@ -20,7 +20,7 @@ import { inChunks, type Pages, type SwaggerUiFile, swaggerUiFiles } from '../pag
 import { StoreError } from '../ports/store.ts';
 import { Allowance } from './allowance.ts';
 import { equalSecrets, hashText } from './credentials.ts';
-import type { Call, Handlers } from './handlers.ts';
+import type { Call, Handlers } from './handler-types.ts';
 import { ProblemError, problemResponse, tooMany } from './problems.ts';
 import { parseRequest } from './requests.ts';
 import type { SignIns } from './sign-ins.ts';

@@ -1,7 +1,7 @@
 /** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
 import type { Studies } from '../ports/studies.ts';
-import type { Handlers } from './handlers.ts';
+import type { Handlers } from './handler-types.ts';
 import { ProblemError } from './problems.ts';
 
 export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, keyof typeof studyEndpoints> {

@@ -1,18 +1,8 @@
 /** The handlers of the endpoints with which the dashboard signs in and watches a cluster. */
 
-import type { Session, watchEndpoints } from '@skep/contract';
-import type { Liveness } from '../agents/liveness.ts';
-import type { SwarmWatch } from '../agents/swarm-watch.ts';
+import type { watchEndpoints } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import type { Handlers } from './handlers.ts';
-import type { SignIns } from './sign-ins.ts';
-
-export interface WatchComponents {
-  readonly liveness: Liveness;
-  readonly signIns: SignIns;
-  readonly swarmWatch: SwarmWatch;
-  readonly features: Omit<Session, 'role'>;
-}
+import type { Handlers, WatchComponents } from './handler-types.ts';
 
 export function createWatchHandlers(
   { liveness, signIns, swarmWatch, features }: WatchComponents,

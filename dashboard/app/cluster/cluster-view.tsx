@@ -12,7 +12,8 @@ import { NodeList } from './node-list.tsx';
 import { additionsOf, addNode, deleteCluster } from './operations.tsx';
 import type { Player } from './player.ts';
 import { Timeline } from './timeline.tsx';
-import { Tabs, useView, type View } from './views.tsx';
+import type { View } from './view.ts';
+import { Tabs, useView } from './views.tsx';
 
 const ANNOUNCE_EVERY_MS = 5_000;
 

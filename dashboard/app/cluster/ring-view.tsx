@@ -4,7 +4,7 @@ import { Sign } from '../shell/sign.tsx';
 import { HealingCard } from './cards.tsx';
 import { selected } from './node-button.ts';
 import { Picture } from './picture.tsx';
-import type { View } from './views.tsx';
+import type { View } from './view.ts';
 
 const legend = [
   [<Sign name="lead" />, 'leads'],

@@ -3,23 +3,11 @@
 import { computed, signal, useComputed } from '@preact/signals';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
 import { runsProgram } from '@skep/contract/cluster/kinds';
-import type { ComponentChild, FunctionComponent } from 'preact';
 import type { Words } from '../model/headline.ts';
 import { amend, route } from '../shell/route.ts';
 import type { Player } from './player.ts';
 import { ringView } from './ring-view.tsx';
-
-type Part = FunctionComponent<{ player: Player }>;
-
-/** The exports of a picture's `index.tsx`. That file may import its own styles. */
-export interface View {
-  /** Fills an element of the class `picture`, which it renders itself. */
-  readonly Picture: Part;
-  headlineOf(player: Player): Words;
-  /** The top of the right column. The card of the selected node follows it. */
-  readonly Card: Part;
-  legendOf(player: Player): readonly (readonly [icon: ComponentChild, text: string])[];
-}
+import type { View } from './view.ts';
 
 /** By the name of the folder. */
 const tabs: Record<string, readonly [label: string, isOffered: (player: Player) => boolean]> = {

@@ -9,6 +9,7 @@ import {
   formatMetric,
   isProcessFault,
   isProgramFault,
+  type JournalEvent,
   kindOf,
   type NodeView,
   namesControlApi,
@@ -16,6 +17,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { isProgramBusy, isRunning, isUp } from '../selectors.ts';
+import type { FaultLog } from './fault-log.ts';
 
 /** Max time for a machine to start or to be killed. */
 export const MACHINE_TIMEOUT_MS = 300_000;
@@ -39,18 +41,26 @@ interface Effect {
   readonly isSeen: (node: NodeView) => boolean;
 }
 
+/** A fault, and the time until which it can explain a node's silence or death. */
+interface Excuse {
+  readonly fault: Fault;
+  readonly untilMs: number;
+}
+
 export class Audit {
   readonly #plan: ScenarioPlan;
   readonly #slots = new Map<string, Watched>();
   /** The peers that the scenario told to leave. */
   readonly departed = new Set<string>();
-  #faults: { readonly fault: Fault; readonly untilMs: number }[] = [];
+  readonly #faults: FaultLog;
+  #observedAtMs = 0;
   #effects: Effect[] = [];
   #nodeDoubt: string | undefined;
   #problem: string | undefined;
   #cause: string | undefined;
 
-  constructor(plan: ScenarioPlan) {
+  constructor(plan: ScenarioPlan, faults: FaultLog) {
+    this.#faults = faults;
     this.#plan = plan;
   }
 
@@ -77,6 +87,22 @@ export class Audit {
     return effect === undefined ? this.#nodeDoubt : noEffect(effect);
   }
 
+  /** Flags the events of the journal that show a problem. */
+  takeEvent({ kind, data, slot }: JournalEvent): void {
+    if (kind === 'events-lost') this.flag(`${slot} lost ${data.count} events before it could report them.`);
+    // A peer can leave or die before a poll shows the failure.
+    if (kind === 'strategy-failed') this.flag(`A strategy failed on ${slot}. ${data.message}`);
+    if (kind === 'shaping-failed')
+      this.flag(`${slot} could not shape its network. Run \`skep doctor\`. ${data.message}`);
+    if (kind === 'node-dead' && data.isEvicted)
+      this.flagCause(`${slot} was taken away: ${data.evidence}. Repeat the run.`);
+    if (kind === 'fault-delayed') this.flagCause(`A fault was late: ${data.reason}. Repeat the run.`);
+    if (kind === 'power-cut' && data.wasEmpty)
+      this.flagCause(
+        `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
+      );
+  }
+
   expectDeparture(slot: string): void {
     this.departed.add(slot);
     this.#slots.delete(slot);
@@ -92,8 +118,6 @@ export class Audit {
       );
     }
     const forMs = faultDurationMs(fault);
-    const silenceMs = this.#silenceMs(nodes.find(({ role }) => role === 'peer') ?? {});
-    this.#faults.push({ fault, untilMs: nowMs + forMs + this.#plan.cluster.graceMs + silenceMs });
     for (const node of nodes) {
       const isSeen = this.#signOf(fault, node);
       const deadlineMs = nowMs + (forMs || MACHINE_TIMEOUT_MS);
@@ -131,8 +155,12 @@ export class Audit {
     const missing = [...this.#slots.keys()].find((slot) => !present.has(slot));
     if (missing !== undefined) this.flag(unplanned(`${missing} left the cluster`));
     this.#nodeDoubt = undefined;
-    for (const node of present.values()) this.#checkNode(node, nowMs);
-    this.#faults = this.#faults.filter(({ untilMs }) => untilMs >= nowMs);
+    const silenceMs = this.#silenceMs(nodes.find(({ role }) => role === 'peer') ?? {});
+    const excuses = this.#faults.all
+      .map(({ fault, endMs }) => ({ fault, untilMs: endMs + this.#plan.cluster.graceMs + silenceMs }))
+      .filter(({ untilMs }) => untilMs >= this.#observedAtMs);
+    this.#observedAtMs = nowMs;
+    for (const node of present.values()) this.#checkNode(node, excuses, nowMs);
     this.#effects = this.#effects.filter(
       ({ slot, isSeen }) => present.has(slot) && !isSeen(present.get(slot)!),
     );
@@ -140,7 +168,7 @@ export class Audit {
     if (late !== undefined) this.flag(noEffect(late));
   }
 
-  #checkNode(node: NodeView, nowMs: number): void {
+  #checkNode(node: NodeView, excuses: readonly Excuse[], nowMs: number): void {
     const { slot, generation, state, heardAgoMs } = node;
     const watched = this.#slots.get(slot) ?? { sinceMs: nowMs, generation };
     this.#slots.set(slot, watched);
@@ -149,7 +177,7 @@ export class Audit {
     if (isProgramBusy(node))
       this.#nodeDoubt = `The program of ${slot} is still ${node.program!.state}. Increase limit.`;
     const isLost = state === 'dead' || generation !== watched.generation;
-    const isExcused = this.#updateExcuse(node, watched);
+    const isExcused = this.#updateExcuse(node, watched, excuses);
     // Faults hit only the processes of a program, so they never explain the loss of its machine.
     if (isLost && kindOf(slot).faultTarget === 'program')
       this.flagCause(unplanned(`The machine of ${slot} died`));
@@ -168,8 +196,8 @@ export class Audit {
   }
 
   /** Returns true if a fault can explain the node's state. If the node never recovers, the expectations judge that. */
-  #updateExcuse(node: NodeView, watched: Watched): boolean {
-    for (const { fault, untilMs } of this.#faults) {
+  #updateExcuse(node: NodeView, watched: Watched, excuses: readonly Excuse[]): boolean {
+    for (const { fault, untilMs } of excuses) {
       if (disturbs(fault, node)) watched.excusedUntilMs = Math.max(watched.excusedUntilMs ?? 0, untilMs);
     }
     if (watched.excusedUntilMs === undefined) return false;

@@ -22,7 +22,8 @@ export function causeOfFailure(
 }
 
 function causeOf(tracker: DownloadTracker, observer: Observer): string | undefined {
-  const { view, plan, audit, faults } = observer;
+  const { view, plan, audit } = observer;
+  const faults = observer.faults.records();
   const { seeders, content } = tracker.start;
   const { leeches, complete, abandoned, boundMs = 0 } = tracker.summary();
   if (leeches === 0 && abandoned) return 'the scenario removed every leech before it finished';

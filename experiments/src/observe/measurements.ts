@@ -42,7 +42,8 @@ export function noMeasurements(): Measurements {
 
 /** The figures of a run that ends now. */
 export function measurementsOf(observer: Observer): Measurements {
-  const { downloads, traffic, faults, healing } = observer;
+  const { downloads, traffic, healing, programs } = observer;
+  const faults = observer.faults.records(observer.kernel);
   const durationMs = Math.round(observer.now());
   const metrics = runMetricsOf(observer);
   const own = observer.nodeValues.figures([
@@ -54,7 +55,7 @@ export function measurementsOf(observer: Observer): Measurements {
     durationMs,
     ...own,
     metrics: { ...metrics, ...own.metrics },
-    assertions: observer.assertions.size === 0 ? undefined : [...observer.assertions.values()],
+    assertions: programs.assertions.size === 0 ? undefined : [...programs.assertions.values()],
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,

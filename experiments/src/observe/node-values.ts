@@ -1,9 +1,6 @@
 /** Collects what programs and strategies report about themselves, in the form that verdicts take. */
 import {
-  type Fault,
-  faultDurationMs,
   isOwnMetric,
-  isProcessFault,
   isProgram,
   isTrafficMetric,
   lastMetricsOf,
@@ -17,6 +14,7 @@ import {
 import { isRunning } from '../selectors.ts';
 import { type Change, distributionOf, type Reading, summaryOf } from '../verdicts/readings.ts';
 import type { Audit } from './audit.ts';
+import type { FaultLog } from './fault-log.ts';
 
 const programLives = {
   starting: 'running',
@@ -35,19 +33,18 @@ export class NodeValues {
   readonly #audit: Audit;
   /** By slot. A node that has left keeps its last reading. */
   readonly #readings = new Map<string, Reading & { readonly group: string }>();
-  /** The machines that faults have killed or paused. Only the agent of a program can report such a fault itself. */
-  readonly #outages = new Map<string, { generation: number; untilMs: number }>();
+  readonly #faults: FaultLog;
 
-  constructor({ cluster }: ScenarioPlan, audit: Audit) {
+  constructor({ cluster }: ScenarioPlan, audit: Audit, faults: FaultLog) {
     this.#groups = cluster.groups;
     this.#audit = audit;
+    this.#faults = faults;
   }
 
-  trackFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
-    if (!isProcessFault(fault)) return;
-    const untilMs = fault.kind === 'pause' ? nowMs + faultDurationMs(fault) : Infinity;
-    for (const { slot, generation } of nodes)
-      if (fault.nodes.includes(slot)) this.#outages.set(slot, { generation, untilMs });
+  /** Whether a fault has killed or paused this machine. Only the agent of a program can report such a fault itself. */
+  #isHeldByFault({ slot, generation }: NodeView, atMs: number): boolean {
+    const last = this.#faults.lastProcessFault(slot);
+    return last?.generations.get(slot) === generation && (last.kind !== 'pause' || atMs < last.endOn(slot));
   }
 
   /** Reports have different delays, so a crossing can seem older than the one before it. It then gets that one's time. */
@@ -62,8 +59,7 @@ export class NodeValues {
       const settings = this.#groups?.[group];
       if (settings === undefined || !(settings.strategy || isProgram(settings) || node.traffic)) continue;
       const atMs = Math.round(nowMs - (heardAgoMs ?? 0));
-      const outage = this.#outages.get(slot);
-      const isOut = !isRunning(node) || (outage?.generation === generation && atMs < outage.untilMs);
+      const isOut = !isRunning(node) || this.#isHeldByFault(node, atMs);
       const machineLife = isOut ? 'down' : 'running';
       const life = isProgram(settings) ? programLives[program?.state ?? 'starting'] : machineLife;
       const before = this.#readings.get(slot);

@@ -2,12 +2,9 @@
 import {
   type ClusterView,
   type Condition,
-  type ExpectationOutcome,
   type Fault,
-  type FaultRecord,
   formatMetric,
   isOwnMetric,
-  type JournalEvent,
   type KernelFacts,
   type RedeploymentRecord,
   type RunAction,
@@ -24,19 +21,20 @@ import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
-import { HealingWatch } from '../healing-watch.ts';
 import { InstanceWatch } from '../instances.ts';
 import { samplesOf } from '../samples.ts';
 import { isProgramBusy, slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { isMet } from '../verdicts/conditions.ts';
 import { holdsNow } from '../verdicts/moment.ts';
-import { failedOutcome } from '../verdicts/reasons.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
 import type { DetailRecorder } from './details.ts';
+import { FaultLog, type LoggedFault } from './fault-log.ts';
 import { GroupWatch } from './groups.ts';
+import { HealingWatch } from './healing-watch.ts';
 import { NodeValues } from './node-values.ts';
+import { ProgramCheck } from './program-check.ts';
 import { measure, type SampledCondition, sampleOf } from './sampled-metrics.ts';
 import { Traffic } from './traffic.ts';
 
@@ -62,9 +60,6 @@ interface ObserverParts {
 /** A sample that is late by more than this counts as missing. */
 const MAX_SAMPLE_DELAY_MS = 15_000;
 
-/** The faults after which a program starts or resumes. */
-const holdingFaults = ['crash', 'stop', 'pause', 'restart', 'upgrade'];
-
 /** The `problem` of a run whose collector threw `error`. */
 export function collectorProblem(error: unknown): string {
   return `The results could not be stored: ${messageOf(error)}`;
@@ -73,7 +68,8 @@ export function collectorProblem(error: unknown): string {
 export class Observer {
   /** The downloads of honest leeches. */
   readonly downloads: DownloadTracker[] = [];
-  readonly faults: FaultRecord[] = [];
+  readonly faults = new FaultLog();
+  readonly programs = new ProgramCheck();
   readonly traffic = new Traffic();
   readonly instances = new InstanceWatch();
   readonly attacks: AttackWatch = new AttackWatch(this);
@@ -86,20 +82,12 @@ export class Observer {
   /** Set if the kernel shapes the network. */
   readonly kernel: KernelFacts | undefined;
   readonly nodeValues: NodeValues;
-  /** The first program or assertion that failed. */
-  failure: ExpectationOutcome | undefined;
-  /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */
-  readonly unusualExits = new Map<number, Set<string>>();
-  /** The `sometimes` and `reachable` assertions, by their message. */
-  readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly #parts: ObserverParts;
   readonly #zeroMs: number;
   /** The Unix time at which the cluster became ready. */
   readonly zeroWallMs: number;
   /** The events of the control API and the ring. `atMs` is the time at which an event happened. */
   readonly #events: StoryEvent[] = [];
-  /** See `faultSpans`. */
-  readonly #lengthsMs = new Map<FaultRecord, number>();
   #view: ClusterView;
   readonly #polls = new SerialQueue();
   #sampledAtMs = 0;
@@ -114,18 +102,13 @@ export class Observer {
     this.#view = view;
     this.#zeroMs = parts.clock.now();
     this.zeroWallMs = parts.clock.wallTime();
-    this.healing = new HealingWatch(plan.cluster);
-    this.audit = new Audit(plan);
-    this.nodeValues = new NodeValues(plan, this.audit);
+    this.healing = new HealingWatch(plan.cluster, this.faults);
+    this.audit = new Audit(plan, this.faults);
+    this.nodeValues = new NodeValues(plan, this.audit, this.faults);
   }
 
   get view(): ClusterView {
     return this.#view;
-  }
-
-  /** The faults, until their programs really came back. That is later than planned if a fault took effect late. */
-  get faultSpans(): FaultRecord[] {
-    return this.faults.map((each) => ({ ...each, forMs: this.#lengthsMs.get(each) ?? each.forMs }));
   }
 
   /** Milliseconds since the cluster became ready. */
@@ -199,52 +182,14 @@ export class Observer {
       // A program's event must stand beside its lines in the log, however late the report was.
       const timeMs = runTimeOf((runsProgram(event.slot ?? '') && happenedAtMs) || atMs);
       this.#store((collector) => collector.onEvent({ atMs: timeMs, ...event, source: 'cluster' }));
-      if (event.kind === 'events-lost')
-        this.audit.flag(`${event.slot} lost ${event.data.count} events before it could report them.`);
-      // A peer can leave or die before a poll shows the failure.
-      if (event.kind === 'strategy-failed')
-        this.audit.flag(`A strategy failed on ${event.slot}. ${event.data.message}`);
-      if (event.kind === 'shaping-failed')
-        this.audit.flag(
-          `${event.slot} could not shape its network. Run \`skep doctor\`. ${event.data.message}`,
-        );
-      if (event.kind === 'node-dead' && event.data.isEvicted)
-        this.audit.flagCause(`${event.slot} was taken away: ${event.data.evidence}. Repeat the run.`);
-      if (event.kind === 'fault-delayed')
-        this.audit.flagCause(`A fault was late: ${event.data.reason}. Repeat the run.`);
-      this.#takeProgramEvent(event, runTimeOf(happenedAtMs ?? atMs));
-      if (reporterOf(event) !== 'node')
-        this.#events.push({ ...event, atMs: runTimeOf(happenedAtMs ?? atMs) });
+      const happenedMs = runTimeOf(happenedAtMs ?? atMs);
+      this.audit.takeEvent(event);
+      this.faults.takeEvent(event, happenedMs);
+      this.programs.takeEvent(event, happenedMs);
+      if (event.kind === 'metric-crossed')
+        this.nodeValues.trackCrossing({ ...event.data, slot: event.slot, atMs: happenedMs });
+      if (reporterOf(event) !== 'node') this.#events.push({ ...event, atMs: happenedMs });
     });
-  }
-
-  #takeProgramEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
-    if (kind === 'metric-crossed') this.nodeValues.trackCrossing({ ...data, slot, atMs });
-    if (kind === 'program-started' || kind === 'program-resumed') this.#trackReturn(slot, atMs);
-    if (kind === 'program-failed')
-      this.failure ??= failedOutcome({ kind: 'program', ...data }, { atMs, slot });
-    if (kind === 'program-stopped' && data.exitCode !== undefined) {
-      const slots = this.unusualExits.get(data.exitCode) ?? new Set();
-      slots.add(slot);
-      this.unusualExits.set(data.exitCode, slots);
-    }
-    if (kind === 'power-cut' && data.wasEmpty)
-      this.audit.flagCause(
-        `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
-      );
-    if (kind === 'assertion-failed')
-      this.failure ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
-    if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
-      this.assertions.set(data.message, data);
-  }
-
-  #trackReturn(slot: string, atMs: number): void {
-    const fault = this.faults.findLast(
-      ({ kind, nodes, ...each }) => holdingFaults.includes(kind) && nodes.includes(slot) && each.atMs <= atMs,
-    );
-    if (fault === undefined || fault.forMs === 0) return;
-    this.#lengthsMs.set(fault, Math.max(this.#lengthsMs.get(fault) ?? fault.forMs, atMs - fault.atMs));
-    this.healing.extendUntil(atMs);
   }
 
   /** The events of the control API and the ring since the cluster became ready. */
@@ -255,7 +200,7 @@ export class Observer {
   /** The steps of each replacement since the cluster became ready. */
   redeployments(): RedeploymentRecord[] {
     // The run's own record replaces the journal's, which names only the first few nodes of a fault.
-    const faults = this.faults.map(({ atMs, kind, nodes, forMs }): StoryEvent => {
+    const faults = this.faults.records().map(({ atMs, kind, nodes, forMs }): StoryEvent => {
       return { atMs, kind: 'fault-injected', data: { fault: '', kind, nodes: nodes.join(', '), forMs } };
     });
     const others = this.#events.filter(({ kind }) => kind !== 'fault-injected');
@@ -280,6 +225,7 @@ export class Observer {
     if (this.audit.departed.has(slot)) return;
     this.emit({ kind: 'peer-left', data: { slot, finished: this.hasFinished(slot) } });
     this.audit.expectDeparture(slot);
+    this.faults.trackDeparture(slot, this.now());
     this.nodeValues.trackDeparture(slot, this.now());
     this.#removeLeech(slot, Infinity);
   }
@@ -289,26 +235,16 @@ export class Observer {
       tracker.remove(slot, generation);
   }
 
-  /** Call this just before the injection. Returns the fault's entry in `faults`. */
-  trackFault(fault: Fault): FaultRecord {
-    const atMs = this.now();
-    this.audit.expectFault(fault, this.#view.nodes, atMs);
-    this.nodeValues.trackFault(fault, this.#view.nodes, atMs);
-    this.healing.injected(fault, this.#view.nodes, atMs);
+  /** Call this just before the injection. For `kind`, see `LoggedFault`. */
+  trackFault(fault: Fault, kind?: string): LoggedFault {
+    const logged = this.faults.begin(fault, this.#view.nodes, this.now(), kind);
+    this.audit.expectFault(fault, this.#view.nodes, logged.atMs);
+    this.healing.expectFault(logged);
     if (fault.kind === 'crash' && !this.plan.cluster.heal.includes('peer')) {
       for (const { slot, generation } of this.#view.nodes)
         if (slotsKilled(fault).includes(slot)) this.#removeLeech(slot, generation);
     }
-    const forMs = ('forMs' in fault && fault.forMs) || 0;
-    const madeWith = this.kernel && kernelMeans(fault, this.kernel);
-    this.faults.push({
-      atMs: Math.floor(atMs),
-      kind: fault.kind,
-      nodes: fault.nodes,
-      forMs,
-      ...(madeWith && { madeWith }),
-    });
-    return this.faults.at(-1)!;
+    return logged;
   }
 
   measure(condition: SampledCondition): number | undefined {
@@ -359,7 +295,7 @@ export class Observer {
 
   /** True if the cluster has healed from all faults, and no peer that can still finish is downloading. */
   get isAtRest(): boolean {
-    if (this.faults.length > 0 && this.healing.healedAfterMs(this.now()) === undefined) return false;
+    if (this.faults.all.length > 0 && this.healing.healedAfterMs(this.now()) === undefined) return false;
     return this.measure({ metric: 'leeches' }) === 0 && this.attacks.isAtRest;
   }
 
@@ -374,13 +310,4 @@ export class Observer {
       throw new InconclusiveRun(collectorProblem(error));
     }
   }
-}
-
-function kernelMeans(fault: Fault, { delay }: KernelFacts): string[] | undefined {
-  if (fault.kind !== 'degrade') return fault.kind === 'partition' ? ['nftables'] : undefined;
-  return [
-    ...(fault.upBytesPerSecond || fault.downBytesPerSecond ? ['tbf'] : []),
-    ...(fault.delayMs || fault.jitterMs || fault.reorderRate ? [delay] : []),
-    ...(fault.lossRate || fault.duplicateRate ? ['nftables'] : []),
-  ];
 }

@@ -22,7 +22,7 @@ export interface Sources {
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
   readonly nodeValues: NodeValues;
-  readonly faultSpans: Sample['faults'];
+  readonly faults: { records(): Sample['faults'] };
 }
 
 /** The nodes and files of a run, for selectors. */
@@ -85,7 +85,7 @@ export function sampleOf(sources: Sources, atMs: number): Sample {
   return {
     atMs,
     crossings,
-    faults: sources.faultSpans,
+    faults: sources.faults.records(),
     readingsOf: (plan) => readingsOf(plan as Condition, sources, atMs),
   };
 }

@@ -1,22 +1,9 @@
 /** One table for a study that tries the same choices in several cases, and measures each case differently. */
-import { metricNamed, type RunMetricName } from '@skep/contract';
-import type { StudyResults } from '../study/results.ts';
-import type { Estimate } from './bootstrap.ts';
-import { formatEstimate } from './format.ts';
-import type { VariantSummary } from './summary.ts';
 
-export interface Overview {
-  /** The name of the first parameter. */
-  readonly parameter: string;
-  /** The values of the second parameter. */
-  readonly columns: readonly string[];
-  /** One row for each value of the first parameter and each metric in its `measure`. */
-  readonly rows: readonly {
-    readonly name: string;
-    readonly metric: RunMetricName;
-    readonly cells: readonly { readonly variant: string; readonly median: Estimate | undefined }[];
-  }[];
-}
+import { metricNamed } from '@skep/contract';
+import type { StudyResults } from '../study/results.ts';
+import { formatEstimate } from './format.ts';
+import type { Overview, VariantSummary } from './summary.ts';
 
 /** Undefined unless the study has two parameters, and the first one changes `measure`. */
 export function overviewOf(

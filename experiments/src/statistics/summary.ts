@@ -1,7 +1,6 @@
 /** The statistics of a study. In JSON, infinite and unknown values become `null`. */
 import type { ExpectationOutcome, RunMetricName, Verdict } from '@skep/contract';
 import type { Estimate } from './bootstrap.ts';
-import type { Overview } from './overview.ts';
 import type { RunCounts } from './values.ts';
 
 export interface StudySummary {
@@ -43,4 +42,17 @@ export interface MetricSummary {
   readonly isComparable: boolean;
   /** The median minus that of the first variant. */
   readonly difference?: Estimate;
+}
+
+export interface Overview {
+  /** The name of the first parameter. */
+  readonly parameter: string;
+  /** The values of the second parameter. */
+  readonly columns: readonly string[];
+  /** One row for each value of the first parameter and each metric in its `measure`. */
+  readonly rows: readonly {
+    readonly name: string;
+    readonly metric: RunMetricName;
+    readonly cells: readonly { readonly variant: string; readonly median: Estimate | undefined }[];
+  }[];
 }

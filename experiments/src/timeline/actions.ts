@@ -1,54 +1,23 @@
 /** The table of the actions that a timeline entry can perform. */
+
 import type {
   ActionName,
-  ExpectationOutcome,
   Fault,
   FaultPlan,
   JoinPlan,
   NodeSelector,
-  ScenarioPlan,
   TimelineEntry,
   UpgradePlan,
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
-import type { ContentPort } from '../content.ts';
 import { seedersOf } from '../content.ts';
-import type { Observer } from '../observe/observer.ts';
+import type { LoggedFault } from '../observe/fault-log.ts';
 import { swarmOf } from '../observe/sampled-metrics.ts';
-import {
-  type Draw,
-  leaderSlot,
-  needsLeader,
-  resolveFault,
-  resolveNodes,
-  torrentPeers,
-} from '../selectors.ts';
-import { InconclusiveRun, type Subject } from '../subject.ts';
+import { leaderSlot, needsLeader, resolveFault, resolveNodes, torrentPeers } from '../selectors.ts';
+import { InconclusiveRun } from '../subject.ts';
+import type { ActionContext } from './action-context.ts';
 import { churn, depart } from './churn.ts';
 import { runScript } from './script.ts';
-
-/** The parts of a run that actions use. */
-export interface RunParts {
-  readonly plan: ScenarioPlan;
-  readonly subject: Subject;
-  readonly observer: Observer;
-  readonly content: ContentPort;
-  readonly draw: Draw;
-  readonly onFault: ((fault: Fault) => void) | undefined;
-  /** Call this before a node is removed, because its log goes with it. */
-  readonly saveLog: (slot: string) => Promise<void>;
-}
-
-export interface ActionContext extends RunParts {
-  /** Names this execution of the entry, so that its random draws are independent of all others. */
-  readonly label: string;
-  /** Rejects when the run ends. */
-  sleep(ms: number): Promise<void>;
-  /** Runs slow work without delaying later entries. The run waits for it. An error makes it inconclusive. */
-  background(work: () => Promise<void>): void;
-  /** Adds an outcome to the run's verdict. */
-  judge(outcome: ExpectationOutcome): void;
-}
 
 type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
 
@@ -125,30 +94,30 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
       await observer.poll();
       const startsBefore = programOf(slot)?.starts ?? 0;
       const fault: Fault = { kind: 'stop', nodes: [slot], forMs: 1 };
-      const record = Object.assign(observer.trackFault(fault), { kind: 'upgrade' });
-      await send(fault, run);
+      const logged = observer.trackFault(fault, 'upgrade');
+      await send(logged, run);
       for (let isReady = false; !isReady && !observer.audit.departed.has(slot); ) {
         await run.sleep(UPGRADE_POLL_MS);
         await observer.poll();
         const { starts = 0, state } = programOf(slot) ?? {};
         isReady = starts > startsBefore && (state === 'ready' || state === 'exited');
       }
-      record.forMs = Math.round(observer.now() - record.atMs);
-      observer.emit({ kind: 'node-upgraded', data: { slot, tookMs: record.forMs } });
+      const tookMs = Math.round(observer.now() - logged.atMs);
+      observer.emit({ kind: 'node-upgraded', data: { slot, tookMs } });
     }
   });
 }
 
 function inject(fault: Fault, run: ActionContext): Promise<void> {
-  run.observer.trackFault(fault);
+  const logged = run.observer.trackFault(fault);
   run.observer.emit({ kind: 'fault', data: eventDataOf(fault) });
   run.onFault?.(fault);
-  return send(fault, run);
+  return send(logged, run);
 }
 
-async function send(fault: Fault, { observer, subject }: ActionContext): Promise<void> {
-  const id = await subject.inject(fault);
-  observer.audit.expectConfirmation(fault, id, observer.view.nodes, observer.now());
+async function send(logged: LoggedFault, { observer, subject }: ActionContext): Promise<void> {
+  logged.id = await subject.inject(logged.fault);
+  observer.audit.expectConfirmation(logged.fault, logged.id, observer.view.nodes, observer.now());
 }
 
 /** Max time that a fault which selects `leader` waits for an election. */

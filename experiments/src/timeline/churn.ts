@@ -1,7 +1,7 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
 import { type ChurnPlan, kindOf, type NodeView } from '@skep/contract';
 import { drawExponential } from '../selectors.ts';
-import type { ActionContext } from './actions.ts';
+import type { ActionContext } from './action-context.ts';
 
 /** Starts the arrivals in the background. */
 export async function churn(plan: ChurnPlan, run: ActionContext): Promise<void> {

@@ -10,7 +10,7 @@ import {
 } from '@skep/contract';
 import { swarmOf } from '../observe/sampled-metrics.ts';
 import { resolveNodes } from '../selectors.ts';
-import type { ActionContext } from './actions.ts';
+import type { ActionContext } from './action-context.ts';
 
 const POLL_MS = 250;
 const MAX_LINE_LENGTH = 200;

@@ -9,8 +9,11 @@ import {
 } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
+import type { Check } from '../verdicts/checks.ts';
 import { describeCondition } from '../verdicts/conditions.ts';
-import { perform, type RunParts } from './actions.ts';
+import type { Observations } from '../verdicts/expectations.ts';
+import type { RunParts } from './action-context.ts';
+import { perform } from './actions.ts';
 
 /** One execution of an entry. */
 interface Step {
@@ -19,7 +22,8 @@ interface Step {
   readonly label: string;
 }
 
-export class Timeline {
+/** As a check, it has the outcomes of the scripts, and fails if an entry never happened. */
+export class Timeline implements Check {
   readonly #parts: RunParts;
   readonly #clock: Clock;
   readonly #stop = new AbortController();
@@ -55,9 +59,17 @@ export class Timeline {
     this.#schedule(due.map((step) => ({ ...step, atMs: nowMs + (step.entry.afterMs ?? 0) })));
   }
 
+  endsRun(): boolean {
+    return this.#outcomes.some(({ outcome }) => outcome === 'failed');
+  }
+
+  isDecided({ timelineDone }: Observations): boolean {
+    return timelineDone;
+  }
+
   /** The outcomes of the actions that have ended. */
-  get judged(): readonly ExpectationOutcome[] {
-    return this.#outcomes;
+  outcomesSoFar(): ExpectationOutcome[] {
+    return [...this.#outcomes];
   }
 
   get isDone(): boolean {

@@ -8,13 +8,19 @@ import {
   metricNamed,
 } from '@skep/contract';
 
+type Bounds = { readonly atLeast?: number | undefined; readonly atMost?: number | undefined };
+
+/** Parsing takes much longer than a comparison, and each value of each node is compared. */
+const parsedBounds = new WeakMap<MetricExpectation, Bounds>();
+
 /** The bounds in the unit of the metric. */
-export function boundsOf({ metric, atLeast, atMost }: MetricExpectation): {
-  atLeast?: number;
-  atMost?: number;
-} {
-  const bound = boundSchemas[metricNamed(metric).unit].optional();
-  return { atLeast: bound.parse(atLeast), atMost: bound.parse(atMost) };
+export function boundsOf(plan: MetricExpectation): Bounds {
+  if (!parsedBounds.has(plan)) {
+    const schema = boundSchemas[metricNamed(plan.metric).unit];
+    const parse = (bound: unknown) => (bound === undefined ? undefined : schema.parse(bound));
+    parsedBounds.set(plan, { atLeast: parse(plan.atLeast), atMost: parse(plan.atMost) });
+  }
+  return parsedBounds.get(plan)!;
 }
 
 /** True if `value` is inside the bounds. A missing value never meets a condition. */

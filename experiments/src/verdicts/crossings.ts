@@ -46,6 +46,53 @@ export function watchesOf(plans: readonly MetricExpectation[]): Watches {
   });
 }
 
+/** The current value of each node. It also sorts the nodes by their side of the bounds, so that a check is quick. */
+class CurrentValues {
+  readonly #plan: MetricExpectation;
+  readonly #nodes = new Map<string, Value>();
+  /** For each side, the number of its nodes and any value from that side. The sides of a flag are 0 and 1. */
+  readonly #sides = new Map<OwnValue, { count: number; readonly value: OwnValue }>();
+
+  constructor(plan: MetricExpectation) {
+    this.#plan = plan;
+  }
+
+  set(slot: string, value: OwnValue | undefined): void {
+    const before = this.#nodes.get(slot);
+    if (before !== undefined) this.#sideOf(before.value).count -= 1;
+    if (value === undefined) {
+      this.#nodes.delete(slot);
+      return;
+    }
+    this.#nodes.set(slot, { slot, value });
+    this.#sideOf(value).count += 1;
+  }
+
+  /** Looks at all nodes only if the sides show a breach. Otherwise a replay would take quadratic time. */
+  findBreach(atMs: number): Judgement | undefined {
+    const plan = this.#plan;
+    const sides = [...this.#sides.values()].filter(({ count }) => count > 0);
+    const examples = sides.map(({ count, value }) => ({
+      value: countsFlags(plan) ? count * Number(value) : value,
+    }));
+    if (findBreach(plan, combine(plan.metric, examples)) === undefined) return undefined;
+    return findBreach(plan, combine(plan.metric, [...this.#nodes.values()]), atMs);
+  }
+
+  #sideOf(value: OwnValue) {
+    const name = countsFlags(this.#plan) ? value : sideOfBounds(this.#plan, value);
+    const side = this.#sides.get(name) ?? { count: 0, value };
+    this.#sides.set(name, side);
+    return side;
+  }
+}
+
+function sideOfBounds(plan: MetricExpectation, value: OwnValue): string {
+  if (typeof value === 'string') return 'text';
+  if (isMet(plan, value)) return 'inside';
+  return value < (boundsOf(plan).atLeast ?? -Infinity) ? 'below' : 'above';
+}
+
 /** Replays the changes, and yields a failure for each moment in the window at which the bounds were broken. */
 export function* replayBreaches(
   plan: MetricExpectation,
@@ -57,18 +104,17 @@ export function* replayBreaches(
   const isCombined = partsOf(plan.metric).combination !== undefined;
   // A combination needs the changes of all nodes, so it is unknown while one of them may still be on its way.
   const endMs = isCombined ? Math.min(untilMs, reportedUntilMs) : untilMs;
-  const nodes = new Map<string, Value>();
+  const values = new CurrentValues(plan);
   for (const [index, { slot, value, atMs }] of changes.entries()) {
     if (atMs > endMs || (isFlagSum && !fitsFlag(value))) return;
-    if (value === undefined) nodes.delete(slot);
-    else nodes.set(slot, { slot, value });
+    values.set(slot, value);
     const { atMs: nextMs = Infinity, slot: nextSlot } = changes[index + 1] ?? {};
     // Only the last change before the window still holds when the window begins.
     if (atMs < fromMs && nextMs <= fromMs) continue;
     // The order of two nodes' changes within one millisecond is unknown, so the state between them does not count.
     if (isCombined && nextMs === atMs && nextSlot !== slot) continue;
     if (isFlagSum && Math.min(nextMs, reportedUntilMs) - atMs < SUM_TOLERANCE_MS) continue;
-    const breach = findBreach(plan, combine(plan.metric, [...nodes.values()]), Math.max(atMs, fromMs));
+    const breach = values.findBreach(Math.max(atMs, fromMs));
     if (breach !== undefined) yield breach;
   }
 }

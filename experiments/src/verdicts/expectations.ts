@@ -1,5 +1,5 @@
 /**
- * The entry to the verdicts. A run creates its expectations here, gives them each sample, and asks for their outcomes.
+ * The expectations of a scenario. checks.ts makes each of them one of the run's checks.
  * An `undecided` expectation keeps the run going. It stays undecided while its measurement lasts, so one node's false
  * report cannot fail it early.
  *
@@ -96,18 +96,6 @@ export const groupsFinish: Expectation = {
 export function outcomeOf(expectation: Expectation, observations: Observations): ExpectationOutcome {
   const { outcome, ...rest } = expectation.evaluate(observations);
   return { expectation: expectation.name, outcome: outcome === 'undecided' ? 'failed' : outcome, ...rest };
-}
-
-/** The expectations that must hold at all times, and that are already broken. */
-export function violatedSoFar(all: readonly Expectation[], observations: Observations): ExpectationOutcome[] {
-  // The run may go on after it has settled, so a value that is still missing is no violation yet.
-  const soFar = { ...observations, isSettled: false };
-  return all.flatMap((each) => {
-    const { outcome, violation, reason } = each.isConstant ? each.evaluate(soFar) : {};
-    // A node may still print in time, so the age of its values is no violation until the judge says so.
-    const isBroken = outcome === 'failed' || (violation && reason?.kind !== 'old-value');
-    return isBroken ? outcomeOf(each, soFar) : [];
-  });
 }
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {

@@ -68,6 +68,8 @@ export class History {
   /** Rule 2: how long a node may lack a value that it once had. */
   readonly #maxGapMs: number;
   #crossingsRead = 0;
+  /** The time of the first value, by slot and start. */
+  readonly #firstValuesMs = new Map<string, number>();
 
   constructor(plan: MetricExpectation, reportIntervalMs: number) {
     const { fromMs = 0, withinMs, untilMs = Infinity } = plan;
@@ -107,17 +109,23 @@ export class History {
 
   /** Whether the node has had a value since its latest start. */
   hasHadValue({ slot, start, atMs }: Reading): boolean {
-    return this.changes.some(
-      (each) => each.slot === slot && each.start === start && each.value !== undefined && each.atMs <= atMs,
-    );
+    return (this.#firstValuesMs.get(`${slot} ${start}`) ?? Infinity) <= atMs;
+  }
+
+  #addChange(change: Change): void {
+    this.changes.push(change);
+    if (change.value === undefined) return;
+    const key = `${change.slot} ${change.start}`;
+    this.#firstValuesMs.set(key, Math.min(change.atMs, this.#firstValuesMs.get(key) ?? Infinity));
   }
 
   #addCrossings(crossings: Sample['crossings'], readings: readonly Reading[]): void {
     const { name } = partsOf(this.plan.metric);
+    const bySlot = new Map(readings.map((reading) => [reading.slot, reading]));
     for (const crossing of crossings.slice(this.#crossingsRead)) {
-      const node = readings.find(({ slot }) => slot === crossing.slot);
+      const node = bySlot.get(crossing.slot);
       const hadLeft = node?.life === 'left' && node.atMs <= crossing.atMs;
-      if (crossing.name === name && node !== undefined && !hadLeft) this.changes.push(crossing);
+      if (crossing.name === name && node !== undefined && !hadLeft) this.#addChange(crossing);
     }
     this.#crossingsRead = crossings.length;
   }
@@ -132,7 +140,7 @@ export class History {
     const side = typeof value === 'number' ? isMet(plan, value) : typeof value;
     const flag = fitsFlag(value) ? value : 'other';
     const state = `${start} ${life} ${countsFlags(plan) ? flag : side}`;
-    if (state !== node.state) this.changes.push({ slot, start, value, atMs });
+    if (state !== node.state) this.#addChange({ slot, start, value, atMs });
     node.state = state;
     // A node without a program cannot report that it is down, so its fault may have begun after the window.
     const isReported = atMs <= untilMs && !isSilent && (life !== 'down' || runsProgram(slot));

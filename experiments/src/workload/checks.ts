@@ -77,6 +77,25 @@ export function staleReads(history: History): { read: Read; add: Add }[] {
   return stale;
 }
 
+/**
+ * A node reports an add only when it has ended, and another node may read the value before that. This function
+ * completes an unfinished history with such adds. They may have begun at any time, and their result is unknown.
+ */
+export function withOpenAdds(history: History): History {
+  const known = new Set(addsIn(history).map(({ value }) => value));
+  const read = new Set(replay(history).flatMap(({ added }) => added));
+  const unknown = {
+    kind: 'add',
+    slot: '',
+    beganMs: -Infinity,
+    endedMs: Infinity,
+    clockErrorMs: 0,
+    code: null,
+    output: '',
+  } as const;
+  return [...history, ...[...read.difference(known)].map((value) => ({ ...unknown, value }))];
+}
+
 /** Two operations that no order of all operations can explain. */
 export type Anomaly =
   /** Each read has a value that the other lacks. */

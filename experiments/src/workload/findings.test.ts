@@ -1,7 +1,7 @@
 import { WorkloadPlan } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { historyOf } from '../testing/histories.ts';
-import { type Evidence, isSettled, judgeWorkload } from './findings.ts';
+import { type Evidence, isSettled, judgeSoFar, judgeWorkload } from './findings.ts';
 
 function evidenceOf(promises: string[], lines: string[]): Evidence {
   return {
@@ -72,6 +72,17 @@ it.each([
   ['ordered', 'different', [...adds, '1 4 read 1 2', '2 4 read 2 1']],
 ])('%s finds %s in %j', (promise, problem, lines) => {
   expect(problemsOf(evidenceOf([promise], [...lines, ...goodEnd]))).toEqual({ [promise]: problem });
+});
+
+it.each([
+  ['a value whose add is still open', ['1 1 add 1', '2 2 read 1 2'], []],
+  ['a stale read', ['1 1 add 1', '2 2 read'], ['linearizable']],
+  ['a fork of values whose adds are still open', ['1 2 read 1', '2 2 read 2'], ['linearizable', 'ordered']],
+])('judges an unfinished history with %s', (_, lines, expected) => {
+  const outcomes = judgeSoFar(evidenceOf(['durable', 'linearizable', 'ordered'], lines));
+  expect(
+    outcomes.filter(({ outcome }) => outcome === 'failed').map(({ expectation }) => expectation),
+  ).toEqual(expected);
 });
 
 it('fails a store that acknowledges no add at the end', () => {

@@ -1,7 +1,8 @@
 /** Applies the checks of a workload, and describes each result in one sentence with its evidence. */
 
-import { type ExpectationOutcome, type Fault, faultDurationMs, type WorkloadPlan } from '@skep/contract';
+import type { ExpectationOutcome, WorkloadPlan } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
+import type { LoggedFault } from '../observe/fault-log.ts';
 import {
   type Add,
   acknowledgedIn,
@@ -12,6 +13,7 @@ import {
   type History,
   type Read,
   staleReads,
+  withOpenAdds,
 } from './checks.ts';
 
 /** A history, and the facts of the run that the checks need besides it. */
@@ -23,7 +25,7 @@ export interface Evidence {
   readonly skipped: readonly string[];
   /** All nodes that are down or have left, also those of other groups. */
   readonly absent: ReadonlyMap<string, 'is down' | 'has left'>;
-  readonly faults: readonly { readonly atMs: number; readonly fault: Fault }[];
+  readonly faults: readonly LoggedFault[];
   readonly hasSeparateClients: boolean;
 }
 
@@ -64,11 +66,8 @@ const faultPhrases: Record<string, string> = {
 /** For example ", while it was cut off". It names only a fault that hit this node during the operation. */
 function during({ slot, beganMs, endedMs }: Add | Read, { faults }: Evidence): string {
   const hit = faults.find(
-    ({ atMs, fault }) =>
-      fault.kind in faultPhrases &&
-      fault.nodes.includes(slot) &&
-      atMs < endedMs &&
-      beganMs < atMs + faultDurationMs(fault),
+    (each) =>
+      each.fault.kind in faultPhrases && each.hits(slot) && each.atMs < endedMs && beganMs < each.endOn(slot),
   );
   return hit === undefined ? '' : `, while it was ${faultPhrases[hit.fault.kind]}`;
 }
@@ -220,10 +219,19 @@ export function isSettled(evidence: Evidence): boolean {
 
 /** The outcomes of `recovers`, `converges` and each promise. The history must have an acknowledged add. */
 export function judgeWorkload(evidence: Evidence): ExpectationOutcome[] {
+  return judge(evidence, checks);
+}
+
+/** The same for a history that has not ended. The checks that need the final reads are not judged. */
+export function judgeSoFar(evidence: Evidence): ExpectationOutcome[] {
+  return judge({ ...evidence, history: withOpenAdds(evidence.history) }, { linearizable, ordered });
+}
+
+function judge(evidence: Evidence, usable: Partial<typeof checks>): ExpectationOutcome[] {
   const finals = finalReads(evidence.history, evidence.running);
   const skipped = evidence.skipped.map((slot) => `${slot}, which ${evidence.absent.get(slot)}`);
   return [...new Set(['recovers', 'converges', ...evidence.plan.promises] as const)].map((expectation) => {
-    const result = checks[expectation](evidence, finals);
+    const result = usable[expectation]?.(evidence, finals);
     if (result === undefined)
       return { expectation, outcome: 'not-judged', detail: 'a final read is missing' };
     if (typeof result === 'string') {

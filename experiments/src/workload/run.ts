@@ -8,7 +8,6 @@
 import {
   type ClusterView,
   type ExpectationOutcome,
-  type Fault,
   faultDurationMs,
   hasSeparateClients,
   prefixOf,
@@ -24,8 +23,9 @@ import type { Clock } from '@skep/p2p-core/host';
 import type { Observer } from '../observe/observer.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
+import { type Check, stillUndecided } from '../verdicts/checks.ts';
 import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from './checks.ts';
-import { type Evidence, isSettled, judgeWorkload, startProblem } from './findings.ts';
+import { type Evidence, isSettled, judgeSoFar, judgeWorkload, startProblem } from './findings.ts';
 
 const START_MS = 60_000;
 const POLL_MS = 250;
@@ -42,7 +42,7 @@ export interface WorkloadParts {
   sleep(ms: number): Promise<void>;
 }
 
-export class WorkloadRun {
+export class WorkloadRun implements Check {
   readonly #scenario: ScenarioPlan;
   readonly #plan: WorkloadPlan;
   readonly #parts: WorkloadParts;
@@ -50,7 +50,8 @@ export class WorkloadRun {
   #history: HistoryEntry[] = [];
   /** The last, incomplete line of each node. */
   readonly #rests = new Map<string, string>();
-  readonly #faults: Evidence['faults'][number][] = [];
+  /** Reads are stored as differences, so no check can trust a history that lacks some of them. */
+  #hasGap = false;
   #phase: WorkloadState['phase'] = 'calm';
   #observer: Observer | undefined;
   /** Since when the nodes only read. */
@@ -90,16 +91,16 @@ export class WorkloadRun {
     this.#history = this.#history.map((entry) => this.#inRunTime(entry));
   }
 
-  trackFault(fault: Fault): void {
-    this.#faults.push({ atMs: this.#observer!.now(), fault });
+  /** Throws `InconclusiveRun` if a node has lost a part of the history. */
+  async sample(): Promise<void> {
+    if (this.#outcomes === undefined) await this.#collect();
   }
 
-  /** Call this after each sample. Throws `InconclusiveRun` if the history has a gap. */
+  /** Begins the next phase if it is due. Call this after each sample. Throws `InconclusiveRun` if the history has a gap. */
   async advance(isTimelineDone: boolean): Promise<void> {
     if (this.#outcomes !== undefined) return;
     const observer = this.#observer!;
     const { recoveryMs } = this.#plan;
-    await this.#collect();
     const nowMs = observer.now();
     const areFaultsOver = isTimelineDone && nowMs >= (observer.healing.lastEndMs ?? 0);
     if (this.#phase === 'faults' && areFaultsOver) await this.#enter('calm');
@@ -117,13 +118,26 @@ export class WorkloadRun {
     if (this.#phase !== 'done') await this.#enter('done').catch(() => undefined);
   }
 
-  get isDone(): boolean {
+  /** The final reads tell lost values from stale reads, so even a broken promise lets the run go on. */
+  endsRun(): boolean {
+    return false;
+  }
+
+  isDecided(): boolean {
     return this.#outcomes !== undefined;
   }
 
   outcomes(): ExpectationOutcome[] {
     const detail = 'the run ended before the final reads: increase limit';
-    return this.#outcomes ?? [{ expectation: 'workload', outcome: 'not-judged', detail }];
+    if (this.#outcomes !== undefined) return this.#outcomes;
+    const broken = this.outcomesSoFar().filter(({ outcome }) => outcome === 'failed');
+    return [...broken, { expectation: 'workload', outcome: 'not-judged', detail }];
+  }
+
+  outcomesSoFar(): ExpectationOutcome[] {
+    if (this.#hasGap) return [stillUndecided('workload')];
+    const outcomes = this.#outcomes ?? judgeSoFar(this.#evidence());
+    return outcomes.map((each) => (each.outcome === 'failed' ? each : stillUndecided(each.expectation)));
   }
 
   /** The history for the bundle. It is empty if the timeline has not started. */
@@ -179,7 +193,7 @@ export class WorkloadRun {
   }
 
   #evidence(): Evidence {
-    const { view, audit } = this.#observer!;
+    const { view, audit, faults } = this.#observer!;
     const absent = new Map<string, 'is down' | 'has left'>();
     for (const { slot, program } of view.nodes) if (program?.state === 'stopped') absent.set(slot, 'is down');
     for (const slot of audit.departed) absent.set(slot, 'has left');
@@ -191,7 +205,7 @@ export class WorkloadRun {
       running: own.filter((slot) => !absent.has(slot)),
       skipped: own.filter((slot) => absent.has(slot)),
       absent,
-      faults: this.#faults,
+      faults: faults.all,
       hasSeparateClients: hasSeparateClients(this.#scenario),
     };
   }
@@ -209,10 +223,12 @@ export class WorkloadRun {
     await this.#parts.subject.readEvents((event) => {
       // Once the timeline has started, the observer turns this into a failure.
       if (event.kind === 'program-failed' && !this.#observer) throw new InconclusiveRun(event.data.message);
-      if (event.kind === 'events-lost')
+      if (event.kind === 'events-lost') {
+        this.#hasGap = true;
         throw new InconclusiveRun(
           `${event.slot} lost ${event.data.count} events, so the history may have a gap.`,
         );
+      }
       if (event.kind !== 'workload-history') return;
       const { slot } = event;
       const lines = `${this.#rests.get(slot) ?? ''}${event.data.text}`.split('\n');

@@ -12,7 +12,6 @@
  * - Operations fail with a HostError. "Rejects with `not-found`" refers to its `code`.
  * - Times are in milliseconds, sizes in bytes and rates in bytes per second.
  */
-import type { PieceAlgorithm } from './merkle.ts';
 import type { Databases } from './sql.ts';
 import type { Uplink } from './uplink.ts';
 
@@ -472,3 +471,6 @@ export interface Compute {
   /** Recommended number of concurrent `hashRange` calls. */
   readonly parallelism: number;
 }
+
+/** A plain hash, or the root of a Merkle tree with room for 2^`merkleHeight` leaves. */
+export type PieceAlgorithm = HashAlgorithm | { readonly merkleHeight: number };

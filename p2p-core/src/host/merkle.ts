@@ -1,13 +1,8 @@
-/** The SHA-256 Merkle trees of BitTorrent v2 (BEP 52). Hosts hash pieces with them. */
 import { concatBytes } from '../bytes.ts';
-import type { HashAlgorithm } from './host.ts';
 
 /** Content bytes under one leaf. A file's last leaf may cover fewer. */
 export const LEAF_BYTES = 16 * 1024;
 export const NODE_BYTES = 32;
-
-/** A plain hash, or the root of a Merkle tree with room for 2^`merkleHeight` leaves. */
-export type PieceAlgorithm = HashAlgorithm | { readonly merkleHeight: number };
 
 export type Sha256 = (bytes: Uint8Array) => Uint8Array;
 

@@ -3,9 +3,10 @@
  */
 
 import { concatBytes, encodeFileName } from '../bytes.ts';
+import type { PieceAlgorithm } from '../host/host.ts';
 import { type ContentFile, type Host, HostError } from '../host/host.ts';
 import { ceilLog2 } from '../host/math.ts';
-import { LEAF_BYTES, type PieceAlgorithm } from '../host/merkle.ts';
+import { LEAF_BYTES } from '../host/merkle.ts';
 import { forEachLimit } from '../timing/for-each-limit.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { fileTreeOf, inTreeOrder } from './create-v2.ts';

@@ -1,7 +1,7 @@
 /** Checks the Lamport clocks: in the merged log of all nodes, no effect comes before its cause. */
 import { Causes, CONTROL_API_NODE, originOf } from '@skep/contract';
 import type { NewEvent } from '@skep/control-api';
-import type { Invariant } from './invariants.ts';
+import type { Invariant } from './invariant.ts';
 
 /** The events of one cluster. A new cluster with the same name gets a new log. */
 interface Log {

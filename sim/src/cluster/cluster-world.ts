@@ -13,7 +13,7 @@ import { Fleet, type FleetMachine, type FleetOptions } from './fleet.ts';
 import type { WorldHooks } from './hooks.ts';
 import { Impairments } from './impairments.ts';
 import { type ClusterFault, Injection } from './injection.ts';
-import type { Invariant } from './invariants.ts';
+import type { Invariant } from './invariant.ts';
 import { Ledger } from './ledger.ts';
 import { Monitor, type Violation } from './monitor.ts';
 import { DurableRows, type DurableRowsOptions } from './store.ts';

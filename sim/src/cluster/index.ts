@@ -13,7 +13,8 @@ export {
 } from './fleet.ts';
 export type { WorldHooks } from './hooks.ts';
 export { type ClusterFault, type EnvironmentFault, LEADER_NODE } from './injection.ts';
-export { type Finding, type Invariant, safetyInvariants } from './invariants.ts';
+export type { Finding, Invariant } from './invariant.ts';
+export { safetyInvariants } from './invariants.ts';
 export { SimLauncher } from './launcher.ts';
 export type { Violation } from './monitor.ts';
 export {

@@ -2,7 +2,7 @@
 import { formatMachineId, type MachineId } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
 import type { FleetMachine } from './fleet.ts';
-import type { Invariant } from './invariants.ts';
+import type { Invariant } from './invariant.ts';
 import type { LeaderClaim } from './ring-datagrams.ts';
 
 /** Identifies voters by slot and generation, so a second vote after a reboot is also a violation. */

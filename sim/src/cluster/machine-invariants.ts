@@ -1,7 +1,7 @@
 /** Invariants for generations, launches, deaths and redeployment budgets. */
 import { formatMachineId } from '@skep/contract';
 import type { ClusterWorld } from './cluster-world.ts';
-import type { Finding, Invariant } from './invariants.ts';
+import type { Finding, Invariant } from './invariant.ts';
 
 export function oldGenerationsAreRefused(): Invariant {
   const stopRevisions = new Set<string>();

@@ -2,7 +2,7 @@
 import type { NewEvent } from '@skep/control-api';
 import type { ClusterWorld } from './cluster-world.ts';
 import type { FleetChange, FleetMachine } from './fleet.ts';
-import type { Finding, Invariant } from './invariants.ts';
+import type { Finding, Invariant } from './invariant.ts';
 import type { RowChange } from './ledger.ts';
 import type { HostWatcher } from './watched-host.ts';
 import type { AgentRequest, Exchange } from './wire.ts';

@@ -1,6 +1,6 @@
 /** Invariants for adding and removing ring members. */
 import { formatMachineId, type RingConfiguration } from '@skep/contract';
-import type { Invariant } from './invariants.ts';
+import type { Invariant } from './invariant.ts';
 
 const votersOf = ({ members }: RingConfiguration) => members.filter(({ voter }) => voter);
 const slotsOf = (members: RingConfiguration['members']) => new Set(members.map(({ slot }) => slot));

@@ -1,7 +1,7 @@
 /** Checks that a node unchokes interested peers while it has free upload slots. */
 import { uploadLimitOf } from '@skep/contract';
 import type { FleetMachine } from './fleet.ts';
-import type { Invariant } from './invariants.ts';
+import type { Invariant } from './invariant.ts';
 import type { PeerMessage } from './peer-wire.ts';
 
 /** Min number of upload slots, with and without an upload limit. Includes the optimistic unchoke. */

@@ -2,7 +2,7 @@
 import type { RecordedLookup } from '@skep/contract/cluster/lookups';
 import { useMemo } from 'preact/hooks';
 import type { Player } from '../../cluster/player.ts';
-import type { View } from '../../cluster/views.tsx';
+import type { View } from '../../cluster/view.ts';
 import { formatClock, formatDuration } from '../../model/format.ts';
 import { Action } from '../../shell/dialog.tsx';
 import { usePoll } from '../../shell/hooks.ts';

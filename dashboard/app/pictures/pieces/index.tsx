@@ -1,7 +1,7 @@
 /** The Pieces view: peers by pieces, with the number of copies of each piece. */
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { selected, toggleSelected } from '../../cluster/node-button.ts';
-import type { View } from '../../cluster/views.tsx';
+import type { View } from '../../cluster/view.ts';
 import { countOf } from '../../model/format.ts';
 import { useSize } from '../../shell/hooks.ts';
 import { freshContext, palette } from '../../shell/theme.ts';

@@ -18,7 +18,7 @@ import { type ComponentChild, h } from 'preact';
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { buttonProps, selected } from '../../cluster/node-button.ts';
 import type { Player } from '../../cluster/player.ts';
-import type { View } from '../../cluster/views.tsx';
+import type { View } from '../../cluster/view.ts';
 import { formatClock, formatRate } from '../../model/format.ts';
 import { Problem } from '../../shell/dialog.tsx';
 import { usePoll, useSize } from '../../shell/hooks.ts';

@@ -2,7 +2,7 @@
 import type { ChokeReason, UploadQueue } from '@skep/contract';
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { selected, toggleSelected } from '../../cluster/node-button.ts';
-import type { View } from '../../cluster/views.tsx';
+import type { View } from '../../cluster/view.ts';
 import { countOf, formatRate } from '../../model/format.ts';
 import { useSize } from '../../shell/hooks.ts';
 import { freshContext, palette } from '../../shell/theme.ts';

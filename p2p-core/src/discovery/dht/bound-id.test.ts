@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { fromHex } from '../../bytes.ts';
 import { encodeCompactAddress } from '../../host/address.ts';
 import { AddressVote, bindId, isBoundTo } from './bound-id.ts';
-import { createDht, type Dht, type DhtOptions } from './dht.ts';
+import { createDht, type Dht } from './dht.ts';
 import { readId } from './node-id.ts';
+import type { DhtOptions } from './options.ts';
 import { RoutingTable } from './routing-table.ts';
 import { World } from './testing/world.ts';
 

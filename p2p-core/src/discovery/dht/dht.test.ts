@@ -2,8 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
-import { createDht, type Dht, type DhtOptions } from './dht.ts';
+import { createDht, type Dht } from './dht.ts';
 import { encodeKrpc } from './krpc.ts';
+import type { DhtOptions } from './options.ts';
 import { World, type WorldOptions } from './testing/world.ts';
 
 const infoHash = new Uint8Array(20).fill(0xab);

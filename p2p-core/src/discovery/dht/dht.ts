@@ -2,12 +2,13 @@
  * Public interface of the mainline DHT (BEP 5). `createDht` binds a UDP socket, joins the network and keeps
  * the routing table up to date. The other files in this folder implement the protocol.
  */
+
 import { equalBytes } from '../../bytes.ts';
 import { formatIp, parseIp } from '../../host/address.ts';
 import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
 import type { DhtNode, DhtTraffic } from './dht-node.ts';
 import { familyOf, unpackEndpoint } from './endpoint.ts';
-import type { LookupTask, LookupWatcher } from './lookups/running-lookup.ts';
+import type { LookupTask } from './lookups/running-lookup.ts';
 import {
   type DhtContact,
   readSurveyAnswer,
@@ -17,39 +18,10 @@ import {
 } from './lookups/survey.ts';
 import { Networks, type StoreResult } from './networks.ts';
 import { ID_LENGTH } from './node-id.ts';
+import type { DhtOptions } from './options.ts';
 import { Announcement, PeerSearch, type RepeatOptions, type SearchComponents } from './peer-search.ts';
-import type { RateLimits } from './rate-limiter.ts';
 import { checkItem, type DhtItem, type ItemKey, targetOf } from './storage/item.ts';
-import type { PeerStoreOptions } from './storage/peer-store.ts';
 import { SwarmCount, type SwarmSize } from './storage/scrape.ts';
-
-export interface DhtOptions {
-  /** The address to bind. `::` serves IPv4 and IPv6, with a routing table for each (BEP 32). Port 0 selects a free port. */
-  readonly local: Address;
-  /**
-   * A fixed id of 20 bytes. By default, the node starts with the id in `snapshot` or a random one. It takes a
-   * matching id once it knows its public address (BEP 42).
-   */
-  readonly nodeId?: Uint8Array;
-  /** IP addresses of the nodes to join through. May be empty, and may include our own address. */
-  readonly bootstrap: readonly Address[];
-  /** Send queries but do not answer any (BEP 43). Use it for unreachable or short-lived nodes. */
-  readonly readOnly?: boolean;
-  /**
-   * Ignore nodes whose ids do not match their public addresses (BEP 42). This makes attacks more expensive, but
-   * also excludes honest nodes of older clients. @default false
-   */
-  readonly enforceNodeIds?: boolean;
-  /** The result of `snapshot()` before a restart. An invalid snapshot is ignored. */
-  readonly snapshot?: Uint8Array;
-  /**
-   * Limits on incoming queries. The defaults are 50 per second per address and port, and 1,000 per second per
-   * IP address. A burst may use 4 seconds of that allowance.
-   */
-  readonly rateLimits?: Partial<RateLimits>;
-  readonly peerStore?: PeerStoreOptions;
-  readonly watchLookup?: LookupWatcher | undefined;
-}
 
 export interface DhtStats extends DhtTraffic {
   /** Number of nodes in the routing table, excluding unresponsive ("bad") nodes. */

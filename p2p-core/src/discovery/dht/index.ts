@@ -1,8 +1,9 @@
 export { bindId, isBoundTo } from './bound-id.ts';
-export { createDht, type Dht, type DhtOptions, type DhtStats, type Pong } from './dht.ts';
+export { createDht, type Dht, type DhtStats, type Pong } from './dht.ts';
 export type { LookupWatcher } from './lookups/running-lookup.ts';
 export type { DhtContact, SurveyAnswer, SurveyQuery } from './lookups/survey.ts';
 export type { StoreResult } from './networks.ts';
+export type { DhtOptions } from './options.ts';
 export type { RepeatOptions } from './peer-search.ts';
 export type { RateLimits } from './rate-limiter.ts';
 export {

@@ -1,8 +1,9 @@
 /** Tests IPv6 and nodes that serve both address families (BEP 32). */
 import { expect, it } from 'vitest';
 import type { Address } from '../../host/host.ts';
-import { createDht, type Dht, type DhtOptions } from './dht.ts';
+import { createDht, type Dht } from './dht.ts';
 import { familyOf } from './endpoint.ts';
+import type { DhtOptions } from './options.ts';
 import { World } from './testing/world.ts';
 
 const infoHash = new Uint8Array(20).fill(1);

@@ -13,7 +13,6 @@ import {
 } from '../../wire/bencode.ts';
 import { bindId, isBoundTo } from './bound-id.ts';
 import { BUCKET_SIZE, type Contact, readContacts, writeContacts } from './contact.ts';
-import type { DhtOptions } from './dht.ts';
 import { DhtNode, type Question } from './dht-node.ts';
 import { type Family, familyOf } from './endpoint.ts';
 import { Joining } from './joining.ts';
@@ -22,6 +21,7 @@ import { checkedLookup } from './lookups/checked-lookup.ts';
 import type { Candidate } from './lookups/lookup.ts';
 import type { LookupTask } from './lookups/running-lookup.ts';
 import { ID_LENGTH, randomIdSharingPrefix, randomNodeId } from './node-id.ts';
+import type { DhtOptions } from './options.ts';
 import type { RateLimits } from './rate-limiter.ts';
 import { ItemStore } from './storage/item-store.ts';
 

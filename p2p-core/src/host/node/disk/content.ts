@@ -9,11 +9,12 @@ import type {
   ContentLayout,
   CreateOptions,
   HashAlgorithm,
+  PieceAlgorithm,
   PieceBuffer,
   Protection,
 } from '../../host.ts';
 import { digestBytes, HostError } from '../../host.ts';
-import { LEAF_BYTES, type PieceAlgorithm } from '../../merkle.ts';
+import { LEAF_BYTES } from '../../merkle.ts';
 import { PooledPiece, type ReadBuffers } from '../buffers.ts';
 import { hostErrorFrom } from '../errors.ts';
 import type { BlockingIo } from './blocking-io.ts';

@@ -1,6 +1,7 @@
 /** Hashes pieces on the main thread. */
 import { createHash, hash } from 'node:crypto';
-import { LEAF_BYTES, MerkleTree, type PieceAlgorithm } from '../../merkle.ts';
+import type { PieceAlgorithm } from '../../host.ts';
+import { LEAF_BYTES, MerkleTree } from '../../merkle.ts';
 
 /** The most bytes that the main thread hashes at once. This takes 0.5 to 2 ms. */
 export const STEP_BYTES = 2 ** 20;

@@ -1,5 +1,6 @@
 import { type ClusterView, Fault, Scenario } from '@skep/contract';
 import { expect, test } from 'vitest';
+import { FaultLog } from './fault-log.ts';
 import { HealingWatch } from './healing-watch.ts';
 
 test('the rounded time of a sample and the exact time agree on a healing', () => {
@@ -9,8 +10,9 @@ test('the rounded time of a sample and the exact time agree on a healing', () =>
     spec: cluster,
     lease: { held: true, holder: 'bootstrap-1@1' },
   } as unknown as ClusterView;
-  const watch = new HealingWatch(cluster);
-  watch.injected(Fault.parse({ kind: 'crash', nodes: ['peer-1'] }), [], 0);
+  const faults = new FaultLog();
+  const watch = new HealingWatch(cluster, faults);
+  watch.expectFault(faults.begin(Fault.parse({ kind: 'crash', nodes: ['peer-1'] }), [], 0));
   watch.observe(healthy, 1_000);
   expect([4_999, 4_999.7, 5_000].map((nowMs) => watch.healedAfterMs(nowMs))).toEqual([
     undefined,

@@ -5,15 +5,9 @@
  * - Every node is serving and has reported recently.
  * - The ring has a leader.
  */
-import {
-  type ClusterView,
-  type Fault,
-  faultDurationMs,
-  type NodeView,
-  roleOf,
-  type ScenarioPlan,
-} from '@skep/contract';
-import { isProgramBusy, lacksLeader, slotsKilled } from './selectors.ts';
+import { type ClusterView, roleOf, type ScenarioPlan } from '@skep/contract';
+import { isProgramBusy, lacksLeader, slotsKilled } from '../selectors.ts';
+import type { FaultLog, LoggedFault } from './fault-log.ts';
 
 /** Report intervals before a node counts as silent. Allows for one lost and one delayed report. */
 const REPORTS_MISSED = 3;
@@ -24,27 +18,22 @@ export class HealingWatch {
   readonly #awaited = new Map<string, number>();
   /** Slots that have served at least once. New slots are ignored until then. */
   readonly #hasServed = new Set<string>();
-  #lastEndMs: number | undefined;
+  readonly #faults: FaultLog;
   #healthySinceMs: number | undefined;
 
-  constructor(spec: ScenarioPlan['cluster']) {
+  constructor(spec: ScenarioPlan['cluster'], faults: FaultLog) {
     this.#spec = spec;
+    this.#faults = faults;
   }
 
-  /** Records a fault. `nodes` is the state just before the injection. */
-  injected(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
-    this.#lastEndMs = Math.max(this.#lastEndMs ?? 0, nowMs + faultDurationMs(fault));
+  /** Call this for each new fault. The cluster must then prove its health again. */
+  expectFault({ fault, generations }: LoggedFault): void {
     this.#healthySinceMs = undefined;
     for (const slot of slotsKilled(fault)) {
-      const node = nodes.find((candidate) => candidate.slot === slot);
+      const generation = generations.get(slot);
       const isReplaced = fault.kind === 'restart' || this.#spec.heal.includes(roleOf(slot));
-      if (node !== undefined && isReplaced) this.#awaited.set(slot, node.generation + 1);
+      if (generation !== undefined && isReplaced) this.#awaited.set(slot, generation + 1);
     }
-  }
-
-  /** Records that a fault has lasted until this time. */
-  extendUntil(atMs: number): void {
-    this.#lastEndMs = Math.max(this.#lastEndMs ?? 0, atMs);
   }
 
   observe(view: ClusterView, nowMs: number): void {
@@ -55,15 +44,16 @@ export class HealingWatch {
 
   /** When the last fault ends. Undefined if there was no fault. */
   get lastEndMs(): number | undefined {
-    return this.#lastEndMs;
+    return this.#faults.lastEndMs;
   }
 
   /** Time from the end of the last fault until the cluster healed. Undefined until healing is confirmed. */
   healedAfterMs(nowMs: number): number | undefined {
-    if (this.#lastEndMs === undefined || this.#healthySinceMs === undefined) return undefined;
-    const healedAtMs = Math.max(this.#healthySinceMs, this.#lastEndMs);
+    const { lastEndMs } = this.#faults;
+    if (lastEndMs === undefined || this.#healthySinceMs === undefined) return undefined;
+    const healedAtMs = Math.max(this.#healthySinceMs, lastEndMs);
     // Samples have rounded times. The record must agree with the sample that confirmed the healing.
-    return Math.round(nowMs) - healedAtMs >= this.settleMs ? healedAtMs - this.#lastEndMs : undefined;
+    return Math.round(nowMs) - healedAtMs >= this.settleMs ? healedAtMs - lastEndMs : undefined;
   }
 
   /** How long the cluster must stay healthy to count as healed. */

@@ -1,0 +1,88 @@
+/** The form of a handler, and the components that the handlers use. */
+import type { EndpointName, Endpoints, Session } from '@skep/contract';
+import type { Host } from '@skep/p2p-core/host';
+import type * as z from 'zod';
+import type { AgentReports } from '../agents/agent-reports.ts';
+import type { Liveness } from '../agents/liveness.ts';
+import type { SelfTests } from '../agents/self-tests.ts';
+import type { SwarmWatch } from '../agents/swarm-watch.ts';
+import type { Clusters } from '../clusters/clusters.ts';
+import type { Faults } from '../clusters/faults.ts';
+import type { MachineRow } from '../decisions/rows.ts';
+import type { Healing } from '../healing/healing.ts';
+import type { RingChanges } from '../healing/ring-changes.ts';
+import type { Journal } from '../ports/journal.ts';
+import type { Launcher } from '../ports/launcher.ts';
+import type { PackStore } from '../ports/packs.ts';
+import type { Store } from '../ports/store.ts';
+import type { Studies } from '../ports/studies.ts';
+import type { Gateway } from '../seedbox/gateway.ts';
+import type { Seedbox } from '../seedbox/seedbox.ts';
+import type { Uploads } from '../seedbox/uploads.ts';
+import type { Allowance } from './allowance.ts';
+import type { EventStreamComponents } from './event-stream.ts';
+import type { SignIns } from './sign-ins.ts';
+
+type Output<T> = T extends z.ZodType ? z.output<T> : undefined;
+
+type Part<E, K extends string> = E extends { readonly [P in K]: infer S } ? Output<S> : undefined;
+
+/** A validated, authorised request. */
+export interface Call<E = unknown> {
+  readonly params: Part<E, 'params'>;
+  readonly query: Part<E, 'query'>;
+  readonly body: Part<E, 'body'>;
+  /** The calling machine. Set only for agent endpoints. */
+  readonly machine: MachineRow | undefined;
+  readonly isAdmin: boolean;
+  readonly request: Request;
+}
+
+type Answer<E> = E extends { readonly response: infer R }
+  ? R extends z.ZodType
+    ? z.input<R>
+    : R extends 'none'
+      ? undefined
+      : Response
+  : never;
+
+/** Each handler returns its endpoint's response type or rejects with ProblemError. */
+export type Handlers = {
+  readonly [N in EndpointName]: (call: Call<Endpoints[N]>) => Promise<Answer<Endpoints[N]>>;
+};
+
+export interface HandlerComponents extends FileComponents, WatchComponents {
+  readonly host: Host;
+  readonly store: Store;
+  readonly journal: Journal;
+  readonly launcher: Launcher;
+  readonly clusters: Clusters;
+  readonly healing: Healing;
+  readonly ringChanges: RingChanges;
+  readonly faults: Faults;
+  readonly selfTests: SelfTests;
+  readonly reports: AgentReports;
+  readonly commitAllowances: Readonly<Record<'lease' | 'redeployment', Allowance>>;
+  /** Limits how many characters each machine adds to the journal. */
+  readonly journalAllowance: Allowance;
+  readonly studies: Studies | undefined;
+  readonly streams: EventStreamComponents;
+}
+
+/** The caller closes these parts. The control API refuses the calls that need a missing one. */
+export interface FileComponents {
+  /** Only `skep ui` has a seedbox. A control API with a seedbox refuses clusters. */
+  readonly seedbox?: Seedbox;
+  readonly gateway?: Gateway;
+  readonly uploads?: Uploads;
+  readonly packs?: PackStore;
+  /** The folder that `~` stands for at the start of a path. */
+  readonly homeFolder?: string;
+}
+
+export interface WatchComponents {
+  readonly liveness: Liveness;
+  readonly signIns: SignIns;
+  readonly swarmWatch: SwarmWatch;
+  readonly features: Omit<Session, 'role'>;
+}

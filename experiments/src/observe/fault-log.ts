@@ -1,0 +1,140 @@
+/**
+ * The one record of a run's faults. Verdicts and reports take each fault's start and end from here. A fault can end
+ * before or after its planned time, and a recovery that counts from the planned end could pass by mistake.
+ */
+import {
+  type Fault,
+  type FaultRecord,
+  faultDurationMs,
+  isProcessFault,
+  type JournalEvent,
+  type KernelFacts,
+  type NodeView,
+} from '@skep/contract';
+
+export class LoggedFault {
+  readonly fault: Fault;
+  /** The fault's kind, or the action that it belongs to, such as `upgrade`. */
+  readonly kind: string;
+  /** When the run sent it. That is later than planned if it had to wait, as for a leader. */
+  readonly atMs: number;
+  /** The generation that each of its nodes had at that time. */
+  readonly generations: ReadonlyMap<string, number>;
+  /** The control API's id, once it has accepted the fault. */
+  id: string | undefined;
+  /** How long it lasts on each of its nodes. That is the planned time, until something shows another one. */
+  readonly #lengthsMs: Map<string, number>;
+
+  constructor(fault: Fault, kind: string, atMs: number, nodes: readonly NodeView[]) {
+    this.fault = fault;
+    this.kind = kind;
+    this.atMs = atMs;
+    const plannedMs = ('forMs' in fault && fault.forMs) || 0;
+    this.#lengthsMs = new Map(fault.nodes.map((slot) => [slot, plannedMs]));
+    const hit = nodes.filter(({ slot }) => this.hits(slot));
+    this.generations = new Map(hit.map(({ slot, generation }) => [slot, generation]));
+  }
+
+  hits(slot: string): boolean {
+    return this.#lengthsMs.has(slot);
+  }
+
+  /** Its longest time on any node. It is 0 for a fault without a duration. */
+  get forMs(): number {
+    return Math.max(0, ...this.#lengthsMs.values());
+  }
+
+  /** The time from which the cluster can recover. */
+  get endMs(): number {
+    return this.atMs + faultDurationMs({ kind: this.fault.kind, forMs: this.forMs });
+  }
+
+  /** Its end on one of its nodes. */
+  endOn(slot: string): number {
+    return this.atMs + this.#lengthsMs.get(slot)!;
+  }
+
+  /** Ends it on this node, unless it has ended there before. */
+  shorten(slot: string, endMs: number): void {
+    if (this.hits(slot) && endMs < this.endOn(slot))
+      this.#lengthsMs.set(slot, Math.max(0, Math.round(endMs - this.atMs)));
+  }
+
+  /** Records that it lasted at least until `endMs` on this node. A fault without a duration keeps having none. */
+  extend(slot: string, endMs: number): void {
+    if (faultDurationMs(this.fault) > 0 && endMs > this.endOn(slot))
+      this.#lengthsMs.set(slot, endMs - Math.floor(this.atMs));
+  }
+}
+
+export class FaultLog {
+  readonly #faults: LoggedFault[] = [];
+
+  /** In the order of their start. */
+  get all(): readonly LoggedFault[] {
+    return this.#faults;
+  }
+
+  /** When the last fault ends. Undefined if there was no fault. */
+  get lastEndMs(): number | undefined {
+    return this.#faults.length === 0 ? undefined : Math.max(...this.#faults.map(({ endMs }) => endMs));
+  }
+
+  /** Call this just before the injection. `nodes` is the cluster's state at that time. */
+  begin(fault: Fault, nodes: readonly NodeView[], atMs: number, kind: string = fault.kind): LoggedFault {
+    for (const earlier of this.#faults.filter((each) => ends(fault, each.fault)))
+      for (const slot of fault.nodes) earlier.shorten(slot, atMs);
+    const logged = new LoggedFault(fault, kind, atMs, nodes);
+    this.#faults.push(logged);
+    return logged;
+  }
+
+  /** A node takes its faults with it when it leaves. */
+  trackDeparture(slot: string, atMs: number): void {
+    for (const each of this.#faults) each.shorten(slot, atMs);
+  }
+
+  /** Call this for each event of the journal, with the time at which it happened. */
+  takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
+    if (kind === 'fault-ended' && data.cancelled) {
+      const cancelled = this.#faults.find(({ id }) => id === data.fault);
+      for (const node of cancelled?.fault.nodes ?? []) cancelled!.shorten(node, atMs);
+    }
+    // A program comes back late if its fault took effect late.
+    if (kind === 'program-started' || kind === 'program-resumed')
+      this.lastProcessFault(slot, atMs)?.extend(slot, atMs);
+  }
+
+  /** The latest crash, stop, pause or restart of a node that began by this time. */
+  lastProcessFault(slot: string, atMs = Infinity): LoggedFault | undefined {
+    return this.#faults.findLast(
+      (each) => each.atMs <= atMs && each.hits(slot) && isProcessFault(each.fault),
+    );
+  }
+
+  /** The faults as a bundle has them. `kernel` is set if the kernel shapes the network. */
+  records(kernel?: KernelFacts): FaultRecord[] {
+    return this.#faults.map(({ fault, kind, atMs, forMs }) => {
+      const madeWith = kernel && kernelMeans(fault, kernel);
+      return { atMs: Math.floor(atMs), kind, nodes: fault.nodes, forMs, ...(madeWith && { madeWith }) };
+    });
+  }
+}
+
+/**
+ * A restart brings back a node that another fault holds, and a pause ends with the processes that it froze. See
+ * node-agent/src/programs/life.ts. The audit makes sure that the later fault really takes effect.
+ */
+function ends(later: Fault, earlier: Fault): boolean {
+  if (!isProcessFault(later) || !isProcessFault(earlier)) return false;
+  return later.kind === 'restart' || (earlier.kind === 'pause' && later.kind !== 'pause');
+}
+
+function kernelMeans(fault: Fault, { delay }: KernelFacts): string[] | undefined {
+  if (fault.kind !== 'degrade') return fault.kind === 'partition' ? ['nftables'] : undefined;
+  return [
+    ...(fault.upBytesPerSecond || fault.downBytesPerSecond ? ['tbf'] : []),
+    ...(fault.delayMs || fault.jitterMs || fault.reorderRate ? [delay] : []),
+    ...(fault.lossRate || fault.duplicateRate ? ['nftables'] : []),
+  ];
+}

@@ -1,0 +1,51 @@
+/** Checks that no program fails, and that none of their Antithesis assertions does. */
+import type { ExpectationOutcome, JournalEvent, RunRecord } from '@skep/contract';
+import { type Check, stillUndecided } from '../verdicts/checks.ts';
+import { failedOutcome } from '../verdicts/reasons.ts';
+
+export class ProgramCheck implements Check {
+  /** The `sometimes` and `reachable` assertions, by their message. */
+  readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
+  /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */
+  readonly #unusualExits = new Map<number, Set<string>>();
+  #failedProgram: ExpectationOutcome | undefined;
+  #failedAssertion: ExpectationOutcome | undefined;
+
+  /** Call this for each event of the journal, with the time at which it happened. */
+  takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
+    if (kind === 'program-failed')
+      this.#failedProgram ??= failedOutcome({ kind: 'program', ...data }, { atMs, slot });
+    if (kind === 'assertion-failed')
+      this.#failedAssertion ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
+    if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
+      this.assertions.set(data.message, data);
+    if (kind === 'program-stopped' && data.exitCode !== undefined) {
+      const slots = this.#unusualExits.get(data.exitCode) ?? new Set();
+      slots.add(slot);
+      this.#unusualExits.set(data.exitCode, slots);
+    }
+  }
+
+  endsRun(): boolean {
+    return this.#failedProgram !== undefined || this.#failedAssertion !== undefined;
+  }
+
+  isDecided(): boolean {
+    return true;
+  }
+
+  outcomes(): ExpectationOutcome[] {
+    if (this.endsRun()) return this.outcomesSoFar();
+    const warnings = [...this.#unusualExits].map(([code, [first, ...others]]) => {
+      const nodes = others.length === 0 ? first : `${first} and ${others.length} more`;
+      return `${nodes} ended with exit code ${code} after SIGTERM`;
+    });
+    const warning = warnings.length === 0 ? '' : ` (warning: ${warnings.join('; ')})`;
+    return [{ expectation: 'programs', outcome: 'passed', detail: `no program failed${warning}` }];
+  }
+
+  outcomesSoFar(): ExpectationOutcome[] {
+    const programs = this.#failedProgram ?? stillUndecided('programs');
+    return this.#failedAssertion ? [this.#failedAssertion, programs] : [programs];
+  }
+}
