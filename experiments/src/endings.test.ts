@@ -108,7 +108,8 @@ async function run(ending: Ending, broken?: string): Promise<RunRecord> {
     getTests: script,
     injectFault: () => Promise.reject(new Error('refused')),
     async setWorkload({ body: { phase } }: { body: WorkloadState }) {
-      if (phase === 'final' && ending !== 'reaches its limit') operate('add 2', 'stop', 'read 1 2');
+      if (phase === 'final-adds' && ending !== 'reaches its limit')
+        operate('add 2', 'add 3', 'stop', 'read 1 2 3');
     },
   } as unknown as ApiClient;
   let record: RunRecord | undefined;

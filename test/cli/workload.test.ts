@@ -40,6 +40,25 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
       expect(slow).toContainEqual(expect.objectContaining({ slot: 'store-2', code: 0 }));
     });
 
+    it.each([
+      ['whose adds take 8 s', 'sleep 8', 'store-1, store-2'],
+      ['whose replica refuses adds', '[ $SKEP_SLOT = store-1 ]', 'store-1'],
+      ['whose shards accept one value in five', 'echo $SKEP_VALUE | grep -q [05]$', 'store-1, store-2'],
+    ])('passes one %s, without a warning', async (_, condition, writers) => {
+      const { code, said, record } = await test({
+        workload: { add: `${condition} && bash ask.sh 127.0.0.1 $SKEP_VALUE`, rate: 2 },
+      });
+      expect([code, record.warnings], said).toEqual([0, undefined]);
+      expect(said).toContain(` ${writers} acknowledged an add at the end`);
+    });
+
+    it('finds a node that never adds again', async () => {
+      const add = '[ $SKEP_GENERATION = 1 ] && bash ask.sh 127.0.0.1 $SKEP_VALUE';
+      const { failed, said } = await test({ workload: { add } });
+      expect(failed, said).toEqual(['recovers']);
+      expect(said).toMatch(/store-1 acknowledged no add .* but store-2 did/);
+    });
+
     it('finds lost values through separate clients', async () => {
       const groups = { client: { files: ['ask.sh'] } };
       const workload = {

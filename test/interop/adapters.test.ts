@@ -28,7 +28,7 @@ it.each(['transmission', 'qbittorrent', 'aria2', 'libtorrent'] as const)(
     const { version } = await adapters[name]({
       host,
       directory,
-      programs: { start },
+      programs: { ...nodePrograms, start },
       listen: { host: '127.0.0.1', port: (await chooseApi(host)).port },
       upBytesPerSecond: 0,
       downBytesPerSecond: 0,

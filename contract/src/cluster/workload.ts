@@ -26,9 +26,13 @@ export const WorkloadState = z
     ...workloadFields,
     keepsOrder: z.boolean().describe('Whether the history keeps the order of the values in each read.'),
     timeoutMs: z.int().min(1).describe('A node kills a command after this time.'),
+    retryMs: z.int().min(0).describe('How long a node tries to get an add acknowledged in `final-adds`.'),
     phase: z
-      .enum(['calm', 'faults', 'final', 'done'])
-      .describe('During `faults`, a node keeps only a few operations open. In `final`, it only reads.'),
+      .enum(['first-adds', 'faults', 'recovery', 'final-adds', 'final-reads', 'done'])
+      .describe(
+        'In `first-adds` and `final-adds`, a node retries quickly until one add succeeds. During `faults`, it keeps ' +
+          'only a few operations open.',
+      ),
   })
   .meta({ id: 'WorkloadState' });
 export type WorkloadState = z.infer<typeof WorkloadState>;

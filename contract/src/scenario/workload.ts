@@ -13,7 +13,9 @@ export const WorkloadPlan = z.strictObject({
       error: 'Write a list, such as [durable, ordered].',
     })
     .default(['durable'])
-    .describe('The checks besides `recovers` and `converges`. By default, `[durable]`.'),
+    .describe(
+      'The checks besides `recovers`, `converges` and `integrity`. Every list but the empty one includes `durable`.',
+    ),
   recoveryMs: TimeMs.min(2_000)
     .default(20_000)
     .describe('How long the adds go on after the last fault. The final reads may take as long again.'),

@@ -201,6 +201,8 @@ export const RunRecord = z
     runner: RunnerName,
     /** For programs: the path of the scenario file. A study has it in its manifest instead. */
     file: z.string().optional(),
+    /** Observations that do not change the verdict, as whole sentences. */
+    warnings: z.array(z.string()).optional(),
     /** The value of `--image`, if the run had one. */
     image: z.string().optional(),
     /** On Docker and Kubernetes: the digests of the images that the nodes ran at the start. */

@@ -34,7 +34,7 @@ export interface ReadEntry extends Result {
   readonly moved?: string;
 }
 
-/** The node has ended all its adds. Its earlier entries are complete. */
+/** The node has ended all its adds, so its earlier entries are complete. It killed the open ones between these times. */
 export interface StopEntry extends Timing {
   readonly kind: 'stop';
 }

@@ -3,13 +3,14 @@ import { differenceOf, type HistoryEntry, makeValue } from '@skep/contract/study
 
 /**
  * Each line is `NODE SECONDS KIND VALUES`, such as `1 2-4 add 7` or `2 5 read 7 8`. The nodes are named `store-NODE`.
- * An operation with one time takes 0.1 s. A `!` at the end means that the command failed.
+ * An operation with one time takes 0.1 s. A `!` at the end means that the command failed. Times before the timeline
+ * are negative.
  */
 export function historyOf(lines: readonly string[]): HistoryEntry[] {
   const views = new Map<string, Set<string>>();
   return lines.map((line): HistoryEntry => {
     const [node, times, kind, ...numbers] = line.replace(/!$/, '').split(' ');
-    const [beganMs = 0, endedMs = beganMs + 100] = times!.split('-').map((each) => 1_000 * Number(each));
+    const [beganMs = 0, endedMs = beganMs + 100] = times!.split(/\b-/).map((each) => 1_000 * Number(each));
     const slot = `store-${node}`;
     const timing = { slot, beganMs, endedMs, clockErrorMs: 0 };
     if (kind === 'stop') return { kind, ...timing };

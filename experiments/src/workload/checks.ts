@@ -42,7 +42,8 @@ export function* replay(history: History): Generator<Replayed, undefined> {
   }
 }
 
-function valuesOf(history: History, wanted: Read): ReadonlySet<string> {
+/** The values of a successful read. */
+export function valuesOf(history: History, wanted: Read): ReadonlySet<string> {
   return replay(history).find(({ read }) => read === wanted)!.values;
 }
 
@@ -51,9 +52,12 @@ export function lastReads(history: History): Map<string, Pick<Replayed, 'read' |
   return new Map(replay(history).map((each) => [each.read.slot, each]));
 }
 
-/** The reads that lack a value which was acknowledged before they began, each with the add of such a value. */
-export function staleReads(history: History): { read: Read; add: Add }[] {
-  const acknowledged = acknowledgedIn(history);
+/**
+ * The reads that lack a value which was acknowledged before they began, each with the add of such a value.
+ * The `lost` adds do not count, because one loss would make all later reads stale.
+ */
+export function staleReads(history: History, lost: readonly Add[] = []): { read: Read; add: Add }[] {
+  const acknowledged = [...new Set(acknowledgedIn(history)).difference(new Set(lost))];
   const byValue = new Map(acknowledged.map((add) => [add.value, add]));
   /** For each node: how many of the adds it has been compared with, and those that it lacks. */
   const nodes = new Map<string, { compared: number; readonly lacking: Set<Add> }>();
@@ -77,13 +81,44 @@ export function staleReads(history: History): { read: Read; add: Add }[] {
   return stale;
 }
 
+/** The values that no add in the history has, each with the first read that had it. */
+export function unknownValues(history: History): Map<string, Read> {
+  const known = new Set(addsIn(history).map(({ value }) => value));
+  const unknown = new Map<string, Read>();
+  for (const { read, added } of replay(history))
+    for (const value of added) if (!known.has(value) && !unknown.has(value)) unknown.set(value, read);
+  return unknown;
+}
+
+/** Finds a read from `fromMs` on that lacks a value which its node returned both earlier and in its final read. */
+export function findVanished(
+  history: History,
+  slots: readonly string[],
+  fromMs: number,
+): { read: Read; value: string } | undefined {
+  for (const final of finalReads(history, slots).finals) {
+    const firstSeenMs = new Map<string, number>();
+    const lacking = new Set<string>();
+    for (const { read, added, removed } of replay(history.filter(({ slot }) => slot === final.read.slot))) {
+      for (const value of removed) if (final.values.has(value)) lacking.add(value);
+      for (const value of added) {
+        lacking.delete(value);
+        if (!firstSeenMs.has(value)) firstSeenMs.set(value, latest(read));
+      }
+      if (read.beganMs < fromMs) continue;
+      // Reads overlap, so a slow one may rightly lack a value that a quicker one has had.
+      const value = lacking.values().find((each) => firstSeenMs.get(each)! < earliest(read));
+      if (value !== undefined) return { read, value };
+    }
+  }
+  return undefined;
+}
+
 /**
  * A node reports an add only when it has ended, and another node may read the value before that. This function
  * completes an unfinished history with such adds. They may have begun at any time, and their result is unknown.
  */
 export function withOpenAdds(history: History): History {
-  const known = new Set(addsIn(history).map(({ value }) => value));
-  const read = new Set(replay(history).flatMap(({ added }) => added));
   const unknown = {
     kind: 'add',
     slot: '',
@@ -93,7 +128,12 @@ export function withOpenAdds(history: History): History {
     code: null,
     output: '',
   } as const;
-  return [...history, ...[...read.difference(known)].map((value) => ({ ...unknown, value }))];
+  return [
+    ...history,
+    ...unknownValues(history)
+      .keys()
+      .map((value) => ({ ...unknown, value })),
+  ];
 }
 
 /** Two operations that no order of all operations can explain. */

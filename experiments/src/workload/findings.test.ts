@@ -1,11 +1,17 @@
 import { WorkloadPlan } from '@skep/contract';
 import { expect, it } from 'vitest';
+import { FaultLog } from '../observe/fault-log.ts';
 import { historyOf } from '../testing/histories.ts';
-import { type Evidence, isSettled, judgeSoFar, judgeWorkload } from './findings.ts';
+import { finalReads, staleReads } from './checks.ts';
+import type { Evidence } from './evidence.ts';
+import { areAddsSettled, isSettled, judgeSoFar, judgeWorkload } from './findings.ts';
+import { workloadWarnings } from './warnings.ts';
 
-function evidenceOf(promises: string[], lines: string[]): Evidence {
+function evidenceOf(promises: string[], lines: string[], fields = {}): Evidence {
   return {
-    plan: WorkloadPlan.parse({ nodes: 'store', add: 'add $SKEP_VALUE', read: 'read', promises }),
+    plan: WorkloadPlan.parse({ nodes: 'store', add: 'add $SKEP_VALUE', read: 'read', promises, ...fields }),
+    initial: ['store-1', 'store-2'],
+    recoveredAtMs: 1_000,
     history: historyOf(lines),
     running: ['store-1', 'store-2'],
     skipped: [],
@@ -85,7 +91,130 @@ it.each([
   ).toEqual(expected);
 });
 
-it('fails a store that acknowledges no add at the end', () => {
-  const lines = ['1 1 add 1', '1 25 add 2!', '1 30 stop', '2 30 stop', '1 31 read 1', '2 31 read 1'];
-  expect(problemsOf(evidenceOf([], lines))).toEqual({ recovers: 'no-add' });
+const detailOf = (evidence: Evidence, check: string) =>
+  judgeWorkload(evidence).find(({ expectation }) => expectation === check)!.detail;
+const bothAdd = ['1 -1 add 1', '2 -1 add 2'];
+const onlyFirstAdds = ['1 -1 add 1', '2 -1 add 2!'];
+
+it.each([
+  [
+    'both nodes add again',
+    [...bothAdd, '1 2 add 3', '2 2 add 4'],
+    {},
+    /^store-1, store-2 acknowledged an add/,
+  ],
+  [
+    'a shard accepts the second value',
+    [...bothAdd, '1 2 add 3', '2 2 add 4!', '2 3 add 5'],
+    {},
+    /^store-1, store-2 ack/,
+  ],
+  [
+    'a replica has become the primary',
+    [...onlyFirstAdds, '1 2 add 3!', '2 2 add 4'],
+    {},
+    /^store-2 acknowledged an add/,
+  ],
+  [
+    'a node that joined refuses',
+    [...bothAdd, '1 2 add 3', '2 2 add 4!'],
+    { initial: ['store-1'] },
+    /^store-1 acknowledged an add/,
+  ],
+  [
+    'a node is down',
+    [...bothAdd, '1 2 add 3', '2 2 add 4!'],
+    { running: ['store-1'] },
+    /^store-1 acknowledged an add/,
+  ],
+  [
+    'a node never adds again',
+    [...bothAdd, '1 2 add 3', '2 2 add 4!'],
+    {},
+    /^store-2 acknowledged no add.*but store-1 did/,
+  ],
+  [
+    'the last good add began in the recovery',
+    [...onlyFirstAdds, '1 0.9-2 add 3', '1 2 add 4!', '2 2 add 5!'],
+    {},
+    /^No add was/,
+  ],
+])('recovers judges a store in which %s', (_, lines, facts, expected) => {
+  const evidence = { ...evidenceOf([], [...lines, ...goodEnd]), ...facts };
+  expect(detailOf(evidence, 'recovers')).toMatch(expected);
+  expect(areAddsSettled(evidence)).toBe(problemsOf(evidence).recovers === undefined);
+});
+
+it('fails a value that nobody added, but only if all histories are complete', () => {
+  const evidence = evidenceOf([], [...adds, '1 4 read 1 7', ...goodEnd]);
+  expect(problemsOf(evidence)).toEqual({ integrity: 'never-added' });
+  expect(problemsOf({ ...evidence, skipped: ['store-3'] })).toEqual({ integrity: 'not-judged' });
+});
+
+const withLoss = [...adds, ...stops, '1 9 read 1', '2 9 read 1'];
+
+it.each([
+  [[], {}],
+  [['ordered'], { durable: 'lost' }],
+  [['linearizable'], { durable: 'lost', linearizable: 'stale' }],
+])('judges a loss with the promises %j', (promises, expected) => {
+  expect(problemsOf(evidenceOf(promises, withLoss))).toEqual(expected);
+});
+
+it('names the power cut after a lost add, and counts no stale read for it', () => {
+  const log = new FaultLog();
+  for (const atMs of [0, 4_000, 6_000])
+    log.begin({ kind: 'crash', nodes: ['store-2'], power: true }, [], atMs);
+  const evidence = { ...evidenceOf(['durable'], withLoss), faults: log.all };
+  expect(detailOf(evidence, 'durable')).toContain('No node has it. store-2 lost power at 4.0 s.');
+  expect(staleReads(evidence.history, finalReads(evidence.history, evidence.running).lost)).toEqual([]);
+});
+
+it.each([
+  ['2 9 read', true],
+  ['2 9 read 1', false],
+])('after "%s", says that a replica is catching up: %s', (first, isSaid) => {
+  const evidence = evidenceOf(['durable'], [...adds, ...stops, '1 9 read 1 2', first, '2 12 read 1']);
+  expect(problemsOf(evidence)).toEqual({ converges: 'diverged', durable: 'missing' });
+  expect(detailOf(evidence, 'durable').includes('longer `recovery`')).toBe(isSaid);
+});
+
+it.each([
+  ['get | jq', '2 4 read', true],
+  ['get | jq', '2 4 read 1', false],
+  ['get || exit 1', '2 4 read', false],
+])('with the command "%s" and "%s", points at the pipe: %s', (read, line, isSaid) => {
+  const evidence = evidenceOf(['linearizable'], [...adds, line, ...goodEnd], { read });
+  expect(detailOf(evidence, 'linearizable').includes('pipe')).toBe(isSaid);
+});
+
+it.each([
+  [
+    'late in the recovery',
+    ['2 4 read 1', '2 7 read'],
+    [expect.stringMatching(/read of store-2 at 7.0 s lacked/)],
+  ],
+  [
+    'since early in the recovery',
+    ['2 4 read 1', '2 5 read', '2 7 read'],
+    [expect.stringContaining('at 7.0 s')],
+  ],
+  ['only early in the recovery', ['2 4 read 1', '2 5 read', '2 7 read 1'], []],
+  ['in a read that overlaps the first one with it', ['2 7 read 1', '2 6.5-7.5 read'], []],
+  ['on a node that never had it', ['1 4 read 1', '2 7 read'], []],
+])('judges a value that is missing %s', (_, reads, warnings) => {
+  const evidence = evidenceOf([], [...adds, ...reads, ...goodEnd], { recoveryMs: 4_000 });
+  expect(workloadWarnings({ ...evidence, recoveredAtMs: 8_000 })).toEqual(warnings);
+});
+
+it.each([
+  [200, 0.3, [expect.stringContaining('only 20 adds per second, although rate is 200')]],
+  [22, 0.3, []],
+  [200, 8, []],
+])('with the rate %d and adds of %d s, warns %j', (rate, seconds, warnings) => {
+  const lines = Array.from(
+    { length: 100 },
+    (_, at) => `${1 + (at % 2)} ${at / 20}-${at / 20 + seconds} add ${at}`,
+  );
+  expect(workloadWarnings({ ...evidenceOf([], lines, { rate }), recoveredAtMs: 8_000 })).toEqual(warnings);
 });

@@ -1,35 +1,24 @@
 /** Applies the checks of a workload, and describes each result in one sentence with its evidence. */
 
-import type { ExpectationOutcome, WorkloadPlan } from '@skep/contract';
+import { cutsPower, type ExpectationOutcome, type WorkloadPlan } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import type { LoggedFault } from '../observe/fault-log.ts';
 import {
   type Add,
   acknowledgedIn,
-  addsIn,
   finalReads,
   findAnomaly,
   findDisorder,
   type History,
   type Read,
+  replay,
   staleReads,
+  unknownValues,
+  valuesOf,
   withOpenAdds,
 } from './checks.ts';
+import { type Evidence, finalAdds, requiredWriters, slotsOf, unstopped } from './evidence.ts';
 
-/** A history, and the facts of the run that the checks need besides it. */
-export interface Evidence {
-  readonly plan: WorkloadPlan;
-  readonly history: History;
-  /** The nodes of the workload that must answer a final read, and those that are down or have left. */
-  readonly running: readonly string[];
-  readonly skipped: readonly string[];
-  /** All nodes that are down or have left, also those of other groups. */
-  readonly absent: ReadonlyMap<string, 'is down' | 'has left'>;
-  readonly faults: readonly LoggedFault[];
-  readonly hasSeparateClients: boolean;
-}
-
-/** A failure: its kind, one sentence, and the operations whose output the user should see. */
+/** A failure: its kind, one sentence, and the operations whose output the user should see. The last one gets the blame. */
 interface Problem {
   readonly problem: string;
   readonly sentence: string;
@@ -39,10 +28,20 @@ interface Problem {
 }
 
 type Finals = ReturnType<typeof finalReads>;
-/** A text is a pass. Undefined means that the check lacks the reads that it needs. */
+/** A text is a pass. Undefined means that the check lacks a part of the history. */
 type Check = (evidence: Evidence, finals: Finals) => Problem | string | undefined;
 
-const time = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
+const MAX_NAMED = 8;
+/** A fault takes effect within this time. */
+const FAULT_DELAY_MS = 2_000;
+
+function named(slots: Iterable<string>): string {
+  const sorted = [...slots].sort();
+  const more = sorted.length > MAX_NAMED ? ` and ${sorted.length - MAX_NAMED} more` : '';
+  return sorted.slice(0, MAX_NAMED).join(', ') + more;
+}
+
+export const time = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 const readBy = ({ slot, beganMs }: Read) => `the read of ${slot} at ${time(beganMs)}`;
 const capitalised = (text: string) => text[0]!.toUpperCase() + text.slice(1);
 
@@ -96,29 +95,64 @@ function describeFates(adds: readonly Add[], { absent, faults }: Evidence): stri
   return fates.join('');
 }
 
-const recovers: Check = ({ plan, history, running }, { stoppedAtMs, unanswered }) => {
-  const acknowledged = acknowledgedIn(history);
-  const fromMs = stoppedAtMs - plan.recoveryMs / 2;
-  const lastMs = acknowledged.at(-1)!.endedMs;
+/** Names the first power cut that can have hit these adds. */
+function describePowerCut([first]: readonly Add[], { faults }: Evidence): string {
+  const cut = faults.find(({ fault, atMs }) => cutsPower(fault) && atMs + FAULT_DELAY_MS > first!.beganMs);
+  return cut === undefined ? '' : ` ${named(cut.fault.nodes)} lost power at ${time(cut.atMs)}.`;
+}
+
+/** Says so if a node lacked more of the `wanted` values in its first final read than in its last one. */
+function describeCatchingUp(
+  last: Read,
+  wanted: ReadonlySet<string>,
+  { history }: Evidence,
+  stoppedAtMs: number,
+): string {
+  const first = replay(history).find(({ read }) => read.slot === last.slot && read.beganMs > stoppedAtMs)!;
+  const lackedBefore = wanted.difference(first.values).size;
+  if (lackedBefore <= wanted.difference(valuesOf(history, last)).size) return '';
+  return ` It lacked ${lackedBefore} at ${time(first.read.beganMs)}, so it may still be catching up. Try a longer \`recovery\`.`;
+}
+
+/**
+ * A pipe has the exit code of its last command, so a failed read can look like an empty store. Skep does not set
+ * `pipefail` itself, because `grep -q` would then make correct commands fail.
+ */
+export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Evidence): string[] {
+  const hasPipe = /(?<!\|)\|(?!\|)/.test(plan.read);
+  if (!hasPipe || blamed?.kind !== 'read' || blamed.code !== 0 || valuesOf(history, blamed).size > 0)
+    return [];
+  return [
+    'That read has no values, and the pipe in `read` may hide an error. Write `out=$(A) && printf %s "$out" | B` instead of `A | B`.',
+  ];
+}
+
+const recovers: Check = (evidence, { stoppedAtMs, unanswered }) => {
+  const { history, running, recoveredAtMs } = evidence;
   if (running.length === 0)
     return {
       problem: 'no-node',
       sentence: 'All nodes are down or have left, so none can be read.',
       atMs: stoppedAtMs,
     };
-  if (lastMs < fromMs) {
-    const sentence = `No add was acknowledged after ${time(lastMs)}, although Skep tried until ${time(stoppedAtMs)}.`;
-    const later = addsIn(history).filter(({ beganMs }) => beganMs > fromMs);
-    return {
-      problem: 'no-add',
-      sentence,
-      shown: [later.find(({ code }) => code !== null) ?? later[0]],
-      atMs: stoppedAtMs,
-    };
+  const adds = finalAdds(evidence);
+  const writers = slotsOf(acknowledgedIn(adds));
+  const exampleOf = (some: readonly Add[]) => [some.find(({ code }) => code !== null) ?? some[0]];
+  const tried = `from ${time(recoveredAtMs)} until ${time(stoppedAtMs)}`;
+  if (writers.size === 0) {
+    const lastMs = acknowledgedIn(history).at(-1)!.endedMs;
+    const sentence = `No add was acknowledged after ${time(lastMs)}, although Skep tried on every node ${tried}.`;
+    return { problem: 'no-add', sentence, shown: exampleOf(adds), atMs: stoppedAtMs };
+  }
+  const refusing = requiredWriters(evidence).filter((slot) => !writers.has(slot));
+  if (refusing.length > 0) {
+    const sentence = `${named(refusing)} acknowledged no add ${tried}, but ${named(writers)} did. Before the timeline, all nodes did.`;
+    const shown = exampleOf(adds.filter(({ slot }) => slot === refusing[0]));
+    return { problem: 'node-refuses', sentence, shown, atMs: stoppedAtMs, slot: refusing[0]! };
   }
   const [slot] = unanswered;
   if (slot === undefined)
-    return `adds succeed at the end, and ${countOf(running.length, 'node')} answered a final read`;
+    return `${named(writers)} acknowledged an add at the end, and ${countOf(running.length, 'node')} answered a final read`;
   const tries = history.filter(
     (each): each is Read => each.kind === 'read' && each.slot === slot && each.code !== 0,
   );
@@ -126,7 +160,7 @@ const recovers: Check = ({ plan, history, running }, { stoppedAtMs, unanswered }
   return { problem: 'no-read', sentence, shown: [tries.at(-1)], atMs: stoppedAtMs, slot };
 };
 
-const converges: Check = ({ hasSeparateClients }, { finals, unanswered }) => {
+const converges: Check = (evidence, { finals, unanswered, stoppedAtMs }) => {
   const all = new Set(finals.flatMap(({ values }) => [...values]));
   const [fewest] = finals.toSorted((one, other) => one.values.size - other.values.size);
   if (fewest === undefined) return undefined;
@@ -135,28 +169,52 @@ const converges: Check = ({ hasSeparateClients }, { finals, unanswered }) => {
   if (missing.length > 0) {
     const holder = finals.find((each) => each.values.has(missing[0]!))!.read.slot;
     const lack = `${read.slot} lacks ${countOf(missing.length, 'value')} that other nodes have`;
-    const sentence = `${lack} at the end, such as ${missing[0]} on ${holder}.`;
+    const progress = describeCatchingUp(read, all, evidence, stoppedAtMs);
+    const sentence = `${lack} at the end, such as ${missing[0]} on ${holder}.${progress}`;
     return { problem: 'diverged', sentence, shown: [read], atMs: read.beganMs, slot: read.slot };
   }
   if (unanswered.length > 0) return undefined;
-  const note = hasSeparateClients ? ' (this compares clients, and not replicas)' : '';
+  const note = evidence.hasSeparateClients ? ' (this compares clients, and not replicas)' : '';
   return `${countOf(finals.length, 'node')} read the same ${countOf(all.size, 'value')}${note}`;
 };
 
-const durable: Check = (evidence, { finals, unanswered, lost }) => {
+/** Whether every node has reported all its adds. */
+const hasAllAdds = ({ history, running, skipped }: Evidence) =>
+  unstopped(history, [...running, ...skipped]).length === 0;
+
+const integrity: Check = (evidence) => {
+  const unknown = unknownValues(evidence.history);
+  const [first] = unknown;
+  if (first === undefined) return 'no read has a value that nobody added';
+  if (!hasAllAdds(evidence)) return undefined;
+  const [value, read] = first;
+  const more = unknown.size > 1 ? ` The reads have ${unknown.size} such values.` : '';
+  const sentence = `${capitalised(readBy(read))} has ${value}, which nobody added.${more}`;
+  return { problem: 'never-added', sentence, shown: [read], atMs: read.beganMs, slot: read.slot };
+};
+
+const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => {
   const acknowledged = acknowledgedIn(evidence.history);
   if (finals.length === 0) return undefined;
   // A node that has not answered may still have the values.
   if (lost.length > 0 && unanswered.length === 0) {
     const verdict = lost.length === 1 ? 'No node has it.' : 'No node has them.';
-    const sentence = `${describeAdds(lost, evidence)}. ${verdict}${describeFates(lost, evidence)}`;
+    const sentence = `${describeAdds(lost, evidence)}. ${verdict}${describeFates(lost, evidence)}${describePowerCut(lost, evidence)}`;
     const { endedMs: atMs, slot } = lost.at(-1)!;
     return { problem: 'lost', sentence, shown: [lost[0], finals[0]!.read], atMs, slot };
   }
   for (const { read, values } of finals) {
     const missing = acknowledged.filter(({ value }) => !values.has(value));
     if (missing.length === 0) continue;
-    const sentence = `${describeAdds(missing, evidence)}. ${read.slot} lacks ${missing.length === 1 ? 'it' : 'them'} at the end.`;
+    const them = missing.length === 1 ? 'it' : 'them';
+    const elsewhere = lost.length === 0 ? `, but other nodes have ${them}` : '';
+    const progress = describeCatchingUp(
+      read,
+      new Set(acknowledged.map(({ value }) => value)),
+      evidence,
+      stoppedAtMs,
+    );
+    const sentence = `${describeAdds(missing, evidence)}. ${read.slot} lacks ${them} at the end${elsewhere}.${progress}`;
     return { problem: 'missing', sentence, shown: [missing[0], read], atMs: read.beganMs, slot: read.slot };
   }
   return unanswered.length > 0
@@ -164,9 +222,9 @@ const durable: Check = (evidence, { finals, unanswered, lost }) => {
     : `the final reads have all ${acknowledged.length} acknowledged values`;
 };
 
-const linearizable: Check = (evidence) => {
-  const { history } = evidence;
-  const stale = staleReads(history).sort((one, other) => one.read.beganMs - other.read.beganMs);
+const linearizable: Check = (evidence, { lost }) => {
+  const history = hasAllAdds(evidence) ? evidence.history : withOpenAdds(evidence.history);
+  const stale = staleReads(history, lost).sort((one, other) => one.read.beganMs - other.read.beganMs);
   const [first] = stale;
   // A stale read is the easiest anomaly to understand, so it comes first.
   const found = first
@@ -206,46 +264,64 @@ function countSuccesses(history: History): string {
   return `${countOf(acknowledgedIn(history).length, 'add')} and ${countOf(reads.length, 'read')}`;
 }
 
-const checks = { recovers, converges, durable, linearizable, ordered };
+const checks = { recovers, converges, integrity, durable, linearizable, ordered };
+
+/** No other promise makes sense for a store that loses values, so each one includes `durable`. */
+function checksOf({ promises }: WorkloadPlan): (keyof typeof checks)[] {
+  const promised = promises.length === 0 ? [] : new Set(['durable', ...promises] as const);
+  return ['recovers', 'converges', 'integrity', ...promised];
+}
+
+/** Whether each running node has got an answer to a final add, and more tries could not improve the verdict. */
+export function areAddsSettled(evidence: Evidence): boolean {
+  const adds = finalAdds(evidence);
+  const writers = slotsOf(acknowledgedIn(adds));
+  const haveAllTried = slotsOf(adds).isSupersetOf(new Set(evidence.running));
+  return writers.size > 0 && haveAllTried && requiredWriters(evidence).every((slot) => writers.has(slot));
+}
 
 /** Whether more final reads could not improve the verdict. */
 export function isSettled(evidence: Evidence): boolean {
   const finals = finalReads(evidence.history, evidence.running);
-  const awaited = evidence.plan.promises.includes('durable') ? [converges, durable] : [converges];
+  const awaited = checksOf(evidence.plan).includes('durable') ? [converges, durable] : [converges];
   return (
     evidence.running.length === 0 || awaited.every((check) => typeof check(evidence, finals) === 'string')
   );
 }
 
-/** The outcomes of `recovers`, `converges` and each promise. The history must have an acknowledged add. */
+/** The outcomes of all checks. The history must have an acknowledged add. */
 export function judgeWorkload(evidence: Evidence): ExpectationOutcome[] {
   return judge(evidence, checks);
 }
 
 /** The same for a history that has not ended. The checks that need the final reads are not judged. */
 export function judgeSoFar(evidence: Evidence): ExpectationOutcome[] {
-  return judge({ ...evidence, history: withOpenAdds(evidence.history) }, { linearizable, ordered });
+  return judge(evidence, { integrity, linearizable, ordered });
 }
 
 function judge(evidence: Evidence, usable: Partial<typeof checks>): ExpectationOutcome[] {
   const finals = finalReads(evidence.history, evidence.running);
   const skipped = evidence.skipped.map((slot) => `${slot}, which ${evidence.absent.get(slot)}`);
-  return [...new Set(['recovers', 'converges', ...evidence.plan.promises] as const)].map((expectation) => {
+  return checksOf(evidence.plan).map((expectation) => {
     const result = usable[expectation]?.(evidence, finals);
-    if (result === undefined)
-      return { expectation, outcome: 'not-judged', detail: 'a final read is missing' };
+    if (result === undefined) {
+      const detail =
+        expectation === 'integrity' ? 'the history of a node is incomplete' : 'a final read is missing';
+      return { expectation, outcome: 'not-judged', detail };
+    }
     if (typeof result === 'string') {
-      const usesFinalReads = expectation !== 'linearizable' && expectation !== 'ordered';
+      const usesFinalReads = ['recovers', 'converges', 'durable'].includes(expectation);
       const note = usesFinalReads && skipped.length > 0 ? ` (skipped ${skipped.join('; ')})` : '';
       return { expectation, outcome: 'passed', detail: result + note };
     }
     const { problem, sentence, shown = [], atMs, slot } = result;
     const lines = shown.flatMap((each) => (each ? describeOperation(each) : []));
-    const reason = { kind: 'workload', problem, message: sentence } as const;
+    const advice = pipeAdvice(shown.at(-1), evidence);
+    const reason = { kind: 'workload', problem, message: [sentence, ...advice].join(' ') } as const;
     return {
       expectation,
       outcome: 'failed',
-      detail: [sentence, ...lines].join('\n'),
+      detail: [sentence, ...lines, ...advice].join('\n'),
       reason,
       violation: { atMs, slot },
     };

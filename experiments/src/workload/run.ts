@@ -1,8 +1,9 @@
 /**
  * Leads a workload through a run, and collects its history from the journal. The phases are:
- * 1. Before the timeline, all nodes must read one acknowledged value.
+ * 1. Before the timeline, each node tries to add a value, and all must read one that was acknowledged.
  * 2. The nodes add and read during the timeline, and for the time of `recovery` after it.
- * 3. They end their adds, and read until the final checks hold or that time has passed again.
+ * 3. Each node tries to add one more value.
+ * 4. They end their adds, and read until the final checks hold or the time of `recovery` has passed again.
  */
 
 import {
@@ -24,15 +25,28 @@ import type { Observer } from '../observe/observer.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { type Check, stillUndecided } from '../verdicts/checks.ts';
-import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from './checks.ts';
-import { type Evidence, isSettled, judgeSoFar, judgeWorkload, startProblem } from './findings.ts';
+import { type Add, acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from './checks.ts';
+import { type Evidence, finalAdds, slotsOf, unstopped, usualAddMs } from './evidence.ts';
+import { areAddsSettled, isSettled, judgeSoFar, judgeWorkload, startProblem } from './findings.ts';
+import { workloadWarnings } from './warnings.ts';
 
 const START_MS = 60_000;
 const POLL_MS = 250;
+/**
+ * How long the nodes try to get an add acknowledged, besides the store's usual time. The first tries are brief,
+ * because replicas refuse them in every run.
+ */
+const FIRST_TRIES_MS = 2_000;
+const FINAL_TRIES_MS = 5_000;
+/** The final tries allow for this many times the usual time of an add. */
+const USUAL_ADDS = 3;
 /** An operation may stay open for this much longer than the longest fault, because a late answer can be the wrong one. */
 const PATIENCE_MS = 30_000;
 /** Extra time for the last entries of the nodes to arrive. */
 const DELIVERY_MS = 30_000;
+
+const gapIn = (slots: readonly string[]) =>
+  new InconclusiveRun(`The history of ${slots.join(', ')} has a gap. Check the log and repeat the run.`);
 
 export interface WorkloadParts {
   /** It must have its own position in the journal. */
@@ -52,14 +66,18 @@ export class WorkloadRun implements Check {
   readonly #rests = new Map<string, string>();
   /** Reads are stored as differences, so no check can trust a history that lacks some of them. */
   #hasGap = false;
-  #phase: WorkloadState['phase'] = 'calm';
+  #phase: WorkloadState['phase'] = 'first-adds';
+  #initial: readonly string[] = [];
+  #recoveredAtMs = Infinity;
+  #retryMs = 0;
+  #warnings: readonly string[] = [];
   #observer: Observer | undefined;
   /** Since when the nodes only read. */
   #finalSinceMs = Infinity;
   /** Since when all nodes are known to have ended their adds. */
   #completeSinceMs = Infinity;
   #outcomes: ExpectationOutcome[] | undefined;
-  #lost: readonly HistoryEntry[] | undefined;
+  #lost: readonly Add[] | undefined;
 
   constructor(scenario: ScenarioPlan, plan: WorkloadPlan, parts: WorkloadParts) {
     this.#scenario = scenario;
@@ -72,15 +90,20 @@ export class WorkloadRun implements Check {
     const { clock, sleep } = this.#parts;
     const slots = view.nodes.filter(({ group }) => group === this.#plan.nodes).map(({ slot }) => slot);
     const giveUpAtMs = clock.now() + START_MS;
-    await this.#enter('calm');
+    let triedAtMs = Infinity;
+    this.#initial = slots;
+    await this.#enter('first-adds');
     for (;;) {
       await sleep(POLL_MS);
       await this.#collect();
       const reads = lastReads(this.#history);
       const views = new Map(slots.map((slot) => [slot, reads.get(slot)?.values]));
       const problem = startProblem(this.#plan, this.#history, views);
-      if (problem === undefined) return this.#enter('faults');
-      if (clock.now() > giveUpAtMs)
+      if (problem === undefined) {
+        triedAtMs = Math.min(triedAtMs, clock.now() + FIRST_TRIES_MS + usualAddMs(this.#history));
+        const haveAllAdded = slotsOf(acknowledgedIn(this.#history)).size === slots.length;
+        if (haveAllAdded || clock.now() >= triedAtMs) return this.#enter('faults');
+      } else if (clock.now() > giveUpAtMs)
         throw new InconclusiveRun(`The test is broken: in ${START_MS / 1_000} s without faults, ${problem}`);
     }
   }
@@ -103,14 +126,19 @@ export class WorkloadRun implements Check {
     const { recoveryMs } = this.#plan;
     const nowMs = observer.now();
     const areFaultsOver = isTimelineDone && nowMs >= (observer.healing.lastEndMs ?? 0);
-    if (this.#phase === 'faults' && areFaultsOver) await this.#enter('calm');
-    if (this.#phase === 'calm') {
+    if (this.#phase === 'faults' && areFaultsOver) await this.#enter('recovery');
+    if (this.#phase === 'recovery') {
       const { forMs, recoveryMs: ofScenario = 0 } = this.#scenario;
       if (observer.recoveringMs(isTimelineDone) < Math.max(recoveryMs, ofScenario) || nowMs < forMs) return;
-      this.#finalSinceMs = nowMs;
-      await this.#enter('final');
+      this.#recoveredAtMs = nowMs;
+      this.#retryMs = Math.round(FINAL_TRIES_MS + USUAL_ADDS * usualAddMs(this.#history));
+      await this.#enter('final-adds');
     }
-    if (this.#phase === 'final') await this.#finishIfDue(nowMs);
+    if (this.#phase === 'final-adds' && this.#areAddsOver(nowMs)) {
+      this.#finalSinceMs = nowMs;
+      await this.#enter('final-reads');
+    }
+    if (this.#phase === 'final-reads') await this.#finishIfDue(nowMs);
   }
 
   /** Ends the commands of a run that has ended early. Never rejects. */
@@ -143,8 +171,8 @@ export class WorkloadRun implements Check {
   /** The history for the bundle. It is empty if the timeline has not started. */
   markedHistory(): HistoryEntry[] {
     if (this.#observer === undefined) return [];
-    const stale = new Set<HistoryEntry>(staleReads(this.#history).map(({ read }) => read));
-    const lost = new Set(this.#lost);
+    const stale = new Set<HistoryEntry>(staleReads(this.#history, this.#lost).map(({ read }) => read));
+    const lost = new Set<HistoryEntry>(this.#lost);
     return this.#history.map((entry) => {
       if (lost.has(entry)) return { ...entry, mark: 'lost' };
       return stale.has(entry) ? { ...entry, mark: 'stale' } : entry;
@@ -155,17 +183,16 @@ export class WorkloadRun implements Check {
   metrics(): RunRecord['metrics'] {
     if (this.#outcomes === undefined) return {};
     const acknowledged = acknowledgedIn(this.#history).filter(({ endedMs }) => endedMs >= 0);
-    const ends = [
-      0,
-      ...acknowledged.map(({ endedMs }) => endedMs),
-      finalReads(this.#history, []).stoppedAtMs,
-    ];
+    // The time for other nodes' tries, and for killing the open commands, is no outage.
+    const stops = this.#history.filter(({ kind }) => kind === 'stop').map(({ beganMs }) => beganMs);
+    const lastMs = acknowledgedIn(finalAdds(this.#evidence()))[0]?.endedMs ?? Math.max(...stops);
+    const ends = [0, ...acknowledged.map(({ endedMs }) => endedMs).filter((endMs) => endMs < lastMs), lastMs];
     const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
     const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
     return defined({
       acknowledged: acknowledgedIn(this.#history).length,
       lost: this.#lost?.length,
-      stale: staleReads(this.#history).length,
+      stale: staleReads(this.#history, this.#lost).length,
       longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
       addMedian: timeAt(0.5),
       addP95: timeAt(0.95),
@@ -173,22 +200,33 @@ export class WorkloadRun implements Check {
     } satisfies Record<WorkloadMetricName, number | undefined>);
   }
 
+  /** Observations that do not change the verdict. A run that ended early has none. */
+  get warnings(): readonly string[] {
+    return this.#warnings;
+  }
+
+  /** Each node ends its tries by itself. The run ends them earlier only if their results cannot matter. */
+  #areAddsOver(nowMs: number): boolean {
+    const evidence = this.#evidence();
+    const trying = unstopped(this.#history, evidence.running);
+    if (trying.length === 0 || areAddsSettled(evidence)) return true;
+    if (nowMs > this.#recoveredAtMs + this.#retryMs + DELIVERY_MS) throw gapIn(trying);
+    return false;
+  }
+
   async #finishIfDue(nowMs: number): Promise<void> {
     const evidence = this.#evidence();
-    const stopped = new Set(this.#history.filter(({ kind }) => kind === 'stop').map(({ slot }) => slot));
-    const writers = new Set([...evidence.running, ...addsIn(this.#history).map(({ slot }) => slot)]);
-    const incomplete = [...writers.difference(stopped)];
+    const incomplete = unstopped(this.#history, [...evidence.running, ...slotsOf(addsIn(this.#history))]);
     if (incomplete.length > 0) {
       if (nowMs < this.#finalSinceMs + DELIVERY_MS) return;
-      throw new InconclusiveRun(
-        `The history of ${incomplete.join(', ')} has a gap. Check the log and repeat the run.`,
-      );
+      throw gapIn(incomplete);
     }
     this.#completeSinceMs = Math.min(this.#completeSinceMs, nowMs);
     if (nowMs < this.#completeSinceMs + this.#plan.recoveryMs && !isSettled(evidence)) return;
     const { lost, finals, unanswered } = finalReads(this.#history, evidence.running);
     if (finals.length > 0 && unanswered.length === 0) this.#lost = lost;
     this.#outcomes = judgeWorkload(evidence);
+    this.#warnings = workloadWarnings(evidence);
     await this.#enter('done');
   }
 
@@ -202,6 +240,8 @@ export class WorkloadRun implements Check {
     return {
       plan: this.#plan,
       history: this.#history,
+      initial: this.#initial,
+      recoveredAtMs: this.#recoveredAtMs,
       running: own.filter((slot) => !absent.has(slot)),
       skipped: own.filter((slot) => absent.has(slot)),
       absent,
@@ -216,7 +256,16 @@ export class WorkloadRun implements Check {
     const timeoutMs = Math.round(Math.max(0, ...durations) + Math.max(PATIENCE_MS, recoveryMs));
     const keepsOrder = promises.includes('ordered');
     this.#phase = phase;
-    await this.#parts.subject.setWorkload({ nodes, add, read, rate, keepsOrder, timeoutMs, phase });
+    await this.#parts.subject.setWorkload({
+      nodes,
+      add,
+      read,
+      rate,
+      keepsOrder,
+      timeoutMs,
+      retryMs: this.#retryMs,
+      phase,
+    });
   }
 
   async #collect(): Promise<void> {

@@ -58,6 +58,7 @@ interface Shell {
 export class CommandPool {
   readonly #programs: Programs;
   readonly #specOf: (script: string) => ProgramSpec;
+  readonly #all = new Set<Shell>();
   readonly #idle = new Set<Shell>();
 
   /** `specOf` gives a script the current variables and folders of the program. */
@@ -87,7 +88,7 @@ export class CommandPool {
     else shell.program.write(`${name} ${value}\n`);
     const hasEnded = await isComplete;
     signal.removeEventListener('abort', giveUp);
-    if (hasEnded) this.#idle.add(shell);
+    if (hasEnded && this.#all.has(shell)) this.#idle.add(shell);
     else await shell.program.stop();
     return {
       code: hasEnded ? streams.stdout.code! : null,
@@ -96,27 +97,37 @@ export class CommandPool {
     };
   }
 
-  /** Ends the shells that run no command. */
-  async clear(): Promise<void> {
-    const idle = [...this.#idle];
-    this.#idle.clear();
-    await Promise.all(idle.map(({ program }) => program.stop()));
+  /** Kills all shells, and the commands that they run. Later commands get new shells. */
+  killAll(): Promise<void> {
+    return this.#kill([...this.#all]);
+  }
+
+  #kill(shells: readonly Shell[]): Promise<void> {
+    for (const shell of shells) this.#forget(shell);
+    return this.#programs.killTogether(shells.map(({ program }) => program));
+  }
+
+  #forget(shell: Shell): void {
+    this.#all.delete(shell);
+    this.#idle.delete(shell);
   }
 
   async #take(): Promise<Shell> {
     const spec = this.#specOf(SHELL);
     const env = JSON.stringify(spec.env);
-    for (const idle of this.#idle) {
+    // The variables change when the program has started again or has been upgraded, or when its group has changed.
+    void this.#kill([...this.#idle].filter((each) => each.env !== env));
+    const [idle] = this.#idle;
+    if (idle !== undefined) {
       this.#idle.delete(idle);
-      if (idle.env === env) return idle;
-      // The program has started again or has been upgraded, or its group has changed.
-      void idle.program.stop();
+      return idle;
     }
     const onOutput: ProgramSpec['onOutput'] = (chunk, stream) => shell?.onOutput?.(chunk, stream);
     let shell: Shell | undefined;
     shell = { env, program: await this.#programs.start({ ...spec, hasInput: true, onOutput }) };
+    this.#all.add(shell);
     void shell.program.exited.then(() => {
-      this.#idle.delete(shell);
+      this.#forget(shell);
       shell.onExit?.();
     });
     return shell;

@@ -113,3 +113,17 @@ it('kills the whole process tree when the agent gets SIGKILL', async () => {
   agent.kill('SIGKILL');
   await expect.poll(living, patient).toEqual([]);
 });
+
+it('kills several programs together, also their daemons, and no other', {
+  tags: ['needs-linux'],
+}, async () => {
+  const spec = { command: 'sh', args: ['-c', '(setsid sleep 600 & echo $!); sleep 600'], directory };
+  const [spared, ...others] = await Promise.all([1, 2, 3, 4].map(() => nodePrograms.start(spec)));
+  const all = [spared!, ...others];
+  await expect.poll(() => all.every((program) => program.output().endsWith('\n'))).toBe(true);
+  const daemons = all.map((program) => identifyProcess(Number(program.output()))!);
+  await nodePrograms.killTogether(others);
+  const alive = daemons.map(isAlive);
+  await spared!.stop();
+  expect(alive).toEqual([true, false, false, false]);
+});

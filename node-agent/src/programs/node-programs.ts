@@ -43,17 +43,27 @@ export interface Shell {
 }
 
 export function guardedPrograms(shell: Shell): Programs {
+  const guards = new WeakMap<Program, Guard>();
   return {
+    async killTogether(programs) {
+      const [first, ...others] = programs
+        .map((program) => guards.get(program)!)
+        .filter(({ isWatching }) => isWatching);
+      for (const guard of others) guard.handOverTo(first!);
+      await Promise.all(programs.map((program) => program.stop()));
+    },
+
     async start(spec) {
       // Another container creates the folder itself, so that its user owns it.
       if (shell.isLocal) await mkdir(spec.directory, { recursive: true });
       const mark = randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
-      const guard = new Guard(await spawned(shell.run('skep-guard.sh', mark)));
+      const guard = new Guard(await spawned(shell.run('skep-guard.sh', mark)), mark);
       try {
         const child = await spawned(shell.run('start.sh', mark, spec));
         if (!spec.hasInput) child.stdin.end();
         guard.watch(shell.isLocal ? child.pid! : '');
         const program = supervise(child, guard, spec);
+        guards.set(program, guard);
         // In another container, the program starts a moment later. Wait for it, or an early signal would miss it.
         while (!shell.isLocal && child.exitCode === null && !(await guard.send('0')))
           await setTimeout(QUICK_POLL_MS);
@@ -103,10 +113,14 @@ async function spawned(child: ChildProcessWithoutNullStreams): Promise<ChildProc
 
 class Guard {
   readonly #process: ChildProcessWithoutNullStreams;
-  readonly #exited: Promise<unknown>;
+  /** Resolves when the processes have been killed. */
+  #exited: Promise<unknown>;
   readonly #answers: AsyncIterator<string>;
+  readonly #mark: number;
+  #group: number | '' = '';
 
-  constructor(process: ChildProcessWithoutNullStreams) {
+  constructor(process: ChildProcessWithoutNullStreams, mark: number) {
+    this.#mark = mark;
     this.#process = process;
     this.#exited = exitOf(process);
     this.#answers = createInterface({ input: process.stdout })[Symbol.asyncIterator]();
@@ -114,7 +128,19 @@ class Guard {
   }
 
   watch(group: number | ''): void {
+    this.#group = group;
     this.#process.stdin.write(`${group}\n`);
+  }
+
+  get isWatching(): boolean {
+    return this.#process.stdin.writable;
+  }
+
+  /** Ends this guard without a search. The other one then kills these processes together with its own. */
+  handOverTo(other: Guard): void {
+    other.#process.stdin.write(`ADOPT ${this.#mark} ${this.#group}\n`);
+    this.#process.stdin.end('LEAVE\n');
+    this.#exited = Promise.all([this.#exited, other.#exited]);
   }
 
   /** Returns whether the program has a process. As in kill(2), the signal `0` only asks that. */

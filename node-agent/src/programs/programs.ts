@@ -3,6 +3,8 @@
 export interface Programs {
   /** Rejects with `ProgramNotFound` if the command is not installed, or with the system's error. */
   start(spec: ProgramSpec): Promise<Program>;
+  /** Like `stop()` for each of these programs, but searches the computer's processes for all of them at once. */
+  killTogether(programs: readonly Program[]): Promise<void>;
 }
 
 export interface ProgramSpec {

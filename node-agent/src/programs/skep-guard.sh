@@ -4,24 +4,28 @@
 # Each later line names a signal, and the answer is a line with the IDs of the processes. When stdin closes, the
 # guard kills them all. The kernel closes that pipe when the agent dies, so this works after SIGKILL too.
 #
+# Each search reads all of /proc, so one guard can kill several programs. The line `ADOPT MARK [GROUP]` gives it the
+# processes of another guard, and `LEAVE` ends that guard without a search. These two lines get no answer.
+#
 # A daemon leaves its parent and its process group, and may overwrite its environment, as Redis does. But it keeps
 # its resource limits. So the mark is a huge, random value of RLIMIT_RSS, which Linux does not enforce. Unlike a PID
 # namespace or a cgroup, this needs no rights, and so it also works in a restricted pod.
 
 mark=$(($1 * 1024))
+marks=$mark
 # Another mark protects this guard when the agent itself runs under a guard, as in `skep check`.
 # shellcheck disable=SC3045 # dash, bash and BusyBox all have these options.
 ulimit -S -m $(($1 + 1)) 2>/dev/null
 
-# Prints the living processes that are in the group or have the mark, and their descendants that have no mark.
+# Prints the living processes that are in our groups or have our marks, and their descendants that have no mark.
 # Parents come first. Otherwise a shell could see its child end, and start its next command before its own signal.
 list_processes() {
-  [ -d /proc/self ] || { pgrep -g "$group" | tr '\n' ' '; return; }
+  [ -d /proc/self ] || { for group in $groups; do pgrep -g "$group"; done | tr '\n' ' '; return; }
   { grep '^Max resident set  *[0-9]' /proc/[0-9]*/limits /dev/null; cat /proc/[0-9]*/stat; } 2>/dev/null |
-    awk -v mark="$mark" -v group="$group" '
-      /^\/proc/ { split($1, path, "/"); isOurs[path[3]] = ($4 "" == mark ""); next }
+    awk -v marks=" $marks " -v groups=" $groups " '
+      /^\/proc/ { split($1, path, "/"); isOurs[path[3]] = (index(marks, " " $4 " ") > 0); next }
       { pid = $1; sub(/.*\) /, "") }
-      $1 != "Z" { parent[pid] = $2; if ($3 "" == group "") isOurs[pid] = 1 }
+      $1 != "Z" { parent[pid] = $2; if ($3 != "" && index(groups, " " $3 " ") > 0) isOurs[pid] = 1 }
       function visit(pid) {
         if (!(pid in parent) || visits[pid]++) return
         visit(parent[pid])
@@ -48,7 +52,7 @@ send() {
 # A search can take seconds on a busy computer, so a pause or a crash first freezes the processes that are known.
 # Another process may have got the ID of one that has ended, so check the mark.
 freeze_known() {
-  [ -z "$group" ] || kill -STOP "-$group"
+  for group in $groups; do kill -STOP "-$group"; done
   for pid in $pids; do
     grep -q "^Max resident set  *$mark " "/proc/$pid/limits" && kill -s STOP "$pid"
   done
@@ -69,9 +73,14 @@ freeze() {
 
 # The agent may die before it has read an answer.
 trap '' PIPE
-read -r group
-while read -r signal; do
+read -r groups
+while read -r signal other_mark other_group; do
   case $signal in
+    ADOPT)
+      marks="$marks $((other_mark * 1024))" groups="$groups $other_group"
+      continue
+      ;;
+    LEAVE) exit ;;
     0) knows_living_process || send ;;
     STOP) freeze ;;
     CONT) resume ;;

@@ -20,6 +20,8 @@ const OVERDUE_MS = 1_000;
 /** The limit during faults. It ends with them, because the open operations may never get an answer. */
 const maxOpen = { add: 10, read: 4 };
 const ADDS_PER_READ = 3;
+/** The longest interval between adds while a node tries to get one acknowledged. A shard accepts only some values. */
+const RETRY_MS = 200;
 const FINAL_READ_MS = 500;
 const FLUSH_MS = 500;
 const CLOCK_CHECK_MS = 5_000;
@@ -49,6 +51,9 @@ export class Workload {
   #lastRead: ReadonlySet<string> = new Set();
   #valuesUsed = 0;
   #hasPower = true;
+  #phaseSinceMs: number;
+  /** The start of the newest add that was acknowledged. */
+  #acknowledgedSinceMs = -Infinity;
   /** Lines of the history that are not in an event yet. */
   #unsent = '';
 
@@ -57,6 +62,7 @@ export class Workload {
     const { host, config, groupPrograms } = context;
     this.#context = context;
     this.#command = command;
+    this.#phaseSinceMs = host.clock.now();
     const hash = host.compute.hash('sha256', new TextEncoder().encode(config.clusterUid));
     this.#prefix = `v${toHex(hash).slice(0, 6)}`;
     this.#pool = new CommandPool(groupPrograms!, (script) => {
@@ -67,6 +73,7 @@ export class Workload {
   }
 
   update(command: RunProgram): void {
+    if (command.workload!.phase !== this.#state.phase) this.#phaseSinceMs = this.#context.host.clock.now();
     this.#command = command;
     if (this.#state.phase === 'done') this.#closing.abort();
   }
@@ -74,9 +81,7 @@ export class Workload {
   /** Without power, the node runs no commands. Resolves when the open ones have been killed. */
   async setPower(hasPower: boolean): Promise<void> {
     this.#hasPower = hasPower;
-    if (hasPower) return;
-    await this.#killOpen();
-    await this.#pool.clear();
+    if (!hasPower) await this.#killAll();
   }
 
   /** Kills the open operations. Resolves when their results are in the outbox. */
@@ -93,37 +98,58 @@ export class Workload {
     while (!this.#offset.isKnown) {
       if (!(await this.#sleep(FLUSH_MS / 10))) return;
     }
-    const isAdding = () => this.#state.phase !== 'final';
+    const { clock } = this.#context.host;
+    const isAdding = () => this.#isAdding();
     const addEveryMs = () => {
       const { nodes, group } = this.#command;
       return (1_000 * Math.max(1, nodes.filter((node) => node.group === group).length)) / this.#state.rate;
     };
     await Promise.all([
-      this.#repeat('add', addEveryMs, isAdding),
+      this.#repeat(
+        'add',
+        () => (this.#isRetrying() ? Math.min(RETRY_MS, addEveryMs()) : addEveryMs()),
+        isAdding,
+      ),
       this.#repeat('read', () => ADDS_PER_READ * addEveryMs(), isAdding),
     ]);
-    await this.#killOpen();
-    const nowMs = this.#context.host.clock.now();
-    this.#record({ kind: 'stop', ...this.#timing(nowMs, nowMs) });
+    const stoppedMs = clock.now();
+    await this.#killAll();
+    this.#record({ kind: 'stop', ...this.#timing(stoppedMs, clock.now()) });
     await this.#repeat(
       'read',
       () => FINAL_READ_MS,
       () => true,
     );
-    await this.#killOpen();
-    await this.#pool.clear();
+    await this.#killAll();
     this.#flush();
+  }
+
+  /** Whether this phase still needs an acknowledged add. One that began in an earlier phase does not count. */
+  #isRetrying(): boolean {
+    const { phase } = this.#state;
+    return (
+      (phase === 'first-adds' || phase === 'final-adds') && this.#acknowledgedSinceMs < this.#phaseSinceMs
+    );
+  }
+
+  /** The node measures `retryMs` itself, so that a late command cannot shorten its tries. */
+  #isAdding(): boolean {
+    const { phase, retryMs } = this.#state;
+    if (phase !== 'final-adds') return phase !== 'final-reads';
+    return this.#isRetrying() && this.#context.host.clock.now() < this.#phaseSinceMs + retryMs;
   }
 
   async #repeat(kind: Kind, intervalMs: () => number, goesOn: () => boolean): Promise<void> {
     const { clock, random } = this.#context.host;
-    // The intervals vary, so that the nodes do not act in step.
-    const nextMs = () => clock.now() + intervalMs() * (0.5 + random.float());
-    let dueMs = clock.now();
+    let lastMs = -Infinity;
+    let jitter = 1;
+    const waitMs = () => lastMs + jitter * intervalMs() - clock.now();
     // Short sleeps let a node with a low rate notice the next phase in time.
-    while ((await this.#sleep(Math.min(FLUSH_MS, dueMs - clock.now()))) && goesOn()) {
-      if (clock.now() < dueMs) continue;
-      dueMs = nextMs();
+    while ((await this.#sleep(Math.min(RETRY_MS, waitMs()))) && goesOn()) {
+      if (waitMs() > 0) continue;
+      lastMs = clock.now();
+      // The intervals vary, so that the nodes do not act in step.
+      jitter = 0.5 + random.float();
       if (!this.#hasPower || !this.#hasRoom(kind)) continue;
       const operation: Operation = { kind, sinceMs: clock.now(), kill: new AbortController() };
       this.#open.add(operation);
@@ -153,6 +179,7 @@ export class Workload {
     const result = { ...this.#timing(beganMs, clock.now()), code, output: excerptOf(stdout, stderr) };
     if (kind === 'add') {
       this.counts[code === 0 ? 'acknowledged' : 'unknown'] += 1;
+      if (code === 0) this.#acknowledgedSinceMs = Math.max(this.#acknowledgedSinceMs, beganMs);
       this.#record({ kind, value, ...result });
     } else if (code === 0) {
       const values = valuesInText(this.#prefix, stdout);
@@ -162,10 +189,12 @@ export class Workload {
     } else this.#record({ kind, ...result });
   }
 
-  async #killOpen(): Promise<void> {
+  async #killAll(): Promise<void> {
     const open = [...this.#open];
+    // The pool comes first. Otherwise each operation would kill its own shell.
+    const killed = this.#pool.killAll();
     for (const { kill } of open) kill.abort();
-    await Promise.all(open.map(({ finished }) => finished));
+    await Promise.all([killed, ...open.map(({ finished }) => finished)]);
   }
 
   #timing(beganMs: number, endedMs: number) {
