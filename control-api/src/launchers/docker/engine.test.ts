@@ -92,3 +92,13 @@ test('removes a network in which a removed container still has an address', asyn
   await removeLabelled(engine, {});
   await engine.removeNetwork('net');
 });
+
+test('finds the container of an event from Docker 29, which has no field id', async () => {
+  const event = { Action: 'die', Actor: { ID: 'abc', Attributes: { name: 'node' } }, timeNano: 5e6 };
+  const engine = await fakeEngine((_request, response) => response.end(`${JSON.stringify(event)}\n`));
+  const events: unknown[] = [];
+  const ended = Promise.withResolvers<void>();
+  await engine.watchEvents({}, 0, (each) => events.push(each), ended.resolve);
+  await ended.promise;
+  expect(events).toEqual([{ kind: 'died', id: 'abc', labels: { name: 'node' }, atMs: 5 }]);
+});
