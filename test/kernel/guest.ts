@@ -11,29 +11,63 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 
 const LINUX = join(import.meta.dirname, '.linux');
 /** In the order in which they depend on each other. */
-const MODULES =
-  'libcrc32c nfnetlink nf_tables nft_numgen veth ifb sch_htb sch_tbf sch_netem sch_ingress cls_u32 act_mirred';
+const MODULES = [
+  'libcrc32c nfnetlink nf_tables nf_dup_netdev nft_fwd_netdev',
+  'veth ifb sch_htb sch_tbf sch_netem sch_ingress cls_u32 act_mirred',
+  'nfnetlink_queue x_tables nft_compat xt_mark xt_NFQUEUE nf_defrag_ipv4 nf_defrag_ipv6 nf_conntrack nft_ct',
+].join(' ');
 
 const shell = (script: string, cwd?: string) =>
   execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
 
+/** Copies a program into a folder of the guest, and its libraries to their usual places. */
+function addProgram(root: string, name: string, folder: string): void {
+  const path = shell(`PATH=/usr/sbin:/usr/bin:/sbin:$PATH; command -v ${name}`).trim();
+  cpSync(realpathSync(path), join(root, folder, basename(name)));
+  for (const library of shell(`ldd ${path} 2>&1 || true`).match(/\/\S+/g) ?? [])
+    cpSync(realpathSync(library), join(root, library));
+}
+
+/** Like `runInGuest`, but the script also has these files of this folder, and `skep`, which runs without root. */
+export function runWithSkep(script: string, files: readonly string[]): string {
+  const setup = `mkdir -p /bin /tmp
+    ln -s /usr/bin/sh /bin/sh
+    /tools/busybox --install -s /usr/bin
+    echo '127.0.0.1 localhost' >/etc/hosts
+    ip link set lo up
+    chmod 777 /job /tmp
+    cd /job
+    export PATH=/usr/bin HOME=/tmp SKEP_OFFLINE=1
+    skep() { /usr/bin/setpriv --reuid 1000 --regid 1000 --clear-groups node /skep/skep.mjs "$@" </dev/null; }`;
+  return runInGuest(`${setup}\n${script}`, 1_190, (root) => {
+    const tools = ['sh', 'python3', 'ip', 'tc', 'nft', 'iptables-restore', 'unshare', 'nsenter', 'setpriv'];
+    for (const name of [process.execPath, ...tools]) addProgram(root, name, 'usr/bin');
+    shell(
+      `tar -ch --exclude 'config-3*' --exclude test etc/protocols usr/lib/*/xtables usr/lib/python3.* | tar -xC ${root}`,
+      '/',
+    );
+    const dist = join(import.meta.dirname, '../../cli/dist');
+    const build = JSON.parse(readFileSync(join(dist, 'bundle.json'), 'utf8'));
+    cpSync(join(dist, build.folder), join(root, 'skep'), { recursive: true });
+    shell('chmod -R a+rX .', root);
+    for (const file of files) cpSync(join(import.meta.dirname, file), join(root, 'job', file));
+  });
+}
+
 /** Returns the script's output. Throws if a command fails. The script has BusyBox, `ip`, `tc` and `nft`. */
-export function runInGuest(script: string): string {
+export function runInGuest(script: string, limitS = 590, addFiles?: (root: string) => void): string {
   if (!existsSync(LINUX)) throw new Error('The guest’s kernel is missing. Run test/kernel/install-kernel.');
   const folder = mkdtempSync(join(tmpdir(), 'skep-guest-'));
   const root = join(folder, 'root');
   const find = (pattern: string) => globSync(join(LINUX, pattern))[0]!;
   const copy = (from: string, to: string) => cpSync(realpathSync(from), join(root, to));
   try {
-    for (const tool of ['busybox', 'ip', 'tc', 'nft']) {
-      const path = shell(`PATH=$PATH:/usr/sbin:/sbin; command -v ${tool}`).trim();
-      copy(path, `tools/${tool}`);
-      for (const library of shell(`ldd ${path} 2>&1 || true`).match(/\/\S+/g) ?? []) copy(library, library);
-    }
+    for (const tool of ['busybox', 'ip', 'tc', 'nft']) addProgram(root, tool, 'tools');
+    addFiles?.(root);
     for (const name of MODULES.split(' ')) copy(find(`lib/modules/**/${name}.ko`), `${name}.ko`);
     writeFileSync(join(root, 'script'), script);
     writeFileSync(
@@ -50,7 +84,7 @@ export function runInGuest(script: string): string {
     shell('find . | busybox cpio -o -H newc >../initrd', root);
     // The kernel's options only save time. With random addresses, QEMU would translate each program on every start.
     shell(
-      `exec timeout 590 qemu-system-x86_64 -nodefaults -display none -no-reboot -m 256 \
+      `exec timeout ${limitS} qemu-system-x86_64 -nodefaults -display none -no-reboot -m 2048 \
       -icount shift=0,sleep=off -rtc base=2026-01-01,clock=vm -seed 1 \
       -serial file:output -kernel ${find('boot/vmlinuz-*')} -initrd initrd \
       -append 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests nokaslr norandmaps no_timer_check tsc_early_khz=1000000 lpj=4000000'`,

@@ -43,6 +43,7 @@ const transfer = (from: string, to: string, host: string) =>
   dd if=/dev/zero bs=40000 count=100 2>/dev/null | ${inside(from)} nc ${host} 9
   wait
   cat /times`;
+const delayedPackets = `${inside('one')} /tools/tc -s qdisc show dev delay root`;
 
 const everywhere = (path: object): Conditions => ({ paths: [{ with: 'any', ...path }] });
 const limited = { ...everywhere({ delayMs: 5 }), link: { upBytesPerSecond: 1e6, downBytesPerSecond: 2e6 } };
@@ -70,7 +71,9 @@ const steps = {
   ],
   up: [limited, everywhere({ delayMs: 5 }), transfer('one', 'other', OTHER)],
   down: [limited, everywhere({ delayMs: 5 }), transfer('other', 'one', ONE)],
-  ended: [{}, {}, ping(10, 0.1)],
+  cutIn: [everywhere({ delayMs: 5, cut: 'in' }), {}, `${ping(10, 0.1)} || true`],
+  cutOut: [everywhere({ delayMs: 5, cut: 'out' }), {}, ping(10, 0.1)],
+  ended: [{}, {}, `${delayedPackets}; ${ping(10, 0.1)}; ${delayedPackets}`],
 } satisfies Record<string, [Conditions, Conditions, string]>;
 type Step = keyof typeof steps;
 
@@ -101,6 +104,17 @@ it.each([
   expect(times).toHaveLength(10);
   // The guest has one core, so its own work can hold up a packet.
   expect(times.slice(0, 8)).toEqual(Array(8).fill(expect.closeTo(ms, 0)));
+});
+
+it('sends no packet through the device for delays after they have ended', () => {
+  const [before, after] = numbers('ended', /(\d+) pkt/g);
+  expect(before).toBeGreaterThan(0);
+  expect(after).toBe(before);
+});
+
+it('cuts a delayed path only at its receiver', () => {
+  expect(roundTripsMs('cutIn')).toHaveLength(0);
+  expect(roundTripsMs('cutOut')).toHaveLength(10);
 });
 
 it('adds jitter evenly on top of the delay', () => {

@@ -6,6 +6,7 @@ import {
   describeChanges,
   describeFirstFailure,
   instanceWarnings,
+  overflowWarning,
 } from '@skep/experiments';
 import { countOf, formatBytes, formatDuration, printable, wrapParts } from '../terminal/format.ts';
 import { Footnotes } from './footnotes.ts';
@@ -31,9 +32,11 @@ export function summaryLines(record: RunRecord): string[] {
       ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
     ),
     ...(cause === undefined ? [] : [`  cause         ${cause}`]),
-    ...[...instanceWarnings([record]), ...assertionWarnings([record]).map(printable)].map(
-      (warning) => `  ! ${warning}`,
-    ),
+    ...[
+      ...instanceWarnings([record]),
+      ...overflowWarning([record]),
+      ...assertionWarnings([record]).map(printable),
+    ].map((warning) => `  ! ${warning}`),
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
     ...(problem === undefined ? [] : [`  ${problem}`]),
     verdict,

@@ -240,6 +240,8 @@ export const RunRecord = z
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),
+    /** The nodes with the event `delay-overflowed`. Absent if there are none. */
+    overflowed: z.array(SlotName).optional(),
     /** The nodes whose logs are in the bundle. */
     logs: z.array(SlotName).optional(),
     /** On AWS: how far the counters of each machine rose during the run, by a name such as `peer-2@1`. */

@@ -68,6 +68,7 @@ export function measurementsOf(observer: Observer): Measurements {
     downloadCounts: observer.attacks.downloadCounts(),
     shaping: observer.view.spec.shaping,
     kernel: observer.kernel,
+    overflowed: observer.overflowed.size === 0 ? undefined : [...observer.overflowed],
     instances: observer.instances.rises,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,

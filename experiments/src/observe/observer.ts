@@ -81,6 +81,8 @@ export class Observer {
   readonly plan: ScenarioPlan;
   /** Set if the kernel shapes the network. */
   readonly kernel: KernelFacts | undefined;
+  /** The nodes whose queue for delays has dropped packets. */
+  readonly overflowed = new Set<string>();
   readonly nodeValues: NodeValues;
   readonly #parts: ObserverParts;
   readonly #zeroMs: number;
@@ -186,6 +188,7 @@ export class Observer {
       this.audit.takeEvent(event);
       this.faults.takeEvent(event, happenedMs);
       this.programs.takeEvent(event, happenedMs);
+      if (event.kind === 'delay-overflowed') this.overflowed.add(event.slot!);
       if (event.kind === 'metric-crossed')
         this.nodeValues.trackCrossing({ ...event.data, slot: event.slot, atMs: happenedMs });
       if (reporterOf(event) !== 'node') this.#events.push({ ...event, atMs: happenedMs });

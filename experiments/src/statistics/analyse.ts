@@ -61,6 +61,7 @@ export function analyse(results: StudyResults): StudySummary {
       ...causeWarnings(results),
       ...gapsOf(results),
       ...instanceWarnings(results.variants.flatMap(conclusiveRuns)),
+      ...overflowWarning(results.variants.flatMap(conclusiveRuns)),
       ...unfinishedWarning(results),
       ...lossWarning(results),
       ...unrecordedWarnings(results, measure ?? []),
@@ -207,6 +208,16 @@ export function assertionWarnings(runs: readonly RunRecord[]): string[] {
   return [...Map.groupBy(all, ({ message }) => message)]
     .filter(([, seen]) => !seen.some(({ hasHeld }) => hasHeld))
     .map(([message, [first]]) => `The assertion “${message}” (${first!.place}) never held.`);
+}
+
+export function overflowWarning(runs: readonly RunRecord[]): string[] {
+  const [first, ...others] = new Set(runs.flatMap(({ overflowed = [] }) => overflowed));
+  if (first === undefined) return [];
+  const nodes = others.length === 0 ? first : `${first} and ${others.length} more`;
+  return [
+    `The queue that delays packets overflowed on ${nodes}, so more packets were lost than the scenario says. ` +
+      'Use slower links, raise net.core.rmem_max, or use a kernel with netem.',
+  ];
 }
 
 function fewRunsWarning(variants: readonly VariantSummary[], keyMetrics: readonly RunMetricName[]): string[] {

@@ -28,7 +28,10 @@ export interface KernelTarget {
 }
 
 /** The bytes since the machine started, by the address of the other end. */
-export type Counters = Record<'sent' | 'received', Record<string, number>>;
+export interface Counters extends Record<'sent' | 'received', Record<string, number>> {
+  /** Whether the queue that delays packets without netem has ever dropped one. */
+  readonly hasOverflowed?: boolean;
+}
 
 interface Fault {
   readonly id: string;

@@ -20,7 +20,10 @@ export function createTrafficService(context: MachineContext, kernel: KernelTarg
 
   async function read(): Promise<never> {
     for (;;) {
-      readings.push({ ...(await kernel.counters()), atMs: clock.now() });
+      const counters = await kernel.counters();
+      if (counters.hasOverflowed && !readings.at(-1)?.hasOverflowed)
+        context.emit({ kind: 'delay-overflowed', data: {} });
+      readings.push({ ...counters, atMs: clock.now() });
       const fromMs = clock.now() - Math.max(MIN_RATE_WINDOW_MS, 2 * context.reportIntervalMs());
       while ((readings[1]?.atMs ?? Infinity) <= fromMs) readings.shift();
       await sleep(clock, context.reportIntervalMs() / 2, closed.signal);

@@ -1545,6 +1545,7 @@ class RunRecord(TypedDict):
     downloadCounts: NotRequired[RunRecordDownloadCounts]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
+    overflowed: NotRequired[list[SlotName]]
     logs: NotRequired[list[SlotName]]
     instances: NotRequired[dict[str, InstanceCounters]]
     faults: list[RunRecordFault]

@@ -87,6 +87,13 @@ def counters(name):
                 found[socket.inet_ntoa(nested(element, 1, 1))] = int.from_bytes(nested(element, 7, 2, 1), 'big')
             data = data[length:]
 
+def has_overflowed():
+    if not delays:
+        return False
+    # These two columns count the packets that found the queue full, or the buffer of its socket.
+    with open('/proc/net/netfilter/nfnetlink_queue') as queues:
+        return any(line.split()[5:7] != ['0', '0'] for line in queues)
+
 def forget_connections():
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER) as link:
         link.send(message(DELETE_CONNECTIONS, family=socket.AF_INET, flags=WITH_ANSWER))
@@ -111,7 +118,7 @@ def handle(request):
         forget_connections()
         return {}
     if 'counters' in request:
-        return {'sent': counters(b'sent'), 'received': counters(b'received')}
+        return {'sent': counters(b'sent'), 'received': counters(b'received'), 'hasOverflowed': has_overflowed()}
     if 'delays' in request:
         if not delays:
             open_queue()
