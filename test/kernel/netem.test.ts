@@ -8,10 +8,11 @@ import { openKernelNetwork } from '../../node-agent/src/kernel/kernel-network.ts
 import { runInGuest } from './guest.ts';
 
 const [ONE, OTHER, API] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
+const HARDWARE_ADDRESS = '02:00:00:00:00:01';
 const lines = [
   `/tools/ip netns add one
   /tools/ip netns add other
-  /tools/ip -n one link add eth0 type veth peer name eth0 netns other
+  /tools/ip -n one link add eth0 address ${HARDWARE_ADDRESS} type veth peer name eth0 netns other
   /tools/ip -n one address add ${ONE}/24 dev eth0
   /tools/ip -n other address add ${OTHER}/24 dev eth0
   /tools/ip -n other address add ${API}/24 dev eth0
@@ -28,7 +29,7 @@ const openNode = (node: string) =>
         if (!('tool' in request)) throw new Error('The agent did not choose netem.');
         const flag = request.tool === 'nft' ? '-f' : '-batch';
         lines.push(`${inside(node)} /tools/${request.tool} ${flag} - <<'END'\n${request.input}END`);
-        return { sent: {}, received: {}, output: 'mtu 1500' };
+        return { sent: {}, received: {}, output: `mtu 1500 link/ether ${HARDWARE_ADDRESS}` };
       },
     },
     { system: { release: '', congestionControl: '' }, address: '', device: 'eth0', apiHosts: [API] },

@@ -29,7 +29,7 @@ it.each([
     lost: new Promise(() => undefined),
     async ask(request) {
       if ('input' in request && missing.test(request.input)) throw new Error('Operation not supported');
-      return { output: 'mtu 1500', sent: {}, received: {} };
+      return { output: 'mtu 1500 link/ether 02:00:00:00:00:01', sent: {}, received: {} };
     },
   };
   const system = { release: '6.6', congestionControl: 'cubic' };
