@@ -1,5 +1,10 @@
 import type { NodeView } from '@skep/contract';
-import { execInProcess, localAbilities, namespaceNeeds } from '@skep/control-api/namespaces';
+import {
+  downloadLimitNeed,
+  execInProcess,
+  localAbilities,
+  namespaceNeeds,
+} from '@skep/control-api/namespaces';
 import { describeRemedy, installing, USE_THE_CONTAINER } from '@skep/control-api/remedies';
 import type { Clock } from '@skep/p2p-core/host';
 import {
@@ -29,12 +34,15 @@ function systemRequirements(): Requirement[] {
     return [{ name: 'Linux', onlyFor, advice: USE_THE_CONTAINER, check: async () => ({ state: 'missing' }) }];
   }
   const checks = namespaceNeeds.map(({ script }) => succeeds(script));
-  return namespaceNeeds.map(({ name, remedy }, index) => ({
+  const forShaping = namespaceNeeds.map(({ name, remedy }, index) => ({
     name,
     onlyFor: 'NAT, and network faults for programs and other clients',
     ...remedy(),
     check: after(checks.slice(0, index), checks[index]!),
   }));
+  const { name, script, remedy } = downloadLimitNeed;
+  const onlyFor = 'download limits with kernel shaping';
+  return [...forShaping, { name, onlyFor, ...remedy(), check: after(checks, succeeds(script)) }];
 }
 
 export const processRunner = localRunner({

@@ -4,6 +4,7 @@ import {
   ClusterSpec,
   chooseShaping,
   clusterRefusal,
+  runnerLimits,
   Scenario,
   scenarioIssues,
 } from '../index.ts';
@@ -66,4 +67,17 @@ it.each([
 ])('%j on %j: %s', (fields, support, message) => {
   const spec = ClusterSpec.parse({ name: 'mix', ...mix('aria2'), ...fields });
   expect(clusterRefusal(spec, support) ?? `accepted with ${chooseShaping(spec, support)}`).toContain(message);
+});
+
+const down = '1 Mbit/s';
+it.each([
+  [{ network: { links: { default: { down }, byGroup: { own: { down } } } } }, ['No ifb.']],
+  [{ timeline: [{ at: '1s', fault: { kind: 'degrade', nodes: 'own', down, for: '1s' } }] }, ['No ifb.']],
+  [{ network: { latency: '5ms', lossRate: '1%', links: { default: { up: '1 Mbit/s' } } } }, []],
+  [{ network: { links: { default: { down } } }, cluster: { peers: 2 } }, []],
+])('judges %j on a kernel that cannot limit downloads', (fields, messages) => {
+  const cluster = { groups: { own: { count: 2, command: 'run' } } };
+  const plan = Scenario.parse({ name: 'limit', cluster, for: '5s', expect: { invariants: true }, ...fields });
+  const limits = runnerLimits(plan, 'process', { downloadLimitProblem: () => 'No ifb.' });
+  expect(limits.map(({ message }) => message)).toEqual(messages);
 });

@@ -39,12 +39,17 @@ export interface Abilities {
   readonly linuxProblem?: (() => string | undefined) | undefined;
   /** Says why the kernel of this computer cannot shape the network, and what to do. */
   readonly kernelProblem?: (() => string | undefined) | undefined;
+  /** Says why the kernel of this computer cannot limit downloads, and what to do. */
+  readonly downloadLimitProblem?: (() => string | undefined) | undefined;
   /** Says why Skep cannot act as root on this computer, or cannot switch to `user`, and what to do. */
   readonly rootProblem?: ((user?: string) => string | undefined) | undefined;
 }
 
 /** The abilities that are known only on the computer that runs the nodes. */
-export type LocalAbilities = Pick<Abilities, 'linuxProblem' | 'kernelProblem' | 'rootProblem'>;
+export type LocalAbilities = Pick<
+  Abilities,
+  'linuxProblem' | 'kernelProblem' | 'downloadLimitProblem' | 'rootProblem'
+>;
 
 const containers = { runsPrograms: true, runsImages: true };
 
