@@ -66,7 +66,9 @@ export function isProgramBusy({ program }: NodeView): boolean {
 
 /** True if any of the fault's selectors names `leader`. */
 export function needsLeader(plan: FaultPlan): boolean {
-  return selectorsOf(plan).some((selector) => choicesOf(selector).includes('leader'));
+  return Object.entries(plan).some(
+    ([key, value]) => isSelectorField(key) && choicesOf(value as NodeSelector).includes('leader'),
+  );
 }
 
 /** The parts of a cluster that selectors read. */
@@ -82,6 +84,9 @@ export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease' | 'spec'> {
 export class SelectorError extends Error {
   override readonly name = 'SelectorError';
 }
+
+/** No node has the role that a selector asks for. That may change soon, as after an election. */
+export class VacantRole extends SelectorError {}
 
 /** True if a word of a selector, such as `peer-3`, `leech` or a group, includes the slot. */
 export function isNamed(word: NodeChoice, slot: string, swarm: Swarm): boolean {
@@ -127,6 +132,7 @@ function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): s
   // The control API checks the name of a single node.
   if (word.includes('-')) return [word];
   const nodes = swarm.nodes.filter(({ slot, moving }) => moving !== 'leaving' && isNamed(word, slot, swarm));
+  if (nodes.length === 0 && word === 'leader') throw new VacantRole('The ring has no leader.');
   if (nodes.length === 0) throw new SelectorError(`The cluster has no ${word} at this time.`);
   if (typeof choice !== 'object') return nodes.map(({ slot }) => slot);
   if ('highest' in choice) return [extremeOf(nodes, choice.highest, -1)];
@@ -153,7 +159,7 @@ function extremeOf(nodes: readonly NodeView[], metric: string, sign: 1 | -1): st
     .sort((one, other) => sign * (Number(one.value) - Number(other.value)));
   if (best !== undefined) return best.slot;
   const wanted = sign === 1 ? 'a value' : 'a value above 0';
-  throw new SelectorError(`No node has ${wanted} for ${metric} at this time. Wait for one with when.`);
+  throw new VacantRole(`No node has ${wanted} for ${metric}.`);
 }
 
 /** The peers that can seed and download, except those that are leaving. */
@@ -161,12 +167,6 @@ export function torrentPeers({ nodes }: ClusterView): string[] {
   return nodes
     .filter(({ slot, moving }) => isTorrentPeer(slot) && moving !== 'leaving')
     .map(({ slot }) => slot);
-}
-
-function selectorsOf(plan: FaultPlan): NodeSelector[] {
-  return Object.entries(plan).flatMap(([key, value]) =>
-    isSelectorField(key) ? [value as NodeSelector] : [],
-  );
 }
 
 function isSelectorField(key: string): boolean {

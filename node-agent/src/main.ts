@@ -29,6 +29,7 @@ import { removeEphemeralData } from './orphan.ts';
 import { loopDisk } from './programs/disk.ts';
 import { imagePrograms } from './programs/image-programs.ts';
 import { giveTo, localPrograms } from './programs/node-programs.ts';
+import { separateWriters } from './programs/python-scripts.ts';
 import { unpack } from './programs/unpack.ts';
 
 const ALREADY_CLAIMED_EXIT_CODE = 17;
@@ -92,8 +93,12 @@ async function programParts({
   dataDirectory,
 }: AgentConfig): Promise<Partial<AgentComponents>> {
   // The container of an image already runs as the group's user.
-  if (image) return { programs: localPrograms(), groupPrograms: imagePrograms(), unpack };
-  const parts = { programs: localPrograms(user), disk: powerCuts && loopDisk(`${dataDirectory}/disk`) };
+  if (image) return { programs: localPrograms(), groupPrograms: imagePrograms(), separateWriters, unpack };
+  const parts = {
+    programs: localPrograms(user),
+    separateWriters,
+    disk: powerCuts && loopDisk(`${dataDirectory}/disk`),
+  };
   if (user === undefined) return { ...parts, unpack };
   await giveTo(user, dataDirectory);
   const unpackForUser: typeof unpack = async (pack, id, folder) => {

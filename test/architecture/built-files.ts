@@ -8,6 +8,7 @@ export const builtFiles = [
   'namespaces.sh',
   'pictures.json',
   'proxy.sh',
+  'skep-assertion-files.py',
   'skep-disk.py',
   'skep-guard.sh',
   'skep-network-helper.py',

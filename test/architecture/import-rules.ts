@@ -25,7 +25,7 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 export const directIo = [
   '^p2p-core/src/host/(node|sqlite)/',
   '^node-agent/src/(main|orphan|health-check|programs/(node|image)-programs|strategy/sandbox)\\.ts$',
-  '^node-agent/src/(kernel/connect|instance-counters|programs/(unpack|disk))\\.ts$',
+  '^node-agent/src/(kernel/connect|instance-counters|programs/(unpack|python-scripts))\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',

@@ -118,9 +118,10 @@ sometimes(False, "a log is compacted", {})
 sometimes(number == 2, "a node leads", {})`;
 
 it('lists the assertions of the Antithesis SDK that never held', async () => {
-  const { verdict, assertions: seen } = await runProgram('quiet', assertions, { for: '1s' });
-  expect(verdict).toBe('passed');
+  const { lines, assertions: seen } = await runProgram('quiet', assertions, { for: '1s' });
+  expect(lines).toEqual(['passed: no program failed', 'passed: Skep saw 3 assertions, and none failed']);
   expect(seen).toEqual([
+    { message: 'sums match', place: expect.stringMatching(/quiet.py:5$/), hasHeld: true },
     { message: 'a log is compacted', place: expect.stringMatching(/quiet.py:6$/), hasHeld: false },
     { message: 'a node leads', place: expect.stringMatching(/quiet.py:7$/), hasHeld: true },
   ]);
@@ -137,9 +138,36 @@ it.each(['always(False, "sums match", {})', 'unreachable("sums match", {})'])(
       { timeline, for: '40s' },
       1,
     );
-    expect(lines).toEqual([expect.stringMatching(/^failed: "sums match" failed on app-1 at .*\.py:8$/)]);
+    expect(lines.filter((line) => line.startsWith('failed'))).toEqual([
+      expect.stringMatching(/^failed: "sums match" failed on app-1 at .*\.py:8$/),
+    ]);
   },
 );
+
+/** The second command empties the file at once, as the SDKs for Go, Rust and C++ do when they start. */
+const breakAndErase = `${python} -c 'from antithesis.assertions import always; always(False, "sums match", {})'
+: >$ANTITHESIS_SDK_LOCAL_OUTPUT`;
+const add = 'echo $SKEP_VALUE >>$SKEP_DATA/values';
+
+it.each([
+  ['program', `${breakAndErase}; sleep 99`, { for: '20s' }],
+  ['script', 'sleep 99', { timeline: [{ at: '0s', script: { nodes: 'app', command: breakAndErase } }] }],
+  ['read', 'sleep 99', { workload: { nodes: 'app', add, read: `${breakAndErase}; cat $SKEP_DATA/values` } }],
+])('fails on an assertion of a %s, which the next process cannot erase', async (name, command, fields) => {
+  const { lines } = await run(`erased-${name}`, { cluster: { groups: { app: { command } } }, ...fields });
+  expect(lines).toContainEqual(expect.stringMatching(/^failed: "sums match" failed on app-1/));
+});
+
+it('lets a fault and a script wait for the end of an election', async () => {
+  const program = `for tick in range(200): say(isLeader=int(number == 2 and tick > 8)); time.sleep(0.5)`;
+  const nodes = { highest: 'app.isLeader' };
+  const timeline = [
+    { at: '0s', fault: { kind: 'pause', nodes, for: '500ms' } },
+    { at: '0s', script: { nodes, command: 'test $SKEP_SLOT = app-2' } },
+  ];
+  const { verdict, faults } = await runProgram('election', program, { timeline });
+  expect([verdict, faults]).toMatchObject(['passed', [{ nodes: ['app-2'] }]]);
+});
 
 it('applies the same rules to strategies in the simulator', async () => {
   const strategy = `export default ({ record, defaults }) => ({

@@ -61,14 +61,16 @@ export function advanceProgress(progress: CdkProgress, line: string): CdkProgres
 const labels = { synthesis: 'template', assets: 'upload', resources: 'resources' } as const;
 
 export function progressRows(progress: CdkProgress): BoardRow[] {
-  const { phase, done, total, busy } = progress;
+  const { phase, done, busy } = progress;
+  // The CDK's total is an estimate, which an update or a rollback can exceed.
+  const total = progress.total === undefined || done > progress.total ? undefined : progress.total;
   if (phase !== 'resources') return [{ label: labels[phase], fraction: undefined, detail: 'in progress' }];
   const [oldest] = busy;
   const waitsFor = oldest === undefined ? '' : `, waiting for ${oldest[0]} (${oldest[1]})`;
   return [
     {
       label: labels.resources,
-      fraction: total === undefined ? undefined : Math.min(1, done / Math.max(1, total)),
+      fraction: total === undefined ? undefined : done / Math.max(1, total),
       detail: `${done}${total === undefined ? '' : ` of ${total}`}${waitsFor}`,
     },
   ];

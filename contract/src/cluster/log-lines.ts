@@ -7,6 +7,10 @@ export interface LogLine {
   readonly text: string;
 }
 
+/** Removes the control sequences of ECMA-48, with which programs set colours and move the cursor. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: Each sequence begins with ESC.
+export const withoutColours = (text: string): string => text.replace(/\x1b\[[0-?]*[ -/]*[@-~]/g, '');
+
 /** Writes `a=1 b=text` on one line. */
 export function factsOf(data: object): string[] {
   return Object.entries(data).map(([name, value]) => `${name}=${String(value).replaceAll('\n', ' | ')}`);

@@ -228,7 +228,7 @@ export const RunRecord = z
     distributions: z
       .record(z.string(), z.strictObject({ count: z.number(), percentiles: z.array(z.number()) }))
       .optional(),
-    /** The `sometimes` and `reachable` assertions of the programs. */
+    /** The `sometimes` and `reachable` assertions of the programs, and each `always` that has held. */
     assertions: z
       .array(z.strictObject({ message: z.string(), place: z.string(), hasHeld: z.boolean() }))
       .optional(),

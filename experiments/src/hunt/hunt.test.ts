@@ -187,7 +187,7 @@ describe('a hunt', () => {
   const crashOf = (slot: string, log = 'panic: index 7 out of range') => {
     const message = `The program of ${slot} ended with exit code 2. Its log ends with:\n${log}`;
     return failedOutcome(
-      { kind: 'program', message, cause: 'exit', ending: 'exit code 2' },
+      { kind: 'program', message, cause: 'exit', ending: 'exit code 2', crash: log },
       { atMs: 1e9, slot },
     );
   };

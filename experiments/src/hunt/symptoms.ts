@@ -19,10 +19,6 @@ export interface Symptom {
   readonly atMs: number | undefined;
 }
 
-/** The line with which Python, Node, Go, Rust, Java and C name the reason for a crash. */
-const crashReason =
-  /^(?:\w*(?:Error|Exception)|panic|fatal error|thread .* panicked|.*Assertion .* failed)\b.*/m;
-
 function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   const { expectation, detail, reason, notes, expected, violation } = outcome;
   if (reason === undefined)
@@ -36,7 +32,7 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
     return { key: `${expectation} ${reason.problem}`, text };
   }
   if (reason.kind === 'program') {
-    const crash = crashReason.exec(reason.message)?.[0];
+    const { crash } = reason;
     // The same crash can have other addresses and numbers in each run.
     const pattern = crash?.replace(/0x\w+|\b\d+/g, '');
     const key = [prefixOf(violation?.slot ?? ''), reason.cause, reason.ending, pattern].join(' ');

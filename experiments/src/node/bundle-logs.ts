@@ -10,7 +10,7 @@ import {
   type RunRecord,
   reporterOf,
 } from '@skep/contract';
-import { bundleLinesOf, factsOf, formatLogLine } from '@skep/contract/cluster/log-lines';
+import { bundleLinesOf, factsOf, formatLogLine, withoutColours } from '@skep/contract/cluster/log-lines';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { LineFile, readData } from './files.ts';
 
@@ -26,7 +26,7 @@ export function finishLogs(bundle: string, record: RunRecord): void {
     const path = join(bundle, bundleLog(slot));
     const merged = beginningAndEnd(path, Math.min(MAX_NODE_BYTES, MAX_MERGED_BYTES / logs.length));
     if (statSync(path).size > MAX_NODE_BYTES) writeFileSync(path, beginningAndEnd(path, MAX_NODE_BYTES));
-    return bundleLinesOf(merged).map((line) => ({ ...line, name: slot }));
+    return bundleLinesOf(withoutColours(merged)).map((line) => ({ ...line, name: slot }));
   });
   // The log of a node already has the events that it reported.
   const eventLines = [...readData(bundle).events()].filter(isFromSkep).map(({ atMs, slot, kind, data }) => ({

@@ -1,10 +1,15 @@
 /** Checks that no program fails, and that none of their Antithesis assertions does. */
 import type { ExpectationOutcome, JournalEvent, RunRecord } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import { type Check, stillUndecided } from '../verdicts/checks.ts';
 import { failedOutcome } from '../verdicts/reasons.ts';
 
+function passed(expectation: string, detail: string): ExpectationOutcome {
+  return { expectation, outcome: 'passed', detail };
+}
+
 export class ProgramCheck implements Check {
-  /** The `sometimes` and `reachable` assertions, by their message. */
+  /** The assertions of the events `assertion-seen`, by their message. */
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */
   readonly #unusualExits = new Map<number, Set<string>>();
@@ -41,7 +46,10 @@ export class ProgramCheck implements Check {
       return `${nodes} ended with exit code ${code} after SIGTERM`;
     });
     const warning = warnings.length === 0 ? '' : ` (warning: ${warnings.join('; ')})`;
-    return [{ expectation: 'programs', outcome: 'passed', detail: `no program failed${warning}` }];
+    const programs = passed('programs', `no program failed${warning}`);
+    const { size } = this.assertions;
+    if (size === 0) return [programs];
+    return [programs, passed('assertions', `Skep saw ${countOf(size, 'assertion')}, and none failed`)];
   }
 
   outcomesSoFar(): ExpectationOutcome[] {

@@ -19,7 +19,7 @@ import { type HuntPlan, huntIssues, huntPlanOf, Targets } from '../hunt/targets.
 import { baselineTimeline } from '../hunt/timelines.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { shellCommand } from './shell-command.ts';
-import { type Choice, settingsOf, variantsOf, withSetting } from './variants.ts';
+import { type Choice, type Setting, settingsOf, variantsOf, withSetting } from './variants.ts';
 
 const MAX_RUNS = 100_000;
 /** Limits the text of all variants together, and with it the time to check them. */
@@ -36,6 +36,8 @@ export interface StudyOptions {
   readonly vary?: VaryParameters;
   /** Replaces the file's `repeats`. */
   readonly repeats?: number;
+  /** Set by `skep hunt`. The scenario may then rely on faults, even if it has neither those nor `hunt`. */
+  readonly isHunt?: boolean;
   /** Further rules for each variant, such as those of a runner. */
   readonly check?: (plan: ScenarioPlan, variant: string) => readonly ScenarioIssue[];
 }
@@ -69,7 +71,9 @@ export interface StudyPlan {
 
 /** Plans a study. A plain scenario gives one run. Throws `ScenarioError` with the mistakes of all variants. */
 export function planStudy(text: string, options: StudyOptions): StudyPlan {
-  const study = planAsWritten(text, options);
+  const { workload, hunt } = Object(new ScenarioSource(text).value);
+  const takesDefaults = options.isHunt && workload !== undefined && hunt === undefined;
+  const study = planAsWritten(text, options, takesDefaults ? [{ path: ['hunt'], value: {} }] : []);
   const written = study.variants[0]!.plan;
   const plan = huntPlanOf(written);
   if (plan === undefined) return study;
@@ -80,7 +84,7 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
   };
 }
 
-function planAsWritten(text: string, options: StudyOptions): StudyPlan {
+function planAsWritten(text: string, options: StudyOptions, added: readonly Setting[] = []): StudyPlan {
   const source = new ScenarioSource(text);
   const fields = z.object(studyFields).safeParse(source.value);
   if (!fields.success) {
@@ -103,7 +107,11 @@ function planAsWritten(text: string, options: StudyOptions): StudyPlan {
   ];
   const ofRunner = settingsOf(fields.data.byRunner?.[options.runner] ?? {}, ['byRunner', options.runner]);
   const checked = choices.map((choice) =>
-    checkVariant(source, { ...choice, settings: [...ofRunner, ...choice.settings] }, { ...options, check }),
+    checkVariant(
+      source,
+      { ...choice, settings: [...added, ...ofRunner, ...choice.settings] },
+      { ...options, check },
+    ),
   );
   const mistakes = mergeMistakes(checked);
   if (mistakes.length > 0) throw new ScenarioError(mistakes);

@@ -13,7 +13,7 @@ import { minimumDistributionMs, slotRates } from '../bound.ts';
 import { seedersOf } from '../content.ts';
 import type { LoggedFault } from '../observe/fault-log.ts';
 import { swarmOf } from '../observe/sampled-metrics.ts';
-import { leaderSlot, needsLeader, resolveFault, resolveNodes, torrentPeers } from '../selectors.ts';
+import { resolveFault, resolveNodes, torrentPeers, VacantRole } from '../selectors.ts';
 import { InconclusiveRun } from '../subject.ts';
 import type { ActionContext } from './action-context.ts';
 import { churn, depart } from './churn.ts';
@@ -31,13 +31,36 @@ const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) =
   upgrade,
 };
 
-/** Performs an action. Later timed entries wait for the result, so slow work belongs in `run.background`. */
-export function perform<Name extends ActionName>(
+/** Max time that an action waits for an election. */
+const ELECTION_TIMEOUT_MS = 60_000;
+const ELECTION_POLL_MS = 200;
+
+/**
+ * Performs an action. Later timed entries wait for the result, so slow work belongs in `run.background`. If the action
+ * selects a role that no node has, it is repeated there. So it must select its nodes before it changes anything.
+ */
+export async function perform<Name extends ActionName>(
   name: Name,
   plan: Plans[Name],
   run: ActionContext,
 ): Promise<void> {
-  return actions[name](plan, run);
+  const { observer } = run;
+  const attempt = () =>
+    actions[name](plan, run).catch((error) => {
+      if (error instanceof VacantRole) return error;
+      throw error;
+    });
+  if (!(await attempt())) return;
+  run.background(async () => {
+    const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + ELECTION_TIMEOUT_MS;
+    for (;;) {
+      await run.sleep(ELECTION_POLL_MS);
+      const vacancy = await attempt();
+      if (!vacancy) return;
+      if (observer.now() >= giveUpAtMs)
+        throw new InconclusiveRun(`The ${name} waited a minute for its node. ${vacancy.message}`);
+    }
+  });
 }
 
 async function join({ group, count }: JoinPlan, { observer, subject }: ActionContext): Promise<void> {
@@ -108,7 +131,9 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
   });
 }
 
-function inject(fault: Fault, run: ActionContext): Promise<void> {
+async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
+  await run.observer.poll();
+  const fault = resolveFault(plan, swarmOf(run.observer), run.draw, run.label);
   const logged = run.observer.trackFault(fault);
   run.observer.emit({ kind: 'fault', data: eventDataOf(fault) });
   run.onFault?.(fault);
@@ -118,28 +143,6 @@ function inject(fault: Fault, run: ActionContext): Promise<void> {
 async function send(logged: LoggedFault, { observer, subject }: ActionContext): Promise<void> {
   logged.id = await subject.inject(logged.fault);
   observer.audit.expectConfirmation(logged.fault, logged.id, observer.view.nodes, observer.now());
-}
-
-/** Max time that a fault which selects `leader` waits for an election. */
-const LEADER_TIMEOUT_MS = 60_000;
-const LEADER_POLL_MS = 200;
-
-async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
-  const { observer } = run;
-  const canResolve = async () => {
-    await observer.poll();
-    return !needsLeader(plan) || leaderSlot(observer.view) !== undefined;
-  };
-  const resolve = () => resolveFault(plan, swarmOf(observer), run.draw, run.label);
-  if (await canResolve()) return inject(resolve(), run);
-  run.background(async () => {
-    const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + LEADER_TIMEOUT_MS;
-    while (observer.now() < giveUpAtMs) {
-      await run.sleep(LEADER_POLL_MS);
-      if (await canResolve()) return inject(resolve(), run);
-    }
-    throw new InconclusiveRun('Cannot inject a fault into the leader: the ring had no leader for a minute.');
-  });
 }
 
 function eventDataOf(fault: object): Record<string, string | number | boolean> {

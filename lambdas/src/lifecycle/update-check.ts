@@ -9,7 +9,7 @@ export function checkUpdate(before: Settings, after: Settings): void {
   if (old !== undefined && old !== after.Cluster && old !== after.Replace) {
     const declared = after.Cluster === undefined ? 'no cluster' : `the cluster ${after.Cluster}`;
     throw new Error(
-      `The stack has the cluster ${old}, but this update declares ${declared}. To keep ${old}, repeat the options ` +
+      `The stack declares the cluster ${old}, but this update declares ${declared}. To keep ${old}, repeat the options ` +
         `of the last deployment, such as -c spec. To delete ${old} and its data, add -c replace=${old}.`,
     );
   }

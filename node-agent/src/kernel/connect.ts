@@ -7,8 +7,8 @@ import { networkInterfaces, release } from 'node:os';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import type { AgentConfig } from '@skep/contract';
-import type { KernelTarget } from '../services/network-conditions.ts';
 import { type NetworkHelper, openKernelNetwork } from './kernel-network.ts';
+import type { KernelTarget } from './target.ts';
 
 /** The abstract Unix socket of skep-network-helper.py. */
 const HELPER_SOCKET = '\0skep-network';

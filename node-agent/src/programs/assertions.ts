@@ -1,11 +1,14 @@
 /**
- * Reads the file to which the Antithesis SDKs write their assertions, one JSON object per line.
+ * Reads the files to which the Antithesis SDKs write their assertions, one JSON object per line.
  * See https://antithesis.com/docs/using_antithesis/sdk/fallback/assert/.
  */
 import type { NodeEvent } from '@skep/contract';
-import { jsonOf } from '@skep/contract/unknown-values';
-import type { Files } from '@skep/p2p-core/host';
+import { jsonOf, messageOf } from '@skep/contract/unknown-values';
+import { Semaphore, sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
+import type { MachineContext } from '../services/service.ts';
+
+const POLL_MS = 250;
 
 /** The SDKs write an assertion only when it first holds and when it first fails, so the file stays small. */
 const MAX_FILE_BYTES = 16 * 2 ** 20;
@@ -25,27 +28,76 @@ const Line = z.object({
 });
 
 export class Assertions {
-  readonly #files: Files;
-  readonly #emit: (event: NodeEvent) => void;
+  /** The value of `ANTITHESIS_SDK_LOCAL_OUTPUT` for all commands of the node. */
+  readonly path: string;
+  readonly #context: MachineContext;
+  readonly #folder: string;
+  readonly #turn = new Semaphore(1);
   /** The events so far. Each is emitted once, even if the program starts again. */
   readonly #emitted = new Set<string>();
-  #lastRead = '';
+  /** The version of each file when it was last read, by its path. */
+  readonly #versions = new Map<string, string>();
+  #opened: Promise<void> | undefined;
 
-  constructor(files: Files, emit: (event: NodeEvent) => void) {
-    this.#files = files;
-    this.#emit = emit;
+  constructor(context: MachineContext) {
+    this.#context = context;
+    this.#folder = `${context.config.dataDirectory}/assertions`;
+    this.path = `${this.#folder}/output`;
   }
 
-  /** Reads the whole file if it has changed, because the SDK of a second process may have emptied it. */
-  async read(path: string): Promise<void> {
-    const stat = await this.#files.stat(path);
-    const version = `${path} ${stat?.identity} ${stat?.sizeBytes}`;
-    if (stat === undefined || version === this.#lastRead) return;
-    const text = new TextDecoder().decode(await this.#files.read(path, MAX_FILE_BYTES));
-    this.#lastRead = version;
+  /** Prepares `path`, and then reads the assertions until `signal` aborts. Only the first call has an effect. */
+  open(signal: AbortSignal): Promise<void> {
+    this.#opened ??= this.#turn.run(() => this.#prepare(signal)).then(() => void this.#keepReading(signal));
+    return this.#opened;
+  }
+
+  /** Emits the assertions that are new. If it cannot read them, the agent fails, because the run must not pass. */
+  async read(): Promise<void> {
+    if (this.#opened === undefined) return;
+    await this.#turn
+      .run(() => this.#readFolder())
+      .catch((error) => this.#context.onFailed(`Cannot read the assertions: ${messageOf(error)}`));
+  }
+
+  async #prepare(signal: AbortSignal): Promise<void> {
+    const { host, log, separateWriters } = this.#context;
+    await host.files.remove(this.#folder);
+    await host.files.makeDirectory(this.#folder);
+    await separateWriters!(this.path, signal).catch((error) =>
+      log.warn('a process may erase the Antithesis assertions of another', { error: messageOf(error) }),
+    );
+  }
+
+  async #keepReading(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.read();
+      await sleep(this.#context.host.clock, POLL_MS, signal).catch(() => undefined);
+    }
+  }
+
+  /** skep-assertion-files.py describes the folder. */
+  async #readFolder(): Promise<void> {
+    const { files } = this.#context.host;
+    const entries = (await files.list(this.#folder)).filter(({ kind }) => kind === 'file');
+    const paths = new Set(entries.map(({ name }) => `${this.#folder}/${name}`));
+    for (const path of paths) {
+      await this.#readFile(path);
+      if (!paths.delete(`${path}.closed`)) continue;
+      await Promise.all([files.remove(path), files.remove(`${path}.closed`)]);
+      this.#versions.delete(path);
+    }
+  }
+
+  async #readFile(path: string): Promise<void> {
+    const { host, emit } = this.#context;
+    const stat = await host.files.stat(path);
+    const version = `${stat?.identity} ${stat?.sizeBytes}`;
+    if (!stat?.sizeBytes || version === this.#versions.get(path)) return;
+    const text = new TextDecoder().decode(await host.files.read(path, MAX_FILE_BYTES));
+    this.#versions.set(path, version);
     for (const event of text.split('\n').flatMap(eventsOf)) {
       const key = JSON.stringify(event);
-      if (!this.#emitted.has(key)) this.#emit(event);
+      if (!this.#emitted.has(key)) emit(event);
       this.#emitted.add(key);
     }
   }
@@ -59,8 +111,9 @@ function eventsOf(line: string): NodeEvent[] {
   const place = short(location ? `${location.file}:${location.begin_line}` : 'an unknown place');
   const data = { message: short(assertion.message), place };
   const failed: NodeEvent[] = [{ kind: 'assertion-failed', data }];
-  if (type === 'always') return hit && !condition ? failed : [];
-  const isUnreachable = !mustHit;
+  if (type === 'always' && !hit) return [];
+  if (type === 'always' && !condition) return failed;
+  const isUnreachable = type === 'reachability' && !mustHit;
   if (isUnreachable) return hit ? failed : [];
   const hasHeld = hit && (condition || type === 'reachability');
   return [{ kind: 'assertion-seen', data: { ...data, hasHeld } }];

@@ -1,8 +1,6 @@
 /** A disk for a program's data, whose power a fault can cut. skep-disk.py does the work, and needs root. */
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { Semaphore } from '@skep/p2p-core/timing';
+import { runPython } from './python-scripts.ts';
 
 /** The operations run in the order of their calls. Each rejects with the message of the tool that failed. */
 export interface Disk {
@@ -19,13 +17,10 @@ export interface Disk {
 
 /** An ext4 file system in a loop device, mounted at `mountPoint`. Its image lies beside that folder. */
 export function loopDisk(mountPoint: string): Disk {
-  const script = join(import.meta.dirname, 'skep-disk.py');
   const turn = new Semaphore(1);
-  // The system's Python starts much faster than the shim of a version manager.
-  const env = { PATH: `/usr/sbin:/usr/bin:/sbin:/bin:${process.env.PATH}` };
 
   async function run(operation: 'mount' | 'sync' | 'cut' | 'unmount'): Promise<string> {
-    const start = () => promisify(execFile)('python3', ['-IS', script, operation, mountPoint], { env });
+    const start = () => runPython('skep-disk.py', operation, mountPoint);
     const { stdout } = await turn.run(start).catch((error) => {
       throw new Error(
         `Cannot ${operation} the disk for power cuts: ${error.stderr?.trim() || error.message}`,

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, execSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,7 @@ import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import { nodePrograms } from './node-programs.ts';
 import { MAX_OUTPUT_BYTES, ProgramNotFound } from './programs.ts';
+import { execScript, exportsOf } from './user-command.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -31,6 +32,26 @@ it('passes only the given environment, and reports the exit code', async () => {
   const program = await nodePrograms.start({ ...spec, env: { GIVEN: 'given' } });
   expect(await program.exited).toEqual({ code: 3, signal: null });
   expect(program.output()).toBe('given,\n');
+});
+
+it('lets a variable extend its inherited value, also in the script for an image or for `skep exec`', async () => {
+  const spec = { ...shell('echo "$PATH,$LIBS"'), env: { PATH: "/it's:$PATH", LIBS: '$LIBS_2:$LIBS' } };
+  const expected = `/it's:${process.env.PATH},$LIBS_2:\n`;
+  const program = await nodePrograms.start(spec);
+  await program.exited;
+  expect(program.output()).toBe(expected);
+  expect(String(execSync([...exportsOf(spec.env), spec.args[1]].join('\n')))).toBe(expected);
+  await expect(nodePrograms.start({ ...spec, env: { PATH: '/opt' } })).rejects.toThrow("'/opt:$PATH'");
+});
+
+it('kills a daemon that `skep exec` has left behind', { tags: ['needs-linux'] }, async () => {
+  const guard = await nodePrograms.newMark();
+  const script = execScript(tree, {}, guard.mark);
+  const pid = execFileSync('sh', ['-c', script, 'exec', 'sh', '-c', `${daemon} 2>/dev/null`]);
+  const left = identifyProcess(Number(pid))!;
+  expect(isAlive(left)).toBe(true);
+  await guard.killAll();
+  expect(isAlive(left)).toBe(false);
 });
 
 it('keeps the end of long output', async () => {

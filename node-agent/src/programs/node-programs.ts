@@ -19,7 +19,7 @@ import {
   type ProgramSpec,
   type Programs,
 } from './programs.ts';
-import { asUser } from './user-command.ts';
+import { asUser, splitAtOwnName } from './user-command.ts';
 
 /** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
 const DRAIN_MS = 1_000;
@@ -43,6 +43,11 @@ export interface Shell {
 }
 
 export function guardedPrograms(shell: Shell): Programs {
+  async function newGuard(): Promise<Guard> {
+    const mark = randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
+    return new Guard(await spawned(shell.run('skep-guard.sh', mark)), mark);
+  }
+
   const guards = new WeakMap<Program, Guard>();
   return {
     async killTogether(programs) {
@@ -53,13 +58,14 @@ export function guardedPrograms(shell: Shell): Programs {
       await Promise.all(programs.map((program) => program.stop()));
     },
 
+    newMark: newGuard,
+
     async start(spec) {
       // Another container creates the folder itself, so that its user owns it.
       if (shell.isLocal) await mkdir(spec.directory, { recursive: true });
-      const mark = randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
-      const guard = new Guard(await spawned(shell.run('skep-guard.sh', mark)), mark);
+      const guard = await newGuard();
       try {
-        const child = await spawned(shell.run('start.sh', mark, spec));
+        const child = await spawned(shell.run('start.sh', guard.mark, spec));
         if (!spec.hasInput) child.stdin.end();
         guard.watch(shell.isLocal ? child.pid! : '');
         const program = supervise(child, guard, spec);
@@ -80,14 +86,16 @@ export function guardedPrograms(shell: Shell): Programs {
 export const localPrograms = (user?: string) =>
   guardedPrograms({
     isLocal: true,
-    run(script, mark, { command, args = [], directory, startIn, env: given } = {}) {
+    run(script, mark, { command, args = [], directory, startIn, env: given = {} } = {}) {
       const home = directory && resolve(directory);
       const cwd = startIn !== undefined && existsSync(startIn) ? startIn : (home ?? '/');
-      const env = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8', ...given };
+      const env: NodeJS.ProcessEnv = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' };
+      for (const [name, value] of Object.entries(given))
+        env[name] = splitAtOwnName(name, value).join(env[name] ?? '');
       const words = command === undefined ? [] : [command === 'node' ? process.execPath : command, ...args];
       const folders = words[0]?.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
       if (command !== undefined && !folders.some((folder) => existsSync(resolve(cwd, folder, words[0]!))))
-        throw new ProgramNotFound(command);
+        throw new ProgramNotFound(command, env.PATH === given.PATH ? given.PATH : undefined);
       const prefix = user === undefined || command === undefined ? [] : asUser(user);
       return spawn('/bin/sh', [join(import.meta.dirname, script), String(mark), ...prefix, ...words], {
         cwd,
@@ -116,11 +124,11 @@ class Guard {
   /** Resolves when the processes have been killed. */
   #exited: Promise<unknown>;
   readonly #answers: AsyncIterator<string>;
-  readonly #mark: number;
+  readonly mark: number;
   #group: number | '' = '';
 
   constructor(process: ChildProcessWithoutNullStreams, mark: number) {
-    this.#mark = mark;
+    this.mark = mark;
     this.#process = process;
     this.#exited = exitOf(process);
     this.#answers = createInterface({ input: process.stdout })[Symbol.asyncIterator]();
@@ -138,7 +146,7 @@ class Guard {
 
   /** Ends this guard without a search. The other one then kills these processes together with its own. */
   handOverTo(other: Guard): void {
-    other.#process.stdin.write(`ADOPT ${this.#mark} ${this.#group}\n`);
+    other.#process.stdin.write(`ADOPT ${this.mark} ${this.#group}\n`);
     this.#process.stdin.end('LEAVE\n');
     this.#exited = Promise.all([this.#exited, other.#exited]);
   }

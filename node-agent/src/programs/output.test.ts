@@ -136,3 +136,13 @@ it('replaces known variables in lists and in env, and leaves a text to the shell
   });
   expect(userCommand({ command: 'echo $A' }, { A: 'a' }).args).toEqual(['-c', 'echo $A']);
 });
+
+it('does not blame an error that the program has survived', () => {
+  let nowMs = 0;
+  const { output, print } = open(() => nowMs);
+  print('\x1b[31mError: connection refused\x1b[0m\n');
+  expect(output.crashReason).toBe('Error: connection refused');
+  nowMs = 10_000;
+  print('connected\n');
+  expect(output.crashReason).toBeUndefined();
+});

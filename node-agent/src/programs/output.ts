@@ -1,5 +1,6 @@
 /** Reads what a user's program prints: its log, and the JSON lines with its metrics and events. */
 
+import { withoutColours } from '@skep/contract/cluster/log-lines';
 import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
 import { OBSERVATION_SCALE } from '@skep/contract/cluster/programs';
 import { parseSelector } from '@skep/contract/cluster/series';
@@ -7,6 +8,7 @@ import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/
 import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/p2p-core/host';
 import { TokenBucket } from '@skep/p2p-core/timing';
+import { CrashReason } from './crash-reason.ts';
 
 /** For the lines that go to the node's log. It protects the disk and the other nodes. */
 const outputLimit = { perSecond: 100 * 1_024, burst: 8 * 2 ** 20 };
@@ -21,8 +23,6 @@ const MAX_EVENT_LENGTH = 300;
 const MAX_OBSERVATION = Math.floor(Number.MAX_SAFE_INTEGER / OBSERVATION_SCALE);
 const fields = ['metrics', 'observe', 'event'];
 const logEnd = { lines: 15, characters: 1_400 };
-/** Go, Rust and Java name the reason for a crash first, and then print a stack of any length. */
-const panicStart = /^(panic: |fatal error: |thread .* panicked|Exception in thread )/;
 
 export interface OutputListener {
   /** Receives every line, including those with metrics and events. */
@@ -50,8 +50,8 @@ export class ProgramOutput {
     stdout: { decoder: new TextDecoder(), rest: '' },
     stderr: { decoder: new TextDecoder(), rest: '' },
   };
+  readonly #crash = new CrashReason();
   #hasProblem = false;
-  #panicLine: string | undefined;
 
   constructor(clock: Clock, listener: OutputListener) {
     this.#clock = clock;
@@ -76,11 +76,20 @@ export class ProgramOutput {
     for (const stream of Object.values(this.#streams)) if (stream.rest !== '') this.#read(stream.rest);
   }
 
-  /** The last lines of `printed`. If they lack the first line of a panic, that line comes before them. */
+  get crashReason(): string | undefined {
+    return this.#crash.text;
+  }
+
+  /** The last lines of `printed`. If they lack the reason for a crash, that comes before them. */
   endOfLog(printed: string): string {
-    const end = printed.trimEnd().slice(-logEnd.characters).split('\n').slice(-logEnd.lines).join('\n');
-    if (this.#panicLine === undefined || end.includes(this.#panicLine)) return end;
-    const head = `${this.#panicLine}\n…\n`;
+    const lines = withoutColours(printed)
+      .trimEnd()
+      .slice(-logEnd.characters)
+      .split('\n')
+      .slice(-logEnd.lines);
+    const end = lines.join('\n');
+    if (this.crashReason === undefined || lines.join(' ').includes(this.crashReason)) return end;
+    const head = `${this.crashReason}\n…\n`;
     return head + end.slice(head.length - logEnd.characters);
   }
 
@@ -98,7 +107,7 @@ export class ProgramOutput {
   #log(line: string): string | undefined {
     if (!this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now()))
       return `printed more than ${outputLimit.perSecond / 1_024} KiB per second. Lower its log level`;
-    if (panicStart.test(line)) this.#panicLine = line.slice(0, MAX_EVENT_LENGTH).trimEnd();
+    this.#crash.take(withoutColours(line), this.#clock.now());
     this.#listener.onLine(line);
     return undefined;
   }

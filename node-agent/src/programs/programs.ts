@@ -5,6 +5,13 @@ export interface Programs {
   start(spec: ProgramSpec): Promise<Program>;
   /** Like `stop()` for each of these programs, but searches the computer's processes for all of them at once. */
   killTogether(programs: readonly Program[]): Promise<void>;
+  newMark(): Promise<GuardedMark>;
+}
+
+/** A process that someone else starts can take this mark with `ulimit -S -m`. It then ends with the agent. */
+export interface GuardedMark {
+  readonly mark: number;
+  killAll(): Promise<void>;
 }
 
 export interface ProgramSpec {
@@ -25,7 +32,7 @@ export interface ProgramSpec {
   readonly hasInput?: boolean;
   /** Receives each chunk of stdout and stderr. */
   readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
-  /** The program inherits only PATH from the agent. */
+  /** The program inherits only PATH from the agent. In the value of NAME, `$NAME` stands for the inherited value. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -55,7 +62,12 @@ export interface ProgramExit {
 export const MAX_OUTPUT_BYTES = 16_384;
 
 export class ProgramNotFound extends Error {
-  constructor(command: string) {
-    super(`${command} is not installed on this node. Install it, or use an image that has it.`);
+  /** `ownPath` is the PATH in the user's `env`, if it replaces that of the node. */
+  constructor(command: string, ownPath?: string) {
+    super(
+      ownPath === undefined
+        ? `${command} is not installed on this node. Install it, or use an image that has it.`
+        : `${command} is not in the PATH that env sets. To keep the node's folders, write '${ownPath}:$PATH'.`,
+    );
   }
 }

@@ -37,9 +37,17 @@ interface Operation {
   finished?: Promise<void>;
 }
 
+/** The program beside which the commands run. */
+interface TestedProgram {
+  /** Gives a script the variables and the folders of the program. */
+  specOf(script: string): ProgramSpec;
+  readAssertions(): Promise<void>;
+}
+
 export class Workload {
   readonly counts: WorkloadCounts = { acknowledged: 0, unknown: 0, reads: 0 };
   readonly #context: MachineContext;
+  readonly #program: TestedProgram;
   readonly #pool: CommandPool;
   /** Differs between runs. Otherwise data that an earlier run has left behind could hide a loss. */
   readonly #prefix: string;
@@ -57,16 +65,17 @@ export class Workload {
   /** Lines of the history that are not in an event yet. */
   #unsent = '';
 
-  /** Starts at once. `specOf` gives a script the variables and the folders of the program. */
-  constructor(context: MachineContext, command: RunProgram, specOf: (script: string) => ProgramSpec) {
+  /** Starts at once. */
+  constructor(context: MachineContext, command: RunProgram, program: TestedProgram) {
     const { host, config, groupPrograms } = context;
     this.#context = context;
+    this.#program = program;
     this.#command = command;
     this.#phaseSinceMs = host.clock.now();
     const hash = host.compute.hash('sha256', new TextEncoder().encode(config.clusterUid));
     this.#prefix = `v${toHex(hash).slice(0, 6)}`;
     this.#pool = new CommandPool(groupPrograms!, (script) => {
-      const spec = specOf(script);
+      const spec = program.specOf(script);
       return { ...spec, env: { ...spec.env, SKEP_ADD: this.#state.add, SKEP_READ: this.#state.read } };
     });
     this.#running = Promise.all([this.#run(), this.#keepClock(), this.#keepFlushing()]);
@@ -121,7 +130,7 @@ export class Workload {
       () => true,
     );
     await this.#killAll();
-    this.#flush();
+    await this.#flush();
   }
 
   /** Whether this phase still needs an acknowledged add. One that began in an earlier phase does not count. */
@@ -226,16 +235,16 @@ export class Workload {
   }
 
   async #keepFlushing(): Promise<void> {
-    while (await this.#sleep(FLUSH_MS)) this.#flush();
+    while (await this.#sleep(FLUSH_MS)) await this.#flush();
   }
 
-  #flush(): void {
-    for (let at = 0; at < this.#unsent.length; at += EVENT_CHARACTERS)
-      this.#context.emit({
-        kind: 'workload-history',
-        data: { text: this.#unsent.slice(at, at + EVENT_CHARACTERS) },
-      });
+  async #flush(): Promise<void> {
+    const text = this.#unsent;
     this.#unsent = '';
+    // The run may end as soon as it has these lines, so the assertions of their commands must come first.
+    await this.#program.readAssertions();
+    for (let at = 0; at < text.length; at += EVENT_CHARACTERS)
+      this.#context.emit({ kind: 'workload-history', data: { text: text.slice(at, at + EVENT_CHARACTERS) } });
   }
 
   /** Returns false if the workload closes meanwhile. */

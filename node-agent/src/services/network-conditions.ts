@@ -2,35 +2,18 @@
  * Applies the base network conditions and active faults to the machine's ShapedHost or its kernel. Faults
  * expire by the local monotonic clock, because a fault may disconnect the machine from the control API.
  */
+
 import type { Command, Conditions, KernelFacts } from '@skep/contract';
 import { combineConditions } from '@skep/contract/faults/combine-conditions';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { KernelTarget } from '../kernel/target.ts';
 import type { MachineContext, Service } from './service.ts';
 
 /** Implemented by ShapedHost. A target that needs time resolves to whether the conditions now apply. */
 export interface ConditionsTarget {
   setConditions(conditions: Conditions): unknown;
   readonly facts?: KernelFacts;
-}
-
-/** The rules in the node's own network namespace. */
-export interface KernelTarget {
-  readonly facts: KernelFacts;
-  /** Resolves if the rules stop working, or if any call below fails. */
-  readonly lost: Promise<Error>;
-  setConditions(conditions: Conditions): Promise<void>;
-  counters(): Promise<Counters>;
-  /** Without power, the node sends and receives nothing. */
-  setPower(hasPower: boolean): Promise<void>;
-  /** Replaces the address at which other nodes reach this one. */
-  moveTo(address: string): Promise<void>;
-}
-
-/** The bytes since the machine started, by the address of the other end. */
-export interface Counters extends Record<'sent' | 'received', Record<string, number>> {
-  /** Whether the queue that delays packets without netem has ever dropped one. */
-  readonly hasOverflowed?: boolean;
 }
 
 interface Fault {

@@ -86,6 +86,7 @@ export class ScriptService implements Service {
     try {
       const program = await this.#launch(command, directory);
       const ending = await this.#awaitExit(program, command.script.limitMs, signal);
+      await this.#program?.readAssertions();
       return { ...ending, output: program.output().slice(-scriptLimits.outputCharacters) };
     } catch (error) {
       const message = messageOf(error);

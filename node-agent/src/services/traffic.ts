@@ -2,7 +2,7 @@
 import type { Command, NodeTraffic } from '@skep/contract';
 import { MAX_SENDERS } from '@skep/contract/cluster/traffic';
 import { sleep } from '@skep/p2p-core/timing';
-import type { Counters, KernelTarget } from './network-conditions.ts';
+import type { Counters, KernelTarget } from '../kernel/target.ts';
 import type { MachineContext, Service } from './service.ts';
 
 /** A rate covers this time, or two reports if that is longer. So slow heartbeats and missed reports leave no gaps. */

@@ -190,7 +190,7 @@ test('lists every skipped file in a warning', async () => {
   const { info, warnings } = await createMetainfo(disk.host(), '/d/set');
   expect(info).toMatchObject({ files: [{ path: 'set/a', length: 5 }], links: [] });
   expect(warnings).toEqual([
-    expect.stringMatching(/^Links .* were left out: set\/absolute, set\/dangling, set\/loop, set\/out\.$/),
+    expect.stringMatching(/^Symbolic links .* were left out: set\/absolute, set\/dangling, set\/loop, set\/out\.$/),
     expect.stringMatching(/^Files .* without read permission were left out: set\/locked, set\/secret\.$/),
     expect.stringMatching(/^Sockets.* were left out: set\/s1, set\/s2\.$/),
   ]);
@@ -242,6 +242,10 @@ describe('invalid input', () => {
     ['/d/f', { pieceLength: 2 ** 30 }, 'invalid'],
   ])('%s %j: %s', async (path, options, code) => {
     expect(await codeOf(createMetainfo(disk.host(), path, options))).toBe(code);
+  });
+
+  test('names the links that were left out, if nothing else is there', async () => {
+    await expect(createMetainfo(disk.host(), '/d/links', {})).rejects.toThrow(/Symbolic links .* links\/l/);
   });
 });
 

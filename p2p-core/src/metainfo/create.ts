@@ -201,8 +201,10 @@ async function findSource(host: Host, path: string, options: CreateOptions): Pro
     : { files: [{ path: name, stat }], links: [], warnings: [] };
   const length = listing.files.reduce((sum, file) => sum + file.stat.sizeBytes, 0);
   if (length === 0) {
-    const what = isFolder && options.select ? `No selected file in ${path} has content` : `${path} is empty`;
-    throw new MetainfoError('empty', `${what}. There is nothing to share.`);
+    const isFiltered = isFolder && options.select !== undefined;
+    const what = isFiltered ? `No selected file in ${path} has content.` : `${path} is empty.`;
+    if (listing.warnings.length === 0) throw new MetainfoError('empty', `${what} There is nothing to share.`);
+    throw new MetainfoError('empty', `There is nothing to share in ${path}. ${listing.warnings.join(' ')}`);
   }
   const warnings = [...listing.warnings, ...warningsAboutNames(listing)];
   return { ...listing, warnings, name, diskPath, isFolder, length };

@@ -103,7 +103,7 @@ export async function listFolder(
   }
   const { links, leftOut } = validateLinks(files, candidates);
   const warnings = [
-    ...warningOf('Links that are absolute, are broken or point outside the folder', leftOut),
+    ...warningOf('Symbolic links that are absolute, are broken or point outside the folder', leftOut),
     ...warningOf('Files and folders without read permission', unreadable.sort()),
     ...warningOf('Sockets, pipes and devices', others),
     ...warningOf('Files with names that clients treat as padding', padding),

@@ -503,6 +503,7 @@ class ReasonReason10(TypedDict):
     message: str
     cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
     ending: NotRequired[str]
+    crash: NotRequired[str]
 
 
 class ReasonReason12(TypedDict):
@@ -1525,6 +1526,7 @@ class RunRecord(TypedDict):
     seed: str
     runner: str
     file: NotRequired[str]
+    warnings: NotRequired[list[str]]
     image: NotRequired[str]
     images: NotRequired[dict[str, list[str]]]
     files: NotRequired[dict[str, str]]

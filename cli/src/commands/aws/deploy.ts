@@ -83,7 +83,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   if (replace !== undefined) {
     const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
     output.note(
-      `The stack has the cluster ${replace}, but you now declare ${wanted}. This deletes ${replace} and its data.`,
+      `The stack declares the cluster ${replace}, but you now declare ${wanted}. This deletes ${replace} and its data.`,
     );
   }
   const action = replace === undefined ? 'Deploy' : `Delete the cluster ${replace}, and deploy`;

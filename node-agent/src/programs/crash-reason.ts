@@ -1,0 +1,43 @@
+/** Finds the line in which a program names the reason for its crash. A stack of any length may follow that line. */
+
+const MAX_LENGTH = 300;
+/** A program that still prints this long after an error has survived it. */
+const SURVIVED_MS = 3_000;
+
+const reasonLines = [
+  // Go
+  /^(panic|fatal error): /,
+  // Rust
+  /^thread .* (panicked|has overflowed)/,
+  // Java
+  /^Exception in thread /,
+  // Node.js, Python and Java. Some names have dots, such as `sqlite3.OperationalError`.
+  /^\[?[\w.$]*(Error|Exception)( \[\w+\])?(:|$)/,
+  /^FATAL ERROR: /,
+  // C and C++: assert, the checks of glibc, an uncaught exception and the sanitizers.
+  /Assertion .* failed|^Assertion failed/,
+  /^(\*\*\* .* \*\*\*: terminated|(free|malloc|realloc)\(\): |double free|terminate called|==\d+==ERROR: )/,
+];
+
+export class CrashReason {
+  /** The latest reason, unless the program has survived it. */
+  text: string | undefined;
+  #atMs = 0;
+  #isInTraceback = false;
+
+  /** Call this for each line of the log, without its colour codes. */
+  take(wholeLine: string, nowMs: number): void {
+    const line = wholeLine.slice(0, MAX_LENGTH).trimEnd();
+    if (nowMs - this.#atMs > SURVIVED_MS) this.text = undefined;
+    // Python names the exception after the indented stack. That can be any name, such as `queue.Empty`.
+    const endsTraceback = this.#isInTraceback && /^[\w.]+(:|$)/.test(line);
+    if (/^\S/.test(line)) this.#isInTraceback = line.startsWith('Traceback (most recent call last)');
+    if (/panicked at \S+:$/.test(this.text ?? '')) {
+      // Rust prints the place first, and the message on the next line.
+      this.text = `${this.text} ${line}`.slice(0, MAX_LENGTH);
+    } else if (endsTraceback || reasonLines.some((pattern) => pattern.test(line))) {
+      this.text = line;
+      this.#atMs = nowMs;
+    }
+  }
+}
