@@ -65,7 +65,7 @@ export async function buildCommand(folder: string, options: esbuild.BuildOptions
     build(folder, { ...serverPrograms, ...commandPrograms }, options),
     writePlayground(join(folder, 'playground')),
   ]);
-  for (const name of ['scenarios', 'charts', 'cli/src/templates', 'cli/src/container/Dockerfile'])
+  for (const name of ['scenarios', 'charts', 'cli/src/templates', 'cli/src/operations/container/Dockerfile'])
     cpSync(join(root, name), join(folder, basename(name)), { recursive: true });
   // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();

@@ -24,7 +24,7 @@ import { problemType } from '@skep/contract/api/problem-types';
 import { ownProblems } from '@skep/contract/openapi/problems';
 import type { Command } from 'commander';
 import * as z from 'zod';
-import { EXIT_CODE_HELP } from '../cli/src/exit-codes.ts';
+import { EXIT_CODE_HELP } from '../cli/src/basics/exit-codes.ts';
 import { createProgram } from '../cli/src/program.ts';
 
 type Schema = z.core.JSONSchema.JSONSchema;

@@ -1,12 +1,12 @@
 /** Entry point of `skep`: handles the standard streams and the exit status. Importing it runs the command. */
 import { CommanderError } from 'commander';
-import { type Outcome, performer } from './context.ts';
-import { exactArgs } from './exact-names.ts';
-import { exitCodes } from './exit-codes.ts';
-import { describeFailure } from './failure.ts';
+import { type Outcome, performer } from './basics/context.ts';
+import { exactArgs } from './basics/exact-names.ts';
+import { exitCodes } from './basics/exit-codes.ts';
+import { describeFailure } from './basics/failure.ts';
 import { createProgram } from './program.ts';
-import type { Interrupts } from './terminal/interrupts.ts';
-import { createOutput } from './terminal/output.ts';
+import type { Interrupts } from './basics/terminal/interrupts.ts';
+import { createOutput } from './basics/terminal/output.ts';
 
 const EXIT_DELAY_MS = 20;
 const outcome: Outcome = { exitCode: exitCodes.ok };

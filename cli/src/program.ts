@@ -2,9 +2,9 @@
 
 import { version } from '@skep/p2p-core/version';
 import { Command } from 'commander';
-import type { Perform } from './context.ts';
-import { EXIT_CODE_HELP } from './exit-codes.ts';
-import { withNpx } from './terminal/output.ts';
+import type { Perform } from './basics/context.ts';
+import { EXIT_CODE_HELP } from './basics/exit-codes.ts';
+import { withNpx } from './basics/terminal/output.ts';
 
 type Loader = () => Promise<(perform: Perform) => Command>;
 

@@ -54,7 +54,7 @@ export async function finishedStudies(host: Host, directory: string, onError: (m
       runner: 'sim',
       version: '0.1.0',
       directory,
-      simWorker: join(root, 'cli/src/run/sim-worker-main.ts'),
+      simWorker: join(root, 'cli/src/runners/sim/sim-worker-main.ts'),
       scenarios: join(root, 'scenarios'),
       onError,
     },

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
-import { stackOutputs } from 'skep/aws/stack-outputs';
+import { stackOutputs } from 'skep/runners/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pathOf } from './emulator.ts';
 

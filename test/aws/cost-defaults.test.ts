@@ -2,8 +2,8 @@
 
 import { containerHost } from '@skep/infra/container-host';
 import { DeploymentContext } from '@skep/infra/deployment-context';
-import { contextKeys, reservedKeys } from 'skep/aws/app-context';
-import { deploymentDefaults } from 'skep/aws/cost/deployment-size';
+import { contextKeys, reservedKeys } from 'skep/runners/aws/app-context';
+import { deploymentDefaults } from 'skep/runners/aws/cost/deployment-size';
 import { expect, it } from 'vitest';
 
 it.each(['arm64', 'x86_64'] as const)(

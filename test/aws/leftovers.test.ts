@@ -7,8 +7,8 @@ import {
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import { tagKeys } from '@skep/contract';
-import { AwsAccount } from 'skep/aws/account';
-import { findLeftovers } from 'skep/aws/leftovers';
+import { AwsAccount } from 'skep/runners/aws/account';
+import { findLeftovers } from 'skep/runners/aws/leftovers';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Emulator } from './emulator.ts';
 import { startMoto } from './moto.ts';

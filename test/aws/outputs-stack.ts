@@ -5,7 +5,7 @@ import {
   waitUntilStackCreateComplete,
 } from '@aws-sdk/client-cloudformation';
 import { tagKeys } from '@skep/contract';
-import type { StackOutputs } from 'skep/aws/stack-outputs';
+import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
 import { EMULATOR_REGION, type Emulator } from './emulator.ts';
 
 /** A CloudFormation value: text, or an intrinsic function. */

@@ -5,7 +5,7 @@
 import type { NodeView, RedeploymentView } from '@skep/contract';
 import { fromHex } from '@skep/p2p-core/bytes';
 import { isAlive, type ProcessIdentity, signalProcess } from '@skep/p2p-core/process-identity';
-import { lookUpThrough } from 'skep/demo/lookup';
+import { lookUpThrough } from 'skep/operations/demo/lookup';
 import { type Phases, type ProcessFault, phasesOf } from '../../tools/bench/healing/processes.ts';
 import { ChaosCluster, type Leftovers, type Spec, showsActivityOf } from './cluster.ts';
 import { shareContent } from './content.ts';

@@ -4,7 +4,7 @@
  */
 import { fromHex } from '@skep/p2p-core/bytes';
 import { isAlive } from '@skep/p2p-core/process-identity';
-import { lookUpThrough } from 'skep/demo/lookup';
+import { lookUpThrough } from 'skep/operations/demo/lookup';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ChaosCluster, showsActivityOf } from './cluster.ts';
 import { shareContent } from './content.ts';

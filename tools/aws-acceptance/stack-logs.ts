@@ -1,6 +1,6 @@
 import { CloudWatchLogsClient, paginateFilterLogEvents } from '@aws-sdk/client-cloudwatch-logs';
-import type { AwsAccount } from 'skep/aws/account';
-import { logGroupOf } from 'skep/aws/stack-outputs';
+import type { AwsAccount } from 'skep/runners/aws/account';
+import { logGroupOf } from 'skep/runners/aws/stack-outputs';
 
 const KEPT_EVENTS = 200;
 

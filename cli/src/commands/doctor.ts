@@ -2,14 +2,14 @@
 import { clientPrograms } from '@skep/contract';
 import { installing } from '@skep/control-api/remedies';
 import { Argument, Command, InvalidArgumentError } from 'commander';
-import { parseInteger } from '../arguments.ts';
-import { type AwsFlags, withAccountOptions } from '../aws/flags.ts';
-import type { Perform } from '../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
-import { usageError } from '../failure.ts';
-import type { RunnerFlags } from '../runners/choice.ts';
+import { parseInteger } from '../basics/arguments.ts';
+import { type AwsFlags, withAccountOptions } from '../runners/aws/flags.ts';
+import type { Perform } from '../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../basics/exit-codes.ts';
+import { usageError } from '../basics/failure.ts';
+import type { RunnerFlags } from '../api/runner-choice.ts';
 import { hasKubernetesFlags, runnersFor, withKubernetesOptions } from '../runners/registry.ts';
-import { checkAll, checkLines, isReady, type Requirement, succeeds } from '../runners/requirement.ts';
+import { checkAll, checkLines, isReady, type Requirement, succeeds } from '../runners/interface/requirement.ts';
 
 interface DoctorFlags extends RunnerFlags, AwsFlags {
   readonly timeout: number;

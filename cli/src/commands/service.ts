@@ -6,11 +6,11 @@ import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
 import { isOffline } from '@skep/p2p-core/host/node';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
-import { collected, parseHostAndPort, parseInteger } from '../arguments.ts';
-import type { Context, Perform } from '../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../exit-codes.ts';
-import { CliError, notFoundError, usageError } from '../failure.ts';
-import { runService } from '../service/run.ts';
+import { collected, parseHostAndPort, parseInteger } from '../basics/arguments.ts';
+import type { Context, Perform } from '../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../basics/exit-codes.ts';
+import { CliError, notFoundError, usageError } from '../basics/failure.ts';
+import { runService } from '../operations/service/run.ts';
 import {
   publicAddresses,
   publicPorts,
@@ -18,8 +18,8 @@ import {
   type ServiceKind,
   serviceKinds,
   serviceOf,
-} from '../service/settings.ts';
-import { unitName, unitPath, unitText } from '../service/unit.ts';
+} from '../operations/service/settings.ts';
+import { unitName, unitPath, unitText } from '../operations/service/unit.ts';
 import { parseIpLiteral } from './torrent/torrent-options.ts';
 import { seedboxChoice } from './torrent/ui.ts';
 

@@ -1,13 +1,13 @@
 import { type Command, Option } from 'commander';
-import { absolutePath } from '../arguments.ts';
-import { usageError } from '../failure.ts';
-import { awsRunner } from './aws.ts';
-import type { RunnerFlags } from './choice.ts';
-import { DEFAULT_IMAGE, dockerRunner } from './docker.ts';
-import { kubernetesRunner } from './kubernetes.ts';
-import { processRunner } from './process.ts';
-import type { Runner } from './runner.ts';
-import { simRunner } from './sim.ts';
+import { absolutePath } from '../basics/arguments.ts';
+import { usageError } from '../basics/failure.ts';
+import { awsRunner } from './aws/runner.ts';
+import type { RunnerFlags } from '../api/runner-choice.ts';
+import { DEFAULT_IMAGE, dockerRunner } from './docker/runner.ts';
+import { kubernetesRunner } from './kubernetes/runner.ts';
+import { processRunner } from './process/runner.ts';
+import type { Runner } from './interface/runner.ts';
+import { simRunner } from './sim/runner.ts';
 
 /** Register new runners here. A command's default is the first runner that supports it. */
 const runners: readonly Runner[] = [simRunner, processRunner, dockerRunner, kubernetesRunner, awsRunner];

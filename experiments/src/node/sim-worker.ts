@@ -32,7 +32,7 @@ export interface SimListener {
 }
 
 export interface SimWorkerOptions {
-  /** Path of cli/src/run/sim-worker-main.ts, or of its compiled form. */
+  /** Path of cli/src/runners/sim/sim-worker-main.ts, or of its compiled form. */
   readonly program: string;
   /** Tells the user how to need less memory, such as "use fewer --jobs". */
   readonly memoryAdvice: string;

@@ -251,7 +251,7 @@ def _node_path(slot: str) -> str:
 
 
 def _find_token_file(url: str) -> Path | None:
-    """Finds the token that the command line saved for a control API. See cli/src/state-directory.ts."""
+    """Finds the token that the command line saved for a control API. See cli/src/basics/state-directory.ts."""
     home = Path(os.environ.get("XDG_STATE_HOME", ""))
     default = (home if home.is_absolute() else Path.home() / ".local/state") / "skep"
     state = Path(os.environ.get("SKEP_STATE") or default)

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { Perform } from '../../context.ts';
+import type { Perform } from '../../basics/context.ts';
 import { buildCommand } from './build.ts';
 import { connectCommand } from './connect.ts';
 import { costCommand } from './cost.ts';

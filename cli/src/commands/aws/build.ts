@@ -1,15 +1,15 @@
 import { BuildAnswer, type BuildRequest } from '@skep/contract';
 import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
-import { parseInteger } from '../../arguments.ts';
-import { BuildLog } from '../../aws/build-log.ts';
-import { resolveDeployment } from '../../aws/deployment.ts';
-import { type StackFlags, withStackOptions } from '../../aws/flags.ts';
-import type { Context, Perform } from '../../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
-import { printable } from '../../terminal/format.ts';
-import { within } from '../../timing.ts';
+import { parseInteger } from '../../basics/arguments.ts';
+import { BuildLog } from '../../runners/aws/build-log.ts';
+import { resolveDeployment } from '../../runners/aws/deployment.ts';
+import { type StackFlags, withStackOptions } from '../../runners/aws/flags.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { within } from '../../basics/timing.ts';
 
 interface BuildFlags extends StackFlags {
   readonly wait?: boolean;

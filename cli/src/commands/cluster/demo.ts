@@ -1,20 +1,20 @@
 /** `skep demo`, which `npm start` also runs. The steps are in ../../demo/demo.ts. */
 
 import { Command, Option } from 'commander';
-import { absolutePath, collected, parseInteger } from '../../arguments.ts';
-import { parseContext } from '../../aws/app-context.ts';
-import { withOptionalStack } from '../../aws/flags.ts';
-import type { Context, Perform } from '../../context.ts';
-import { requireContent, sampleFile } from '../../demo/content.ts';
-import { Demo, storyLink } from '../../demo/demo.ts';
-import type { Staged, StageFlags } from '../../demo/stages.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { describeFailure } from '../../failure.ts';
-import { servePlayground } from '../../playground-server.ts';
+import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
+import { parseContext } from '../../runners/aws/app-context.ts';
+import { withOptionalStack } from '../../runners/aws/flags.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { requireContent, sampleFile } from '../../operations/demo/content.ts';
+import { Demo, storyLink } from '../../operations/demo/demo.ts';
+import type { Staged, StageFlags } from '../../runners/shared/local/demo-stage.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { describeFailure } from '../../basics/failure.ts';
+import { servePlayground } from '../../operations/playground/playground-server.ts';
 import { chosenRunner, withRunnerOptions } from '../../runners/registry.ts';
-import { createBoard } from '../../terminal/board.ts';
-import { Interrupted } from '../../terminal/interrupts.ts';
-import { aborted } from '../../timing.ts';
+import { createBoard } from '../../basics/terminal/board.ts';
+import { Interrupted } from '../../basics/terminal/interrupts.ts';
+import { aborted } from '../../basics/timing.ts';
 
 interface DemoFlags extends StageFlags {
   readonly content?: string;

@@ -1,12 +1,12 @@
 /** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
 import { Command } from 'commander';
-import { parseInteger } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../daemon/connect.ts';
-import { readDaemonRecord, stopDaemon } from '../../daemon/daemon.ts';
-import { deleteCluster, hasRemoteStudies, listUnfinishedStudies } from '../../daemon/delete-cluster.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { stateDirectory } from '../../state-directory.ts';
+import { parseInteger } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
+import { readDaemonRecord, stopDaemon } from '../../operations/daemon/daemon.ts';
+import { deleteCluster, hasRemoteStudies, listUnfinishedStudies } from '../../api/delete-cluster.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 
 interface DownFlags extends ApiFlags {
   readonly timeout: number;

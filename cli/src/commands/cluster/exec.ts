@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { memberOf, runsProgram } from '@skep/contract';
 import { Command } from 'commander';
-import type { Context, Perform } from '../../context.ts';
-import { chooseCluster, connect } from '../../daemon/connect.ts';
-import { readDaemonRecord, readRunner } from '../../daemon/daemon.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { chooseCluster, connect } from '../../operations/daemon/connect.ts';
+import { readDaemonRecord, readRunner } from '../../operations/daemon/daemon.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { chosenRunner } from '../../runners/registry.ts';
-import { stateDirectory } from '../../state-directory.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { nodeNamed } from './selection.ts';
 
 const HELP = `

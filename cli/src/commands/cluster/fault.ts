@@ -3,11 +3,11 @@
 import { CONTROL_API_NODE, type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
 import { needsLeader, resolveFault } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
-import { parseInteger } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
-import { readInputFile } from '../../input-file.ts';
-import { formatDuration, formatTable } from '../../terminal/format.ts';
+import { parseInteger } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { readInputFile } from '../../basics/input-file.ts';
+import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
 import { describeFault, timeLeft } from './live-state.ts';
 import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 

@@ -1,10 +1,10 @@
 import { CONTROL_API_NODE, choicesOf, NodeSelector, wordOf } from '@skep/contract';
 import { isRunning, resolveNodes } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
-import type { Perform } from '../../context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import type { Perform } from '../../basics/context.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 
 const KILL_HELP = `

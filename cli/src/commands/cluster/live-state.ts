@@ -7,7 +7,7 @@ import {
   type NodeView,
   ownMetricsOf,
 } from '@skep/contract';
-import { formatDuration, printable } from '../../terminal/format.ts';
+import { formatDuration, printable } from '../../basics/terminal/format.ts';
 
 const MAX_SHOWN_NODES = 4;
 

@@ -4,10 +4,10 @@ import { LogFollower } from '@skep/experiments/logs';
 import { resolveNodes } from '@skep/experiments/selectors';
 import { sleep } from '@skep/p2p-core/timing';
 import { type Command, Option } from 'commander';
-import { parseInteger, parseSize } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
-import { printable } from '../../terminal/format.ts';
+import { parseInteger, parseSize } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { nodeNamed, readSwarm } from './selection.ts';
 
 interface LogsFlags extends ClusterFlags {

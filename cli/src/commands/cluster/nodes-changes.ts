@@ -1,8 +1,8 @@
 /** `skep nodes add` and `skep nodes remove`. */
 import { Role } from '@skep/contract';
 import { type Command, Option } from 'commander';
-import type { Perform } from '../../context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
+import type { Perform } from '../../basics/context.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')

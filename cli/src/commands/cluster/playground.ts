@@ -2,12 +2,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { absolutePath, parsePort } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { playgroundFiles, servePlayground } from '../../playground-server.ts';
-import { printable } from '../../terminal/format.ts';
-import { aborted } from '../../timing.ts';
+import { absolutePath, parsePort } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { playgroundFiles, servePlayground } from '../../operations/playground/playground-server.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { aborted } from '../../basics/timing.ts';
 
 export function playgroundCommand(perform: Perform): Command {
   return new Command('playground')

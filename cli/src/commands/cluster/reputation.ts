@@ -1,8 +1,8 @@
 import type { ReputationView } from '@skep/contract';
 import type { Command } from 'commander';
-import type { Perform } from '../../context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../daemon/connect.ts';
-import { countOf, formatBytes, formatDuration, formatTable, printable } from '../../terminal/format.ts';
+import type { Perform } from '../../basics/context.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { countOf, formatBytes, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 
 export function reputationCommand(perform: Perform): Command {
   return clusterCommand('reputation')

@@ -16,10 +16,10 @@ import {
   openIndexStore,
   parseQuery,
 } from '@skep/p2p-core/search';
-import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
-import { countOf } from '../../terminal/format.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import { countOf } from '../../basics/terminal/format.ts';
 import { bootstrapNodes } from '../torrent/torrent-options.ts';
 import { checkNames } from '../torrent/torrent-source.ts';
 import { type FoundTorrent, printResults } from './search-results.ts';

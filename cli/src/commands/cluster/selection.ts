@@ -5,9 +5,9 @@ import { drawBySeed, lacksLeader, type Swarm } from '@skep/experiments/selectors
 import { sleep } from '@skep/p2p-core/timing';
 import * as yaml from 'yaml';
 import type * as z from 'zod';
-import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 
 /** Max time that a selector with `leader` waits for an election. */
 const LEADER_TIMEOUT_MS = 30_000;

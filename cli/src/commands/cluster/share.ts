@@ -12,22 +12,22 @@ import { toBase64 } from '@skep/p2p-core/bytes';
 import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
 import type { Command } from 'commander';
-import { parseInteger } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
+import { parseInteger } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import {
   apiClient,
   type ClusterFlags,
   clusterCommand,
   connectToCluster,
   isOwnApi,
-} from '../../daemon/connect.ts';
-import { uploadFile } from '../../daemon/upload.ts';
-import { requireContent } from '../../demo/content.ts';
-import { downloadRows, holdingOf, progressSummary, torrentErrorOf } from '../../demo/downloads.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, isTransient, notFoundError, usageError } from '../../failure.ts';
-import { type Board, createBoard } from '../../terminal/board.ts';
-import { formatBytes, printable } from '../../terminal/format.ts';
+} from '../../operations/daemon/connect.ts';
+import { uploadFile } from '../../api/upload.ts';
+import { requireContent } from '../../operations/demo/content.ts';
+import { downloadRows, holdingOf, progressSummary, torrentErrorOf } from '../../operations/demo/downloads.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, isTransient, notFoundError, usageError } from '../../basics/failure.ts';
+import { type Board, createBoard } from '../../basics/terminal/board.ts';
+import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import { noteWarnings, readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface ShareFlags extends ClusterFlags {

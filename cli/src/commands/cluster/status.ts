@@ -1,17 +1,17 @@
 import { existsSync, statfsSync } from 'node:fs';
 import { type ClusterView, clusterKindOf, type NodeView, type RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
-import type { Context, Perform } from '../../context.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import {
   type ApiFlags,
   connect,
   pageAddress,
   readOnlyAddress,
   withApiOptions,
-} from '../../daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { stateDirectory } from '../../state-directory.ts';
-import { countOf, formatBytes } from '../../terminal/format.ts';
+} from '../../operations/daemon/connect.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { countOf, formatBytes } from '../../basics/terminal/format.ts';
 import { activeFaults, describeFault, describeMetrics, timeLeft } from './live-state.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;

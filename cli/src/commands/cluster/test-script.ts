@@ -2,8 +2,8 @@
 import { basename, resolve } from 'node:path';
 import { Script, type SelfTestResult, scriptLimits } from '@skep/contract';
 import type { Files } from '@skep/p2p-core/host';
-import { usageError } from '../../failure.ts';
-import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
+import { usageError } from '../../basics/failure.ts';
+import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 
 export const SCRIPT_HELP = `
 A script passes if it exits with 0 within its time limit. The test is inconclusive if a node does not report

@@ -9,23 +9,23 @@ import {
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Command } from 'commander';
-import { parseInteger } from '../../arguments.ts';
-import { resolveDeployment } from '../../aws/deployment.ts';
-import { type AwsFlags, withOptionalStack } from '../../aws/flags.ts';
-import { runRemoteTests } from '../../aws/remote-tests.ts';
-import type { Context, Perform } from '../../context.ts';
+import { parseInteger } from '../../basics/arguments.ts';
+import { resolveDeployment } from '../../runners/aws/deployment.ts';
+import { type AwsFlags, withOptionalStack } from '../../runners/aws/flags.ts';
+import { runRemoteTests } from '../../runners/aws/remote-tests.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import {
   type ClusterFlags,
   type Connection,
   chooseCluster,
   clusterCommand,
   connect,
-} from '../../daemon/connect.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { isTransient } from '../../failure.ts';
-import { createBoard } from '../../terminal/board.ts';
-import { formatDuration, formatTable, printable } from '../../terminal/format.ts';
-import { until } from '../../timing.ts';
+} from '../../operations/daemon/connect.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { isTransient } from '../../basics/failure.ts';
+import { createBoard } from '../../basics/terminal/board.ts';
+import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
 import { readScript, SCRIPT_HELP, scriptLines } from './test-script.ts';
 
 interface TestFlags extends ClusterFlags, AwsFlags {

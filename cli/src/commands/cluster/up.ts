@@ -10,30 +10,30 @@ import {
   prefixOf,
 } from '@skep/contract';
 import { Command } from 'commander';
-import { absolutePath, collected, parseInteger, parseRate } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
+import { absolutePath, collected, parseInteger, parseRate } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import {
   type ApiFlags,
   type Connection,
   pageAddress,
   readOnlyAddress,
   withApiOptions,
-} from '../../daemon/connect.ts';
-import { readRunner } from '../../daemon/daemon.ts';
-import { deleteCluster } from '../../daemon/delete-cluster.ts';
-import { refusalCheck } from '../../daemon/refusals.ts';
-import { connectOrStart, type Target } from '../../daemon/start.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
-import { packFiles, sendPacks } from '../../run/program-files.ts';
-import { runSetup } from '../../run/setup.ts';
-import { DEFAULT_CLUSTER_NAME, readSpec } from '../../run/spec-file.ts';
-import type { RunnerFlags } from '../../runners/choice.ts';
+} from '../../operations/daemon/connect.ts';
+import { readRunner } from '../../operations/daemon/daemon.ts';
+import { deleteCluster } from '../../api/delete-cluster.ts';
+import { refusalCheck } from '../../api/refusals.ts';
+import { connectOrStart, type Target } from '../../operations/daemon/start.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { packFiles, sendPacks } from '../../operations/scenario/program-files.ts';
+import { runSetup } from '../../operations/scenario/setup.ts';
+import { DEFAULT_CLUSTER_NAME, readSpec } from '../../operations/scenario/spec-file.ts';
+import type { RunnerFlags } from '../../api/runner-choice.ts';
 import { runnersFor, withRunnerOptions } from '../../runners/registry.ts';
-import { stateDirectory } from '../../state-directory.ts';
-import { type BoardRow, createBoard } from '../../terminal/board.ts';
-import { countOf, printable } from '../../terminal/format.ts';
-import { until } from '../../timing.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
+import { countOf, printable } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;

@@ -9,10 +9,10 @@ import {
 } from '@skep/experiments';
 import { readResults } from '@skep/experiments/node';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { absolutePath, collected } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { formatTable, printable } from '../../terminal/format.ts';
+import { absolutePath, collected } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { formatTable, printable } from '../../basics/terminal/format.ts';
 
 interface CompareFlags {
   readonly tolerance: number;

@@ -2,12 +2,12 @@ import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { bundleFiles } from '@skep/contract';
 import { Command } from 'commander';
-import { absolutePath } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { notFoundError, usageError } from '../../failure.ts';
-import { type Comparison, compareLines, type Difference } from '../../run/line-diff.ts';
-import { printable } from '../../terminal/format.ts';
+import { absolutePath } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { notFoundError, usageError } from '../../basics/failure.ts';
+import { type Comparison, compareLines, type Difference } from '../../operations/scenario/line-diff.ts';
+import { printable } from '../../basics/terminal/format.ts';
 
 interface DiffFlags {
   readonly json?: boolean;

@@ -10,26 +10,26 @@ import {
 } from '@skep/experiments';
 import type { StudyFolder } from '@skep/experiments/node';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { absolutePath, parseInteger } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { usageError } from '../../failure.ts';
-import { packFiles } from '../../run/program-files.ts';
-import { loadStudy } from '../../run/scenario-file.ts';
-import { runSetup } from '../../run/setup.ts';
-import { studySummaryLines } from '../../run/study-summary.ts';
-import type { RunnerFlags } from '../../runners/choice.ts';
-import { placeOptions } from '../../runners/choice.ts';
+import { absolutePath, parseInteger } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { usageError } from '../../basics/failure.ts';
+import { packFiles } from '../../operations/scenario/program-files.ts';
+import { loadStudy } from '../../operations/scenario/scenario-file.ts';
+import { runSetup } from '../../operations/scenario/setup.ts';
+import { studySummaryLines } from '../../operations/study/study-summary.ts';
+import type { RunnerFlags } from '../../api/runner-choice.ts';
+import { placeOptions } from '../../api/runner-choice.ts';
 import {
   chosenRunner,
   hasKubernetesFlags,
   runnersFor,
   withKubernetesOptions,
 } from '../../runners/registry.ts';
-import { type Assignment, assign, studyName } from '../../study/assignment.ts';
-import { saving } from '../../study/conclusion.ts';
-import { performStudy } from '../../study/run-study.ts';
-import { formatWideTable } from '../../terminal/format.ts';
+import { type Assignment, assign, studyName } from '../../operations/assignment/assignment.ts';
+import { saving } from '../../operations/study/conclusion.ts';
+import { performStudy } from '../../operations/study/run-study.ts';
+import { formatWideTable } from '../../basics/terminal/format.ts';
 import { save } from './report.ts';
 
 interface FidelityFlags extends RunnerFlags {

@@ -1,9 +1,9 @@
 import { times } from '@skep/contract/scenario/units';
 import { Command, InvalidArgumentError } from 'commander';
-import { absolutePath, parseInteger } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { DEFAULT_RUNS, type HuntFlags, runHunt } from '../../hunt/run-hunt.ts';
+import { absolutePath, parseInteger } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { DEFAULT_RUNS, type HuntFlags, runHunt } from '../../operations/hunt/run-hunt.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 import { parseSeed } from './run.ts';
 

@@ -3,11 +3,11 @@ import { dirname, join } from 'node:path';
 import { studyFiles } from '@skep/contract';
 import { StudyFolder } from '@skep/experiments/node';
 import { Command, Option } from 'commander';
-import { absolutePath, collected } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { studyName } from '../../study/assignment.ts';
-import { concludeStudy, saving } from '../../study/conclusion.ts';
+import { absolutePath, collected } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { studyName } from '../../operations/assignment/assignment.ts';
+import { concludeStudy, saving } from '../../operations/study/conclusion.ts';
 
 export function mergeCommand(perform: Perform): Command {
   return new Command('merge')

@@ -1,10 +1,10 @@
 import type { Host } from '@skep/p2p-core';
 import { Command, InvalidArgumentError } from 'commander';
-import { absolutePath } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { usageError } from '../../failure.ts';
-import { builtFile } from '../../programs.ts';
+import { absolutePath } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { usageError } from '../../basics/failure.ts';
+import { builtFile } from '../../basics/programs.ts';
 
 const NAME_HELP = 'lower-case letters, digits and dashes';
 

@@ -4,11 +4,11 @@ import { studyFiles } from '@skep/contract';
 import { analyse, renderFigures, renderReport } from '@skep/experiments';
 import { readResults } from '@skep/experiments/node';
 import { Command } from 'commander';
-import { absolutePath } from '../../arguments.ts';
-import type { Perform } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { studySummaryLines } from '../../run/study-summary.ts';
-import { saving } from '../../study/conclusion.ts';
+import { absolutePath } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { studySummaryLines } from '../../operations/study/study-summary.ts';
+import { saving } from '../../operations/study/conclusion.ts';
 
 interface ReportFlags {
   readonly out?: string;

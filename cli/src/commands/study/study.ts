@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { Perform } from '../../context.ts';
+import type { Perform } from '../../basics/context.ts';
 import { checkCommand, schemaCommand } from './check.ts';
 import { compareCommand } from './compare.ts';
 import { diffCommand } from './diff.ts';

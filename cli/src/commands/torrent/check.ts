@@ -22,13 +22,13 @@ import { privateNetwork } from '@skep/control-api/namespaces';
 import { describeRemedy, installing } from '@skep/control-api/remedies';
 import { version } from '@skep/p2p-core/version';
 import { Command, Option } from 'commander';
-import { absolutePath, collected, parseInteger, parseSize } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, notFoundError, usageError } from '../../failure.ts';
-import { type TestCase, writeJunit } from '../../junit.ts';
-import { builtFile } from '../../programs.ts';
-import { countOf, formatDuration, formatTable, printable } from '../../terminal/format.ts';
+import { absolutePath, collected, parseInteger, parseSize } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
+import { type TestCase, writeJunit } from '../../basics/junit.ts';
+import { builtFile } from '../../basics/programs.ts';
+import { countOf, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 
 interface CheckFlags {
   readonly client?: string;

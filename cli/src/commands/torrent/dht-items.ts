@@ -17,10 +17,10 @@ import {
 } from '@skep/p2p-core/discovery/dht';
 import { decodeBencode, encodeBencode, textOf } from '@skep/p2p-core/wire';
 import { InvalidArgumentError } from 'commander';
-import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, notFoundError, usageError } from '../../failure.ts';
-import { countOf, printable } from '../../terminal/format.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
+import { countOf, printable } from '../../basics/terminal/format.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { readTorrentSource } from './torrent-source.ts';
 

@@ -2,10 +2,10 @@
 import { createNode } from '@skep/p2p-core';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { addressFamily, formatAddress } from '@skep/p2p-core/host';
-import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
-import { aborted } from '../../timing.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import { aborted } from '../../basics/timing.ts';
 import { bootstrapNodes, dhtNodesFile, type NodeFlags } from './torrent-options.ts';
 import { checkNames } from './torrent-source.ts';
 

@@ -9,12 +9,12 @@ import {
   type HostAndPort,
   parseHostAndPort,
   parseInteger,
-} from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, usageError } from '../../failure.ts';
-import { countOf } from '../../terminal/format.ts';
-import { aborted } from '../../timing.ts';
+} from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import { countOf } from '../../basics/terminal/format.ts';
+import { aborted } from '../../basics/timing.ts';
 import { type GetItemFlags, getItem, type PutItemFlags, parseSalt, putItem } from './dht-items.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { resolveMutableMagnet } from './mutable-magnet.ts';

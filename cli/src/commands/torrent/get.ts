@@ -5,13 +5,13 @@ import { type Host, HostError } from '@skep/p2p-core/host';
 import { listed, sizeOf, type TorrentInfo } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
-import { absolutePath, collected, parseInteger } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { realPath } from '../../exact-names.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { CliError, describeFailure, usageError } from '../../failure.ts';
-import { stateDirectory } from '../../state-directory.ts';
-import { type Board, type BoardRow, createBoard } from '../../terminal/board.ts';
+import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { realPath } from '../../basics/exact-names.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, describeFailure, usageError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { type Board, type BoardRow, createBoard } from '../../basics/terminal/board.ts';
 import {
   countOf,
   formatBytes,
@@ -19,7 +19,7 @@ import {
   formatPercent,
   formatRate,
   printable,
-} from '../../terminal/format.ts';
+} from '../../basics/terminal/format.ts';
 import { matcherOf } from './file-patterns.ts';
 import { resolveMutableMagnet } from './mutable-magnet.ts';
 import { warnOfProxy } from './proxy-warning.ts';

@@ -1,9 +1,9 @@
 /** Turns the link of a mutable torrent (BEP 46) into an ordinary magnet link. */
 import { toHex } from '@skep/p2p-core/bytes';
 import { parseMutableLink, resolveMutableLink } from '@skep/p2p-core/discovery/dht';
-import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError, notFoundError, usageError } from '../../failure.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { isMutableLink } from './torrent-source.ts';
 

@@ -3,7 +3,7 @@
  * not lead to a local program. Peers, the DHT and UDP trackers would bypass it anyway.
  */
 import { isOffline } from '@skep/p2p-core/host/node';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../basics/context.ts';
 
 /** Says that Skep ignores the proxy variables, if one is set and Skep may reach the internet. */
 export function warnOfProxy({

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import type { Context } from '../../context.ts';
+import type { Context } from '../../basics/context.ts';
 import { watchDisk } from './slow-disk.ts';
 
 test.each<[string, (host: Context['host'], path: string) => Promise<unknown>]>([

@@ -1,6 +1,6 @@
 /** Tells the user when a disk does not respond, such as a frozen drive or a lost network mount. */
-import type { Context } from '../../context.ts';
-import { printable } from '../../terminal/format.ts';
+import type { Context } from '../../basics/context.ts';
+import { printable } from '../../basics/terminal/format.ts';
 
 const PATIENCE_S = 15;
 

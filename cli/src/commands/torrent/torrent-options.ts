@@ -12,10 +12,10 @@ import {
   parsePort,
   parseRate,
   parseTracker,
-} from '../../arguments.ts';
-import type { Context } from '../../context.ts';
-import { usageError } from '../../failure.ts';
-import { stateDirectory } from '../../state-directory.ts';
+} from '../../basics/arguments.ts';
+import type { Context } from '../../basics/context.ts';
+import { usageError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { tuneV8 } from '../../tune-v8.ts';
 import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';

@@ -3,11 +3,11 @@
 import { toHex } from '@skep/p2p-core/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
-import { collected, parseInteger, parseTracker } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../exit-codes.ts';
-import { usageError } from '../../failure.ts';
-import { countOf, printable } from '../../terminal/format.ts';
+import { collected, parseInteger, parseTracker } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { usageError } from '../../basics/failure.ts';
+import { countOf, printable } from '../../basics/terminal/format.ts';
 import { warnOfProxy } from './proxy-warning.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 

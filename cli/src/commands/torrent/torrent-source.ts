@@ -9,13 +9,13 @@ import {
   parseMagnet,
   parseMetainfo,
 } from '@skep/p2p-core/metainfo';
-import type { HostAndPort } from '../../arguments.ts';
-import type { Context } from '../../context.ts';
-import { exitCodes } from '../../exit-codes.ts';
-import { CliError } from '../../failure.ts';
-import { readInputFile } from '../../input-file.ts';
-import { printable } from '../../terminal/format.ts';
-import type { Output } from '../../terminal/output.ts';
+import type { HostAndPort } from '../../basics/arguments.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { readInputFile } from '../../basics/input-file.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import type { Output } from '../../basics/terminal/output.ts';
 
 export type TorrentSource =
   | { readonly kind: 'metainfo'; readonly metainfo: Metainfo }

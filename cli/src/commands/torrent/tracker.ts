@@ -3,11 +3,11 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { startTracker } from '@skep/p2p-core/discovery/tracker';
 import { formatAddress } from '@skep/p2p-core/host';
 import { Command } from 'commander';
-import { collected, parseInteger, parsePort } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import { countOf } from '../../terminal/format.ts';
-import { aborted } from '../../timing.ts';
+import { collected, parseInteger, parsePort } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { countOf } from '../../basics/terminal/format.ts';
+import { aborted } from '../../basics/timing.ts';
 import { parseIpLiteral } from './torrent-options.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 

@@ -3,14 +3,14 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { absolutePath } from '../../arguments.ts';
-import type { Context, Perform } from '../../context.ts';
-import { apiClient, pageAddress, readOnlyAddress } from '../../daemon/connect.ts';
-import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../../daemon/daemon.ts';
-import { EXIT_CODE_HELP } from '../../exit-codes.ts';
-import type { RunnerChoice } from '../../runners/choice.ts';
-import { stateDirectory } from '../../state-directory.ts';
-import { printable } from '../../terminal/format.ts';
+import { absolutePath } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { apiClient, pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
+import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../../operations/daemon/daemon.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import type { RunnerChoice } from '../../api/runner-choice.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { warnOfProxy } from './proxy-warning.ts';
 import { bootstrapNodes, type NodeFlags, withLimitOptions, withNetworkOptions } from './torrent-options.ts';
 

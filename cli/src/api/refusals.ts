@@ -1,0 +1,38 @@
+/** Ends the wait for a cluster's start if the runner refuses a launch, for example because of a quota. */
+import type { ApiClient, NodeView } from '@skep/contract';
+import { exitCodes } from '../basics/exit-codes.ts';
+import { CliError } from '../basics/failure.ts';
+import { printable } from '../basics/terminal/format.ts';
+
+/** Returns a function that tells the user each new reason why a node has not started. */
+export function obstacleNotes(note: (text: string) => void) {
+  let last: string | undefined;
+  return (obstacle: string | undefined): void => {
+    if (obstacle === undefined || obstacle === last) return;
+    last = obstacle;
+    note(`A node has not started yet. ${printable(obstacle)}`);
+  };
+}
+
+/** Returns a check for the cluster's latest nodes, which throws `CliError`. `advice` ends its message. */
+export function refusalCheck(api: ApiClient, cluster: string, note: (text: string) => void, advice = '') {
+  const showObstacle = obstacleNotes(note);
+  const refusals = new Set<string | undefined>();
+  let after = 0;
+  return async (nodes: readonly NodeView[]): Promise<void> => {
+    const failed = nodes.filter(({ state }) => state === 'failed');
+    if (failed.length === 0) return;
+    for (const event of await api.listEvents({ params: { cluster }, query: { after, limit: 1_000 } })) {
+      after = event.sequence;
+      if (event.kind === 'node-launch-failed' && event.data.isRefused) refusals.add(event.data.reason);
+    }
+    const node = failed.find(({ reason }) => refusals.has(reason));
+    if (node !== undefined)
+      throw new CliError(
+        'launch-refused',
+        exitCodes.machine,
+        `${node.slot} cannot start. ${node.reason}${advice}`,
+      );
+    showObstacle(failed[0]!.reason);
+  };
+}

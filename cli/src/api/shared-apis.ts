@@ -1,0 +1,56 @@
+/**
+ * Lets `skep aws connect` and `skep demo` share their control API with the user's other commands. The URL and
+ * token are in the state directory, where only the user can read them.
+ */
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { exitCodes } from '../basics/exit-codes.ts';
+import { CliError } from '../basics/failure.ts';
+import { readRunningApi, writePrivately } from '../operations/daemon/daemon.ts';
+
+export type ApiOwner = 'connect' | 'demo';
+
+export interface SharedApi {
+  readonly url: string;
+  readonly token: string;
+}
+
+/** Lists the APIs whose commands are still running. */
+export function readSharedApis(
+  stateDirectory: string,
+  owners: ApiOwner[] = ['connect', 'demo'],
+): SharedApi[] {
+  return owners.flatMap((owner) => readSharedApi(stateDirectory, owner) ?? []);
+}
+
+function readSharedApi(stateDirectory: string, owner: ApiOwner): SharedApi | undefined {
+  return readRunningApi(recordFile(stateDirectory, owner), sharedTokenFile(stateDirectory, owner));
+}
+
+/** Registers this process's API. Throws `CliError` if another instance of the command has registered one. */
+export function shareApi(stateDirectory: string, owner: ApiOwner, { url, token }: SharedApi): void {
+  const other = readSharedApi(stateDirectory, owner);
+  if (other !== undefined) {
+    throw new CliError(
+      'connected',
+      exitCodes.refused,
+      `Another skep ${owner === 'connect' ? 'aws connect' : owner} is already running, with the control API ${other.url}. Stop it first.`,
+    );
+  }
+  mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
+  writePrivately(sharedTokenFile(stateDirectory, owner), token);
+  const record = { url, ...identifyProcess(process.pid) };
+  writePrivately(recordFile(stateDirectory, owner), JSON.stringify(record));
+}
+
+/** Removes the registration if it matches `url`. */
+export function unshareApi(stateDirectory: string, owner: ApiOwner, url: string): void {
+  if (readSharedApi(stateDirectory, owner)?.url !== url) return;
+  rmSync(recordFile(stateDirectory, owner), { force: true });
+  rmSync(sharedTokenFile(stateDirectory, owner), { force: true });
+}
+
+export const sharedTokenFile = (stateDirectory: string, owner: ApiOwner): string =>
+  join(stateDirectory, `${owner}-token`);
+const recordFile = (stateDirectory: string, owner: ApiOwner): string => join(stateDirectory, `${owner}.json`);

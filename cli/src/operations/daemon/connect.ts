@@ -1,0 +1,213 @@
+/** Selects the control API and the cluster that a command uses. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type ApiClient, ApiError, type ClusterView, createApiClient, type Fetch } from '@skep/contract';
+import { type Host, HostError, type HttpInit } from '@skep/p2p-core/host';
+import { Command, Option } from 'commander';
+import { absolutePath, parseHttpUrl } from '../../basics/arguments.ts';
+import type { Context } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { isWanted, readDaemonRecord, readRunner, restartDaemon, usableDaemon } from './daemon.ts';
+import { readSharedApis } from '../../api/shared-apis.ts';
+
+export interface ApiFlags {
+  readonly api?: string;
+  readonly tokenFile?: string;
+  readonly json?: boolean;
+}
+
+export interface ClusterFlags extends ApiFlags {
+  readonly cluster?: string;
+}
+
+export interface Connection {
+  readonly api: ApiClient;
+  readonly url: string;
+  readonly token: string | undefined;
+}
+
+/** Adds --api, --token-file and --json. */
+export function withApiOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option(
+        '--api <url>',
+        'URL of the control API (default: the one from skep up, demo or connect)',
+      ).argParser(parseHttpUrl),
+    )
+    .addOption(
+      new Option(
+        '--token-file <file>',
+        'file with the token for --api (default: the token in $SKEP_TOKEN)',
+      ).argParser(absolutePath),
+    )
+    .option('--json', 'print the result as JSON');
+}
+
+/** Creates a command with --cluster and the API options. `help` comes before the list of exit statuses. */
+export function clusterCommand(name: string, help = ''): Command {
+  const command = new Command(name)
+    .option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster')
+    .addHelpText('after', help + EXIT_CODE_HELP);
+  return withApiOptions(command);
+}
+
+/** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. */
+export async function connect(context: Context, flags: ApiFlags): Promise<Connection> {
+  const { host, env, interrupts, output } = context;
+  const directory = stateDirectory(env);
+  let own = await usableDaemon(directory, host.clock);
+  if (own === undefined && isWanted(directory) && flags.api === undefined) {
+    const isTunnel = readRunner(directory)?.kubernetes !== undefined;
+    output.note(
+      `skep: The ${isTunnel ? 'tunnel to Kubernetes' : 'control API'} is not running. Restarting it.`,
+    );
+    own = await restartDaemon(directory, host.clock, interrupts.signal);
+  }
+  const known = [...(own === undefined ? [] : [own]), ...readSharedApis(directory)];
+  const connectTo = (url: string, token: string | undefined): Connection => ({
+    api: apiClient(host, url, token, interrupts.signal, url === own?.url ? directory : undefined),
+    url,
+    token,
+  });
+  if (flags.api !== undefined) {
+    const kept = known.find(({ url }) => url === flags.api)?.token;
+    const token = flags.tokenFile === undefined ? env.SKEP_TOKEN || kept : readToken(flags.tokenFile);
+    return connectTo(flags.api, token);
+  }
+  if (flags.tokenFile !== undefined) {
+    throw usageError('--token-file requires --api.');
+  }
+  const [only] = known;
+  if (only === undefined) {
+    throw new CliError(
+      'unreachable',
+      exitCodes.unreachable,
+      'No control API is running. Start one with `skep up`, connect to AWS with `skep aws connect`, or use --api URL.',
+    );
+  }
+  if (known.length > 1) {
+    throw usageError(
+      `${known.length} control APIs are running. Choose one with --api ${known.map(({ url }) => url).join(' or --api ')}.`,
+    );
+  }
+  return connectTo(only.url, only.token);
+}
+
+/** Whether the control API is one that this user started on this computer, so that it can read the user's files. */
+export function isOwnApi({ env }: Context, url: string): boolean {
+  const directory = stateDirectory(env);
+  const daemon = readRunner(directory)?.kubernetes ? undefined : readDaemonRecord(directory);
+  return [daemon, ...readSharedApis(directory, ['demo'])].some((api) => api?.url === url);
+}
+
+/**
+ * Returns the URL of the dashboard, with the read-only viewer token. For an admin, it also has a code that signs
+ * in one browser as the admin.
+ */
+export async function pageAddress(
+  { api, url, token: own }: Omit<Connection, 'token'> & Partial<Connection>,
+  cluster: string | undefined,
+): Promise<string> {
+  const secrets = await Promise.all([api.getViewerToken({}), api.createSignInCode({})]).then(
+    ([{ token }, { code }]) => ({ token, code }),
+    (error) => {
+      // A 403 means that our own token is the viewer token.
+      if (error instanceof ApiError && error.status === 403) return { token: own };
+      throw error;
+    },
+  );
+  const fields = Object.entries({ ...secrets, cluster }).filter(([, value]) => value !== undefined);
+  return `${url}/#${new URLSearchParams(fields as [string, string][])}`;
+}
+
+/** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
+export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
+
+/**
+ * Uses the daemon's socket file, because any local program can block the daemon's port. Falls back to the port,
+ * because only the process runner creates that file.
+ */
+async function fetchFrom(host: Host, url: string, init: HttpInit, directory?: string): Promise<Response> {
+  if (directory === undefined) return host.http.fetch(url, init);
+  try {
+    return await host.http.fetch(url, { ...init, socketFile: join(directory, 'control-api', 'agents.sock') });
+  } catch (error) {
+    if (!(error instanceof HostError && error.code === 'refused')) throw error;
+    return host.http.fetch(url, init);
+  }
+}
+
+/**
+ * Creates a client that converts connection errors to `CliError`. For the daemon, pass its state `directory`.
+ * The client then sends nothing while the daemon is down, because another program could take its port and
+ * read the token.
+ */
+export function apiClient(
+  host: Host,
+  baseUrl: string,
+  token: string | undefined,
+  signal?: AbortSignal,
+  directory?: string,
+): ApiClient {
+  const fetch: Fetch = async (url, init) => {
+    if (directory !== undefined && readDaemonRecord(directory)?.url !== baseUrl) {
+      throw new CliError('unreachable', exitCodes.unreachable, `The control API at ${baseUrl} has stopped.`);
+    }
+    const signals = [signal, init.signal].filter((each) => each !== undefined);
+    const either = signals.length === 0 ? undefined : AbortSignal.any(signals);
+    try {
+      return await fetchFrom(host, url, either === undefined ? init : { ...init, signal: either }, directory);
+    } catch (error) {
+      if (either?.aborted) throw either.reason;
+      if (!(error instanceof HostError)) throw error;
+      throw new CliError(
+        'unreachable',
+        exitCodes.unreachable,
+        `The control API at ${baseUrl} cannot be reached (${error.code}). Check that it is running and that the URL is correct.`,
+        { cause: error },
+      );
+    }
+  };
+  return createApiClient({ baseUrl, fetch, ...(token === undefined ? {} : { token }) });
+}
+
+/** Returns the named cluster, or the only cluster if `name` is undefined. */
+export async function chooseCluster({ api }: Connection, name: string | undefined): Promise<ClusterView> {
+  if (name !== undefined) return api.getCluster({ params: { cluster: name } });
+  const clusters = await api.listClusters({});
+  const [only] = clusters;
+  if (only === undefined) {
+    throw notFoundError('There is no cluster. Create one with `skep up`.');
+  }
+  if (clusters.length > 1) {
+    const names = clusters.map((cluster) => cluster.name).join(', ');
+    throw usageError(
+      `There are several clusters (${names}). Choose one with --cluster NAME (to delete one: \`skep down NAME\`).`,
+    );
+  }
+  return only;
+}
+
+/** Returns the connection, and the name and uid of the cluster that the flags select. */
+export async function connectToCluster(context: Context, flags: ClusterFlags) {
+  const connection = await connect(context, flags);
+  const { name, uid } = await chooseCluster(connection, flags.cluster);
+  return { ...connection, cluster: name, uid };
+}
+
+function readToken(path: string): string {
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch {
+    throw notFoundError(`The token file ${path} cannot be read.`);
+  }
+  const token = text.trim();
+  if (!/^[\x21-\x7e]{1,1000}$/.test(token)) {
+    throw usageError(`The file ${path} must contain a token and nothing else.`);
+  }
+  return token;
+}

@@ -1,0 +1,305 @@
+/**
+ * The daemon is the user's local control API. `skep up` starts it, and `skep down` stops it after the last
+ * cluster. Its URL and token are in the state directory, where only the user can read them.
+ * On Kubernetes, the control API runs in a pod, and the daemon is the tunnel to it.
+ */
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { jsonOf } from '@skep/contract/unknown-values';
+import type { Clock } from '@skep/p2p-core/host';
+import {
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/p2p-core/process-identity';
+import { sleep } from '@skep/p2p-core/timing';
+import * as z from 'zod';
+import { type CliError, usageError } from '../../basics/failure.ts';
+import { describeTarget } from '../../runners/kubernetes/target.ts';
+import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
+import { builtFile } from '../../basics/programs.ts';
+import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
+import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
+import { supervise } from '../../api/supervise.ts';
+
+export interface DaemonRecord {
+  readonly url: string;
+  readonly token: string;
+  readonly process: ProcessIdentity;
+}
+
+const Identity = z.object({ pid: z.int(), startTime: z.string() });
+const Address = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
+
+/** Returns undefined if the daemon is not running. */
+export function readDaemonRecord(directory: string): DaemonRecord | undefined {
+  return readRunningApi(addressFile(directory), tokenFile(directory));
+}
+
+/** Reads the two files that describe a control API. Returns undefined if their process is not running. */
+export function readRunningApi(addressPath: string, tokenPath: string): DaemonRecord | undefined {
+  const address = readRecord(addressPath, Address);
+  const token = readOrEmpty(tokenPath).trim();
+  if (address === undefined || token === '') return undefined;
+  const { url, ...identity } = address;
+  return isAlive(identity) ? { url, token, process: identity } : undefined;
+}
+
+/**
+ * Returns the running daemon, or starts one with the saved state and runner. Rejects with `CliError` if the
+ * requested runner settings differ from the saved ones. Otherwise, it first calls `prepare`.
+ */
+export async function ensureDaemon(
+  directory: string,
+  requested: RunnerChoice | undefined,
+  clock: Clock,
+  signal: AbortSignal,
+  prepare?: () => Promise<void>,
+): Promise<DaemonRecord> {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  return locked(directory, clock, signal, async () => {
+    // A seedbox that failed to start has no nodes that depend on its saved settings.
+    const saved = requested?.seedbox && !isWanted(directory) ? undefined : readRunner(directory);
+    if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
+      throw otherRunner(saved);
+    await prepare?.();
+    const runner = saved ?? requested ?? { name: 'process' };
+    return (await usableDaemon(directory, clock)) ?? startDaemon(directory, runner, clock, signal);
+  });
+}
+
+/** Like `readDaemonRecord`, but first ends a tunnel that no longer reaches its pod. */
+export async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
+  const record = readDaemonRecord(directory);
+  if (record === undefined || !readRunner(directory)?.kubernetes || (await responds(record.url)))
+    return record;
+  await stopControlApi(record.process, clock, AbortSignal.abort());
+  return undefined;
+}
+
+/** Whether the daemon was started and has not been stopped on purpose. */
+export const isWanted = (directory: string): boolean => existsSync(addressFile(directory));
+
+/**
+ * Restarts the daemon if it exited unexpectedly. Its nodes keep running. Resolves with undefined if no daemon
+ * should run. Rejects with `CliError`.
+ */
+export async function restartDaemon(
+  directory: string,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<DaemonRecord | undefined> {
+  if (!isWanted(directory)) return undefined;
+  return locked(directory, clock, signal, async () => {
+    if (!isWanted(directory)) return undefined;
+    const runner = readRunner(directory) ?? { name: 'process' };
+    return readDaemonRecord(directory) ?? startDaemon(directory, runner, clock, signal);
+  });
+}
+
+async function startDaemon(directory: string, runner: RunnerChoice, clock: Clock, signal: AbortSignal) {
+  const { url, token, process } = runner.kubernetes
+    ? await startTunnel(directory, runner, clock, signal)
+    : await startLocally(directory, runner);
+  writePrivately(addressFile(directory), JSON.stringify({ url, ...process }));
+  ensureSupervisor(directory);
+  return { url, token, process };
+}
+
+async function startTunnel(directory: string, runner: RunnerChoice, clock: Clock, signal: AbortSignal) {
+  const { url } = readRecord(addressFile(directory), Address) ?? {};
+  const options = { url, logFile: logFile(directory), exitWithParent: false };
+  const tunnel = await openTunnel(runner.kubernetes!, options, clock, signal).catch((error) => {
+    // After `helm uninstall`, the saved settings would only block other runners.
+    if (error.code === 'not-installed') forgetDaemon(directory);
+    throw error;
+  });
+  writePrivately(runnerFile(directory), JSON.stringify(runner));
+  writePrivately(tokenFile(directory), tunnel.token);
+  return tunnel;
+}
+
+async function startLocally(directory: string, runner: RunnerChoice): Promise<DaemonRecord> {
+  writePrivately(runnerFile(directory), JSON.stringify(runner));
+  const token = ensureToken(directory);
+  const api = await startControlApi({
+    stateDirectory: join(directory, 'control-api'),
+    // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
+    port: runner.apiPort ?? 0,
+    adminTokenFile: tokenFile(directory),
+    logFile: logFile(directory),
+    exitWithParent: false,
+    runner: runnerEnvironment(runner),
+  });
+  return { url: api.url, token, process: api.process };
+}
+
+/** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
+export function superviseDaemon(directory: string, clock: Clock, signal: AbortSignal): Promise<void> {
+  const daemon = {
+    isWanted: () => isWanted(directory),
+    isRunning: () => readDaemonRecord(directory) !== undefined,
+    restart: () => restartDaemon(directory, clock, signal),
+    onError: (message: string) => console.error(`${new Date(clock.wallTime()).toISOString()} ${message}`),
+  };
+  const tunnel = () => readRunner(directory)?.kubernetes && readDaemonRecord(directory);
+  return Promise.race([supervise(daemon, clock, signal), endSilentTunnels(tunnel, clock, signal)]);
+}
+
+/** Starts the supervisor process unless it is already running. */
+function ensureSupervisor(directory: string): void {
+  if (readSupervisor(directory) !== undefined) return;
+  const log = openSync(logFile(directory), 'a', 0o600);
+  const child = spawn(process.execPath, [builtFile('supervisor.mjs'), directory], {
+    detached: true,
+    stdio: ['ignore', 'ignore', log],
+  });
+  closeSync(log);
+  // Ignore a failed start. Without the supervisor, the next command restarts a crashed daemon.
+  child.on('error', () => undefined);
+  child.unref();
+  const identity = child.pid === undefined ? undefined : identifyProcess(child.pid);
+  if (identity !== undefined) writePrivately(supervisorFile(directory), JSON.stringify(identity));
+}
+
+/** Records this process as the supervisor, so that no other one starts. */
+export function becomeSupervisor(directory: string): void {
+  writePrivately(supervisorFile(directory), JSON.stringify(identifyProcess(process.pid)));
+}
+
+function readSupervisor(directory: string): ProcessIdentity | undefined {
+  const known = readRecord(supervisorFile(directory), Identity);
+  return known !== undefined && isAlive(known) ? known : undefined;
+}
+
+/**
+ * Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. On
+ * Kubernetes, it resolves with a sentence that says what happened to the control API.
+ */
+export async function stopDaemon(
+  directory: string,
+  known: DaemonRecord | undefined,
+  clock: Clock,
+  hurry: AbortSignal,
+): Promise<string | undefined> {
+  return locked(directory, clock, hurry, async () => {
+    const target = readRunner(directory)?.kubernetes;
+    const record = known ?? readDaemonRecord(directory);
+    if (record !== undefined) await stopControlApi(record.process, clock, hurry);
+    forgetDaemon(directory);
+    return target && (await import('../../runners/kubernetes/release.ts')).retireRelease(target, hurry);
+  });
+}
+
+function forgetDaemon(directory: string): void {
+  for (const file of [addressFile, runnerFile]) rmSync(file(directory), { force: true });
+  const supervisor = readSupervisor(directory);
+  if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
+}
+
+/** Returns the saved runner settings. `stopDaemon` deletes them. */
+export function readRunner(directory: string): RunnerChoice | undefined {
+  return readRecord(runnerFile(directory), RunnerChoice);
+}
+
+function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerChoice): CliError {
+  if (seedbox !== undefined) {
+    const message = 'The seedbox is running with other network options. Run `skep ui --stop` first.';
+    return usageError(message);
+  }
+  const paths = content.map((path) => ` with ${path}`).join('');
+  const place = kubernetes ? `in ${describeTarget(kubernetes)}` : `on the ${name} runner`;
+  const how = image === undefined ? place : `as containers of ${image}${paths}`;
+  return usageError(
+    `Your existing clusters run ${how}. Omit --runner and its options, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
+  );
+}
+
+const logFile = (directory: string): string => join(directory, 'control-api.log');
+const addressFile = (directory: string): string => join(directory, 'control-api.json');
+const runnerFile = (directory: string): string => join(directory, 'runner.json');
+const supervisorFile = (directory: string): string => join(directory, 'supervisor.json');
+const tokenFile = (directory: string): string => join(directory, 'admin-token');
+
+function ensureToken(directory: string): string {
+  const path = tokenFile(directory);
+  const known = readOrEmpty(path).trim();
+  if (known !== '') return known;
+  const token = newToken();
+  writePrivately(path, token);
+  return token;
+}
+
+export function newToken(): string {
+  return randomBytes(32).toString('hex');
+}
+
+/** Replaces a file atomically. Other users cannot read it at any time. */
+export function writePrivately(path: string, text: string): void {
+  const draft = `${path}.${process.pid}.new`;
+  writeFileSync(draft, `${text}\n`, { mode: 0o600 });
+  renameSync(draft, path);
+}
+
+const LOCK_STALE_MS = 60_000;
+
+/** Runs `work` under a lock file, so that concurrent commands do not start two daemons. */
+async function locked<T>(
+  directory: string,
+  clock: Clock,
+  signal: AbortSignal,
+  work: () => Promise<T>,
+): Promise<T> {
+  const path = join(directory, 'starting.lock');
+  for (;;) {
+    try {
+      writeFileSync(path, JSON.stringify(identifyProcess(process.pid)), { flag: 'wx', mode: 0o600 });
+      break;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    }
+    if (isAbandoned(path, clock)) rmSync(path, { force: true });
+    await sleep(clock, 50, signal);
+  }
+  try {
+    return await work();
+  } finally {
+    if (existsSync(path)) unlinkSync(path);
+  }
+}
+
+function isAbandoned(path: string, clock: Clock): boolean {
+  const holder = readRecord(path, Identity);
+  if (holder !== undefined) return !isAlive(holder);
+  // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
+  const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;
+  return clock.wallTime() - modifiedMs > LOCK_STALE_MS;
+}
+
+/** Returns undefined if the JSON file cannot be read or does not match the schema. */
+export function readRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
+  return schema.safeParse(jsonOf(readOrEmpty(path))).data;
+}
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,61 @@
+/** Finds or starts the control API on which a command creates a cluster that outlives it. */
+import type { ApiClient } from '@skep/contract';
+import type { Context } from '../../basics/context.ts';
+import { usageError } from '../../basics/failure.ts';
+import type { RunnerFlags } from '../../api/runner-choice.ts';
+import { chosenRunner, hasKubernetesFlags } from '../../runners/registry.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { type ApiFlags, apiClient, type Connection, connect } from './connect.ts';
+import { ensureDaemon, stopDaemon } from './daemon.ts';
+import { hasRemoteStudies } from '../../api/delete-cluster.ts';
+
+export interface Target {
+  readonly connection: Connection;
+  /** Client for cleanup after Ctrl-C. Only a second Ctrl-C aborts its requests. */
+  readonly cleanupApi: ApiClient;
+  /** Stops the local control API if it has no clusters. */
+  abandon(): Promise<void>;
+}
+
+/** Rejects with `CliError` if the flags contradict a running control API, or if none can start. */
+export async function connectOrStart(
+  context: Context,
+  flags: ApiFlags & RunnerFlags & { readonly content?: readonly string[] },
+): Promise<Target> {
+  const { host, interrupts, env } = context;
+  if (flags.api !== undefined || flags.tokenFile !== undefined) {
+    if ((flags.runner ?? flags.image ?? flags.content) !== undefined || hasKubernetesFlags(flags)) {
+      throw usageError(
+        '--runner and its options cannot be used with --api, because that control API is already configured.',
+      );
+    }
+    const connection = await connect(context, flags);
+    const cleanupApi = apiClient(host, connection.url, connection.token, interrupts.hurry);
+    return { connection, cleanupApi, abandon: async () => undefined };
+  }
+  const directory = stateDirectory(env);
+  const { runner, content = [] } = flags;
+  const chosen = chosenRunner('up', flags);
+  if (content.length > 0 && chosen.name !== 'docker') {
+    throw usageError(
+      '--content mounts a path in containers, so it requires --runner docker. To put a file into a cluster, run `skep up` and then `skep share PATH`.',
+    );
+  }
+  const requested = runner === undefined ? undefined : await chosen.up(context, flags, content);
+  const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
+    if (requested?.kubernetes === undefined) return;
+    const { ensureRelease } = await import('../../runners/kubernetes/release.ts');
+    await ensureRelease(context, requested.kubernetes, flags, (text) => context.output.note(text));
+  });
+  const { url, token } = daemon;
+  const cleanupApi = apiClient(host, url, token, interrupts.hurry, directory);
+  return {
+    connection: { api: apiClient(host, url, token, interrupts.signal, directory), url, token },
+    cleanupApi,
+    async abandon() {
+      const clusters = await cleanupApi.listClusters({}).catch(() => undefined);
+      if (clusters?.length === 0 && !(await hasRemoteStudies(cleanupApi, directory)))
+        await stopDaemon(directory, daemon, host.clock, interrupts.hurry);
+    },
+  };
+}

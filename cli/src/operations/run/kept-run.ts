@@ -1,0 +1,71 @@
+/** `skep run --keep`: runs a scenario on the control API of `skep up`, where a cluster can outlive the command. */
+
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
+import { generatedContent, runExperiment } from '@skep/experiments';
+import { version } from '@skep/p2p-core/version';
+import type { Context } from '../../basics/context.ts';
+import { pageAddress } from '../daemon/connect.ts';
+import { deleteCluster } from '../../api/delete-cluster.ts';
+import { obstacleNotes } from '../../api/refusals.ts';
+import { connectOrStart } from '../daemon/start.ts';
+import { chosenRunner } from '../../runners/registry.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { sendPacks } from '../scenario/program-files.ts';
+import type { RunOptions } from '../../runners/interface/run-options.ts';
+
+const REMOVAL_MS = 60_000;
+
+/** See `Runner.run`. If the cluster stays, `onKept` gets the lines that tell the user what to do with it. */
+export async function runKeeping(
+  context: Context,
+  plan: ScenarioPlan,
+  { seed, flags, listener, note }: RunOptions,
+  onKept: (lines: string[]) => void,
+): Promise<RunRecord> {
+  const { host, interrupts, env } = context;
+  const { connection, cleanupApi: api, abandon } = await connectOrStart(context, flags);
+  const cluster = `run-${randomBytes(2).toString('hex')}`;
+  const { signal } = interrupts;
+  const scratch = join(stateDirectory(env), `${cluster}-content`);
+  let isKept = false;
+  try {
+    await sendPacks(host, api, plan.packs, signal);
+    const content = generatedContent({ host, api }, { cluster, seed, scratch, signal });
+    const showObstacle = obstacleNotes(note);
+    const onProgress: typeof listener.onProgress = (progress) => {
+      showObstacle(progress.obstacle);
+      listener.onProgress(progress);
+    };
+    const slowMachines = chosenRunner('up', flags).startMs !== undefined;
+    const record = await runExperiment(
+      plan,
+      { api, clock: host.clock, compute: host.compute, content, listener: { ...listener, onProgress } },
+      { seed, runner: flags.runner!, version, cluster, ephemeral: false, keeps: true, slowMachines, signal },
+    );
+    const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
+    isKept = record.verdict !== 'passed' && nodes.length > 0;
+    const blamed = record.expectations.flatMap(({ violation }) => violation?.slot ?? []);
+    const slot = [...blamed, ...nodes.map((node) => node.slot)].find(runsProgram);
+    if (isKept)
+      onKept([
+        `The cluster ${cluster} is still running.`,
+        ...(slot ? [`  enter it      skep exec -c ${cluster} ${slot}`] : []),
+        `  its logs      skep logs -c ${cluster}`,
+        `  dashboard     ${await pageAddress(connection, cluster)}`,
+        `  delete it     skep down ${cluster}`,
+      ]);
+    return { ...record, ...(flags.image && { image: flags.image }) };
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+    if (!isKept) {
+      const limits = { clock: host.clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
+      await deleteCluster(api, cluster, limits).catch(
+        (error) => error.status === 404 || Promise.reject(error),
+      );
+      await abandon();
+    }
+  }
+}

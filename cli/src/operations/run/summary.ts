@@ -1,0 +1,111 @@
+/** Formats the summary of a finished run. */
+import { type DownloadSummary, groupFigure, parseGroupMetric, type RunRecord } from '@skep/contract';
+import {
+  assertionWarnings,
+  coverageOf,
+  describeChanges,
+  describeFirstFailure,
+  instanceWarnings,
+  overflowWarning,
+} from '@skep/experiments';
+import { countOf, formatBytes, formatDuration, printable, wrapParts } from '../../basics/terminal/format.ts';
+import { Footnotes } from './footnotes.ts';
+
+export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
+
+export function summaryLines(record: RunRecord): string[] {
+  const { scenario, seed, runner, verdict, problem, cause } = record;
+  const changes = describeChanges([record]);
+  const failure = printable(describeFirstFailure(record));
+  return [
+    `${scenario}  ${runner}, seed ${seed}`,
+    ...(failure === '' ? [] : wrapParts(failure.split(' '))),
+    ...record.downloads.flatMap(downloadLines),
+    ...workloadLines(record),
+    ...groupLines(record),
+    ...(changes === '' ? [] : [`  nodes         ${changes}`]),
+    ...healingLines(record),
+    ...record.violations
+      .slice(0, 3)
+      .map(({ invariant, detail }) => `  violation     ${invariant}: ${detail}`),
+    ...record.expectations.map(
+      ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
+    ),
+    ...(cause === undefined ? [] : [`  cause         ${cause}`]),
+    ...[
+      ...instanceWarnings([record]),
+      ...overflowWarning([record]),
+      ...assertionWarnings([record]).map(printable),
+    ].map((warning) => `  ! ${warning}`),
+    ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
+    ...(problem === undefined ? [] : [`  ${problem}`]),
+    verdict,
+  ].flatMap((text) => text.split('\n').map((line, at) => (at === 0 ? line : `    | ${line}`)));
+}
+
+function downloadLines(download: DownloadSummary): string[] {
+  const { content, lengthBytes, leeches, complete, medianMs, p95Ms, lastMs, boundMs } = download;
+  const lines = [
+    `  ${content.padEnd(13)} ${formatBytes(lengthBytes)}, ${complete} of ${leeches} leeches complete`,
+  ];
+  if (medianMs === undefined) return lines;
+  const time = (ms: number | undefined) => (ms === undefined ? 'unfinished' : formatDuration(ms));
+  lines.push(`    downloads   median ${formatDuration(medianMs)}, 95 % ${time(p95Ms)}, last ${time(lastMs)}`);
+  if (boundMs !== undefined && lastMs !== undefined) {
+    lines.push(
+      `    lower bound ${formatDuration(boundMs)}; the last download took ${(lastMs / boundMs).toFixed(2)} times as long`,
+    );
+  }
+  return lines;
+}
+
+function workloadLines({ metrics }: RunRecord): string[] {
+  const { acknowledged, lost, stale, longestOutage = 0, addMedian, addP99 = 0 } = metrics;
+  if (acknowledged === undefined) return [];
+  const figures = [
+    `${acknowledged} acknowledged`,
+    lost === undefined ? 'losses unknown' : `${lost} lost`,
+    `${stale} stale`,
+    `longest outage ${formatDuration(longestOutage)}`,
+  ];
+  if (addMedian !== undefined)
+    figures.push(`median add ${formatDuration(addMedian)}`, `99 % ${formatDuration(addP99)}`);
+  return [`  workload      ${figures.join(', ')}`];
+}
+
+function groupLines(record: RunRecord): string[] {
+  const { groups = [], metrics, coverage, expectations } = record;
+  const notes = new Footnotes();
+  const all = Object.keys({ ...metrics, ...coverage });
+  // A metric with a bound shows its worst node instead of its median.
+  const hidden = expectations
+    .map(({ expectation }) => expectation)
+    .filter((metric) => all.includes(`${metric}.max`) || all.includes(`${metric}.min`));
+  const indent = ' '.repeat(16);
+  const lines = groups.flatMap(({ name }) => {
+    const figures = all.flatMap((metric) => {
+      const { group, figure } = parseGroupMetric(metric) ?? {};
+      if (group !== name || hidden.includes(metric)) return [];
+      const { label, unit } = groupFigure(figure!);
+      const value = { value: metrics[metric] ?? Number.NaN, note: coverageOf(record, metric) };
+      return `${label.charAt(0).toLowerCase()}${label.slice(1)} ${notes.format(value, unit)}`;
+    });
+    const parts = figures.map((figure, index) => (index < figures.length - 1 ? `${figure},` : figure));
+    return figures.length === 0 ? [] : wrapParts([`  group         ${name}:`, ...parts], indent);
+  });
+  return [...lines, ...notes.lines.map((line) => indent + line)];
+}
+
+function healingLines({ healing }: RunRecord): string[] {
+  if (healing === undefined) return [];
+  const { faults, healedAfterMs, awaited, redeployments } = healing;
+  const healed =
+    healedAfterMs === undefined
+      ? awaited
+        ? 'no full recovery observed'
+        : 'the run did not wait for the recovery'
+      : `all nodes up ${formatDuration(healedAfterMs)} after the last fault`;
+  return [
+    `  healing       ${countOf(faults, 'fault')}, ${countOf(redeployments, 'redeployment')}, ${healed}`,
+  ];
+}

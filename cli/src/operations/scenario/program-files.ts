@@ -1,0 +1,141 @@
+/** Packs the `files` of groups and sends them to a control API. A pack is a .tar.gz file of one entry of `files`. */
+import { createHash } from 'node:crypto';
+import fs from 'node:fs';
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { type ApiClient, filesOf, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
+import { MAX_UPLOAD_PART_BYTES as PART } from '@skep/contract/api/upload-parts';
+import { messageOf } from '@skep/contract/unknown-values';
+import type { Host } from '@skep/p2p-core/host';
+import { uploadFile } from '../../api/upload.ts';
+import { usageError } from '../../basics/failure.ts';
+import { formatBytes, printable } from '../../basics/terminal/format.ts';
+
+type Plan = Pick<ScenarioPlan, 'cluster'> & Partial<Pick<ScenarioPlan, 'timeline' | 'packs' | 'workload'>>;
+type Command = Pick<NonNullable<Plan['cluster']['groups']>[string], 'command' | 'env'>;
+type Item = { readonly path: string; readonly stat: fs.Stats; readonly linkpath?: string };
+
+const MAX_BYTES = 256 * 2 ** 20;
+/** The packs of this process, by their SHA-256. All runs of a command get them, even if a file changes meanwhile. */
+const packed = new Map<string, Uint8Array[]>();
+
+const sha256Of = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
+const isInside = (folder: string, path: string) => !/^\.\.(\/|$)/.test(relative(folder, path));
+
+/** The existing files that the words of some commands name, relative to `folder`. */
+export function namedFiles(folder: string, commands: readonly (Command | undefined)[]): string[] {
+  const paths = commands
+    .flatMap(({ command = [], env = {} } = {}) => [command, Object.values(env)].flat().map(String))
+    // The word after > is an output, which each run changes.
+    .flatMap((text) => [text, ...text.replace(/>+\s*[^\s;&|]+/g, '').split(/[\s=:,;&|<()"']/)])
+    .filter((word) => !isAbsolute(word) || word.startsWith(folder))
+    .map((word) => resolve(folder, word))
+    .filter((path) => fs.existsSync(path) && fs.statSync(path).isFile());
+  return [...new Set(paths)].sort().map((path) => relative(folder, path));
+}
+
+/** Throws `CliError` if a command names a file of `folder` that its nodes would not have. */
+function requireNamedFiles(folder: string, plan: Plan, seesFolder: boolean): void {
+  const { cluster, timeline = [], workload } = plan;
+  const groups = Object.entries(cluster.groups ?? {}).filter(([, each]) => each.command ?? each.image);
+  const steps = timeline.map(
+    ({ upgrade, script }) => upgrade ?? (typeof script === 'object' ? script : undefined),
+  );
+  const users = [
+    ...groups.map((entry) => ({ among: [entry], commands: [entry[1], entry[1].ready] })),
+    { among: groups.filter(([name]) => name === workload?.nodes), commands: workloadCommands(plan) },
+    // A selector picks its nodes only during the run, so any group may be the one that needs the file.
+    ...(groups.length > 0 ? [{ among: groups, commands: steps }] : []),
+  ];
+  for (const { among, commands } of users) {
+    // An image may have its own copy of the file.
+    const isMissing = (path: string) =>
+      !among.some(
+        ([, { files, image }]) => files?.some((each) => isInside(each, path)) ?? (seesFolder || image),
+      );
+    const missing = namedFiles(folder, commands).filter(isMissing);
+    if (missing.length === 0) continue;
+    const [name, { files = [] }] = among[0]!;
+    const advice = missing.every((path) => isInside('.', path))
+      ? `Set \`files: [${[...files, ...missing].join(', ')}]\` in ${among.length > 1 ? 'its group' : `the group ${name}`}.`
+      : "Put the files into the scenario's folder, and list them in the group's `files`.";
+    throw usageError(
+      printable(`A command names ${missing.join(', ')}, which its nodes would not have. ${advice}`),
+    );
+  }
+}
+
+/** Lists a file or a folder. A link stays a link if it is relative and leads to a place inside `root`. */
+function itemsOf(folder: string, root: string, path = root): Item[] {
+  const place = join(folder, path);
+  const own = fs.lstatSync(place);
+  const linkpath = own.isSymbolicLink() && path !== root ? fs.readlinkSync(place) : undefined;
+  if (linkpath && !isAbsolute(linkpath) && isInside(root, join(dirname(path), linkpath)))
+    return [{ path, stat: own, linkpath }];
+  const stat = fs.statSync(place);
+  if (!stat.isFile() && !stat.isDirectory()) throw new Error(`${path} is neither a file nor a folder`);
+  const names = stat.isDirectory() ? fs.readdirSync(place).sort() : [];
+  return [{ path, stat }, ...names.flatMap((name) => itemsOf(folder, root, join(path, name)))];
+}
+
+/** The same content gives the same pack, because a pack has no times and no owners. */
+async function pack(folder: string, items: readonly Item[]): Promise<Packs[string]> {
+  const { packTar } = await import('modern-tar');
+  const entries = items.map(({ path, stat, linkpath }) => {
+    const body = stat.isFile() ? fs.readFileSync(join(folder, path)) : undefined;
+    const type = body ? 'file' : linkpath ? 'symlink' : 'directory';
+    // The node's umask reduces these modes, unless the program runs as the user of an image.
+    const mode = stat.mode & 0o100 ? 0o777 : 0o666;
+    return {
+      header: { name: path, type, mode, size: body?.length ?? 0, linkname: linkpath, mtime: new Date(0) },
+      body,
+    } as const;
+  });
+  const bytes = gzipSync(await packTar(entries), { level: 1 });
+  const id = sha256Of(bytes);
+  const partAt = (_: unknown, at: number) => bytes.subarray(at * PART, (at + 1) * PART);
+  packed.set(id, Array.from({ length: Math.ceil(bytes.length / PART) }, partAt));
+  return { id, sha256: sha256Of(entries[0]!.body ?? bytes) };
+}
+
+/**
+ * Sets and returns `packs` for the plans of the scenario `file`. Call this after the setup. Rejects with `CliError` if a
+ * file is missing, on this computer or for a command, or if the files are too large.
+ */
+export async function packFiles(file: string, variants: readonly { plan: Plan }[], runner: string) {
+  const plans = variants.map(({ plan }) => plan);
+  const folder = dirname(file);
+  const refuse = (error: unknown): never => {
+    const cause = printable(messageOf(error));
+    throw usageError(
+      `The files of a group cannot be read (${cause}). Correct \`files\`, or create them in \`setup\`.`,
+    );
+  };
+  const paths = [...new Set(plans.flatMap(({ cluster }) => filesOf(cluster)))];
+  const lists = await Promise.all(paths.map(async (path) => itemsOf(folder, join(path, '.')))).catch(refuse);
+  for (const plan of plans) requireNamedFiles(folder, plan, runner === 'process');
+  const files = lists.flat().filter(({ stat }) => stat.isFile());
+  const bytes = files.reduce((sum, { stat }) => sum + stat.size, 0);
+  if (bytes > MAX_BYTES) {
+    const largest = files.sort((one, other) => other.stat.size - one.stat.size).slice(0, 5);
+    const names = largest.map(({ path, stat }) => `${printable(path)} (${formatBytes(stat.size)})`);
+    throw usageError(
+      `The files of the groups have ${formatBytes(bytes)}, but the limit is ${formatBytes(MAX_BYTES)}. ` +
+        `The largest are ${names.join(', ')}. Remove some from \`files\`, or put them into an image.`,
+    );
+  }
+  const packs: Packs = {};
+  for (const [at, path] of paths.entries()) packs[path] = await pack(folder, lists[at]!).catch(refuse);
+  if (paths.length > 0) for (const plan of plans) plan.packs = packs;
+  return plans[0]!.packs;
+}
+
+/** Uploads those of the packs from `packFiles` that the control API lacks. */
+export async function sendPacks(host: Host, api: ApiClient, packs: Packs = {}, signal?: AbortSignal) {
+  for (const { id } of Object.values(packs)) {
+    const call = { params: { pack: id }, timeoutMs: 300_000 };
+    if ((await api.storePack({ ...call, body: {} })).isStored) continue;
+    const { upload } = await uploadFile(host, api, packed.get(id)!, () => signal?.throwIfAborted());
+    await api.storePack({ ...call, body: { upload } });
+  }
+}

@@ -1,0 +1,173 @@
+/** Reads scenario files for the commands. */
+
+import { dirname, resolve } from 'node:path';
+import {
+  describeMissingImage,
+  hasGroupWith,
+  hasPrograms,
+  IDLE_COMMAND,
+  imagesOf,
+  runnerLimits,
+  type ScenarioIssue,
+  type ScenarioPlan,
+  scriptFields,
+  scriptLimits,
+  withPlannedPeers,
+  workloadCommands,
+} from '@skep/contract';
+import {
+  describeMistake,
+  inlineScripts,
+  inlineStrategies,
+  MAX_SCENARIO_BYTES,
+  planStudy,
+  ScenarioError,
+  type StudyOptions,
+  type StudyPlan,
+} from '@skep/experiments';
+import { syntaxErrorIn } from '@skep/node-agent/strategy';
+import type { Host } from '@skep/p2p-core/host';
+import { version } from '@skep/p2p-core/version';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { readInputFile } from '../../basics/input-file.ts';
+import { describeMissingClients } from './installed-clients.ts';
+import { runnersFor } from '../../runners/registry.ts';
+import type { Runner } from '../../runners/interface/runner.ts';
+import { countOf, printable } from '../../basics/terminal/format.ts';
+
+export type FileOptions = Omit<StudyOptions, 'version'>;
+
+/** Plans the study in a file. Rejects with `ScenarioError`, or with `HostError` if the file is unreadable. */
+export async function planFile(host: Host, path: string, options: FileOptions): Promise<StudyPlan> {
+  const text = decode(await readInputFile(host, path, MAX_SCENARIO_BYTES));
+  const read = async (file: string) =>
+    decode(await host.files.read(resolve(dirname(path), file), scriptLimits.sourceBytes));
+  const study = planStudy(await inlineStrategies(await inlineScripts(text, read), read, options.vary), {
+    ...options,
+    version,
+    check: (plan, variant) => [
+      ...unknownRunners(plan),
+      ...brokenStrategies(plan),
+      ...(options.check?.(plan, variant) ?? []),
+    ],
+  });
+  for (const { plan } of study.variants)
+    if (hasGroupWith(plan.cluster, 'command')) plan.directory = resolve(dirname(path));
+  return study;
+}
+
+/** Like `planFile`, but warns about scripts, prints each mistake and rejects with `CliError` (`bad-scenario`). */
+export async function loadStudy(context: Context, path: string, options: FileOptions): Promise<StudyPlan> {
+  const study = await reportingMistakes(context, path, 'bad-scenario', () =>
+    planFile(context.host, path, options),
+  );
+  const warning = scriptWarning(study);
+  if (warning !== undefined) context.output.note(warning);
+  return study;
+}
+
+/** The runner for a scenario if the user names none: the simulator, or processes if it has programs. */
+export async function defaultRunner(host: Host, path: string): Promise<string> {
+  // A later step reports the mistakes of the file.
+  const study = await planFile(host, path, { seed: '1', runner: 'sim', repeats: 1 }).catch(() => undefined);
+  return study && hasPrograms(study.variants[0]!.plan.cluster) ? 'process' : 'sim';
+}
+
+/** If `read` rejects with `ScenarioError`, prints each mistake and rejects with a `CliError` of this `code`. */
+export async function reportingMistakes<T>(
+  { output }: Context,
+  path: string,
+  code: string,
+  read: () => Promise<T>,
+): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!(error instanceof ScenarioError)) throw error;
+    const { mistakes } = error;
+    const lines = mistakes.map((mistake) => printable(describeMistake(path, mistake)));
+    if (lines.length > 1) output.note(lines.join('\n'));
+    const message = lines.length > 1 ? `${path} has ${countOf(lines.length, 'mistake')}.` : lines[0]!;
+    throw new CliError(code, exitCodes.usage, message, { details: { mistakes } });
+  }
+}
+
+/** Tells the user that the study runs code, if it does. */
+export function scriptWarning({ variants }: StudyPlan): string | undefined {
+  const quoted = (command: unknown) => `\`${printable(shortened([command].flat().join(' ')))}\``;
+  const files = new Set(
+    variants.flatMap(({ plan }) =>
+      plan.timeline.flatMap(({ script, upgrade }) => {
+        const { file, command = upgrade?.command } =
+          script === undefined ? { file: undefined } : scriptFields(script);
+        return file ?? (command === undefined ? [] : quoted(command));
+      }),
+    ),
+  );
+  for (const { command, image, strategy } of variants.flatMap(({ plan }) =>
+    Object.values(plan.cluster.groups ?? {}),
+  )) {
+    if (image !== undefined) files.add(`the image ${image}`);
+    else if (command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
+    if (strategy !== undefined) files.add(printable(strategy));
+  }
+  for (const { command } of variants.flatMap(({ plan }) => workloadCommands(plan)))
+    files.add(quoted(command));
+  const { setup } = variants[0]!.plan;
+  const places = [
+    setup !== undefined && `on this computer: ${quoted(setup)}`,
+    files.size > 0 && `on every node: ${[...files].join(', ')}`,
+  ].filter(Boolean);
+  if (places.length === 0) return undefined;
+  return `This scenario runs code ${places.join(', and ')}. Run it only if you trust it.`;
+}
+
+const shortened = (command: string) =>
+  command
+    .trim()
+    .replace(/\s+/g, ' ')
+    .replace(/^(.{200}).+/, '$1...');
+
+/** The reasons why a runner cannot run a plan. */
+export function runnerIssues(
+  runner: Runner,
+  plan: ScenarioPlan,
+  flags: { readonly image?: string },
+): readonly ScenarioIssue[] {
+  const limits = runnerLimits(plan, runner.name, runner.localAbilities);
+  if (limits.length > 0) return limits;
+  // The setup may build or pull the image.
+  const images = imagesOf(withPlannedPeers(plan.cluster, plan.timeline));
+  const missing = images.find((image) => !plan.setup && runner.lacksImage?.(image));
+  const place = runner.clientPlace?.(flags);
+  const message = missing
+    ? describeMissingImage(missing)
+    : place && describeMissingClients(plan.cluster, place);
+  return message ? [{ path: ['cluster', 'groups'], message }] : [];
+}
+
+export function decode(bytes: Uint8Array): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    throw new ScenarioError([{ message: 'The file is not valid UTF-8.' }]);
+  }
+}
+
+function brokenStrategies({ cluster, sources }: ScenarioPlan): ScenarioIssue[] {
+  return Object.entries(cluster.groups ?? {}).flatMap(([name, { strategy: file }]) => {
+    const message = file && syntaxErrorIn({ file, source: sources![file]! });
+    return message ? { path: ['cluster', 'groups', name, 'strategy'], message } : [];
+  });
+}
+
+function unknownRunners({ runners = [], byRunner = {} }: ScenarioPlan): ScenarioIssue[] {
+  const names = runnersFor('run').map(({ name }) => name);
+  const message = `Unknown runner. Choose one of ${names.join(', ')}.`;
+  return [
+    ...runners.map((name, index) => ({ name, path: ['runners', index] })),
+    ...Object.keys(byRunner).map((name) => ({ name, path: ['byRunner', name] })),
+  ].flatMap(({ name, path }) => (names.includes(name) ? [] : [{ path, message }]));
+}

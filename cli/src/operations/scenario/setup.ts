@@ -1,0 +1,36 @@
+/** The `setup` command of a scenario or a cluster file. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { dirname } from 'node:path';
+import { yamlOptions } from '@skep/contract/yaml-options';
+import * as yaml from 'yaml';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { printable } from '../../basics/terminal/format.ts';
+
+/** Runs the command, if any, in the folder of `file`. Rejects with `CliError` (`setup-failed`) or `Interrupted`. */
+export async function runSetup({ env, output, interrupts }: Context, file: string, command?: string) {
+  if (command === undefined) return;
+  interrupts.signal.throwIfAborted();
+  output.note(`Running setup: ${command.trim().split('\n').map(printable).join('\n')}`);
+  // Its output goes to standard error, which keeps --json intact. Its own process group lets us end its children.
+  const cwd = dirname(file);
+  const child = spawn('/bin/sh', ['-ec', command], { cwd, env, detached: true, stdio: ['ignore', 2, 2] });
+  const kill = () => process.kill(-child.pid!, 'SIGKILL');
+  interrupts.signal.addEventListener('abort', kill);
+  const [code, signal] = await once(child, 'exit').finally(() =>
+    interrupts.signal.removeEventListener('abort', kill),
+  );
+  interrupts.signal.throwIfAborted();
+  if (code === 0) return;
+  const message = `The setup command ended with ${signal ?? `exit code ${code}`}, so nothing was started. Correct setup in ${file}.`;
+  throw new CliError('setup-failed', exitCodes.inconclusive, message);
+}
+
+/** The text of a scenario for a control API, which refuses `setup`. */
+export function withoutSetup(scenario: string): string {
+  // An object would sort the numeric steps of `vary`, and so change the numbers of the runs.
+  const fields: Map<string, unknown> = yaml.parse(scenario, { ...yamlOptions, mapAsMap: true });
+  return fields.delete('setup') ? yaml.stringify(fields) : scenario;
+}

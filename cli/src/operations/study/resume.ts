@@ -1,0 +1,70 @@
+/** Rule 6 of docs/reference/verdicts.md: results belong to the code that made them. */
+
+import { createHash } from 'node:crypto';
+import { createReadStream, existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { imagesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
+import type { StudyPlan } from '@skep/experiments';
+import { StudyFolder } from '@skep/experiments/node';
+import { usageError } from '../../basics/failure.ts';
+import { namedFiles } from '../scenario/program-files.ts';
+import { PENDING_FILE } from '../../runners/shared/remote/remote-runs.ts';
+import type { Assignment } from '../assignment/assignment.ts';
+import { saving } from './conclusion.ts';
+
+/** Whether the study runs code that its scenario does not contain. */
+export const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
+  manifest.image !== undefined ||
+  variants
+    .flatMap(({ plan }) => Object.values(plan.cluster.groups ?? {}))
+    .some(({ command, image, client = 'skep' }) => command || image || client !== 'skep');
+
+/** The folder that the command continues, if any. */
+export function earlierFolder({ study, path, flags, isNamed }: Assignment): StudyFolder | undefined {
+  const found = flags.fresh ? undefined : StudyFolder.find(path, study, isNamed);
+  const isPending = found !== undefined && existsSync(join(found.path, PENDING_FILE));
+  return !hasOtherCode(study) || isNamed || isPending || (flags.shard?.count ?? 1) > 1 ? found : undefined;
+}
+
+/** Call this after the setup. Rejects if the code has changed since the saved study `before` began. */
+export async function openFolder(assignment: Assignment, before?: StudyFolder): Promise<StudyFolder> {
+  const { study, path, flags, file, isNamed } = assignment;
+  if (!hasOtherCode(study)) return saving(() => StudyFolder.open(path, study, { ...flags, isNamed }));
+  const code = await digestsOf(assignment);
+  const saved = before ? before.study.manifest.code : code;
+  const changed = Object.keys({ ...saved, ...code }).find((name) => saved?.[name] !== code[name]);
+  if (changed !== undefined) {
+    const advice = `Restore it, or start a new study with ${flags.shard ? 'another --out' : '--fresh'}.`;
+    throw usageError(`${changed} has changed since the study in ${before!.path} began. ${advice}`);
+  }
+  // Shards that start at the same time must find the folder that the first one creates.
+  const fresh = before === undefined && (flags.shard?.count ?? 1) === 1;
+  const manifest = { ...study.manifest, file, code };
+  return saving(() => StudyFolder.open(path, { ...study, manifest }, { fresh, isNamed }));
+}
+
+/** The digests of `files` and of the files that the commands name, and the IDs of the images. */
+async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Record<string, string>> {
+  const plans = study.variants.map(({ plan }) => plan);
+  const groups = plans.flatMap(({ cluster }) => Object.values(cluster.groups ?? {}));
+  const upgrades = plans.flatMap(({ timeline }) => timeline.flatMap(({ upgrade }) => upgrade ?? []));
+  const folder = dirname(file);
+  const code: Record<string, string> = {};
+  const commands = [
+    ...groups,
+    ...groups.map(({ ready }) => ready),
+    ...upgrades,
+    ...plans.flatMap(workloadCommands),
+  ];
+  for (const path of namedFiles(folder, commands)) {
+    const hash = createHash('sha256');
+    for await (const chunk of createReadStream(join(folder, path))) hash.update(chunk);
+    code[`The file ${path}`] = hash.digest('hex');
+  }
+  for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
+    code[`The entry ${path} of \`files\``] = id;
+  const ofGroups = plans.flatMap(({ cluster, timeline }) => imagesOf(withPlannedPeers(cluster, timeline)));
+  for (const image of new Set([flags.image, ...ofGroups]))
+    if (runner.imageId) code[`The image ${image ?? 'of the nodes'}`] = runner.imageId(image);
+  return code;
+}

@@ -1,0 +1,143 @@
+/** Performs the runs that a study's folder still lacks. */
+import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import { MERGED_LOG } from '@skep/contract';
+import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
+import { type SavedRun, StudyFolder } from '@skep/experiments/node';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import type { RunListener, RunWorker, StudyRunOptions } from '../../runners/interface/run-options.ts';
+import { createBoard } from '../../basics/terminal/board.ts';
+import { countOf } from '../../basics/terminal/format.ts';
+import { type Assignment, runCommandFor } from '../assignment/assignment.ts';
+import { concludeStudy, saving } from './conclusion.ts';
+import { earlierFolder, openFolder } from './resume.ts';
+import { StudyBoard } from './study-board.ts';
+
+/** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
+export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
+  return concludeStudy(
+    context.output,
+    await performStudy(context, assignment),
+    assignment.runs,
+    assignment.flags,
+  );
+}
+
+/** Like `runStudy`, but leaves the tables, the report and the verdict to the caller. */
+export async function performStudy(context: Context, assignment: Assignment): Promise<StudyFolder> {
+  const { host, output } = context;
+  const { study, runs, runner, flags } = assignment;
+  const earlier = earlierFolder(assignment);
+  const before = earlier && StudyFolder.read(earlier.path);
+  const repeatsBefore = before?.study.manifest.repeats ?? 0;
+  const folder = await openFolder(assignment, before);
+  const todo = runs.filter((run) => !folder.isDecided(run));
+  const reused = runs.length - todo.length;
+  const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));
+  output.note(`${countOf(todo.length, 'run')} to do on ${runner.name}, ${jobs} at a time, in ${folder.path}`);
+  if (reused > 0)
+    output.note(`Reusing ${countOf(reused, 'finished run')}. Add --fresh to run everything again.`);
+  if (repeatsBefore > study.manifest.repeats) {
+    output.note(`The report leaves out the later repeats. --repeats ${repeatsBefore} brings them back.`);
+  }
+
+  const now = () => host.clock.now();
+  const terminal = createBoard({ sink: output.progress, colour: output.colour, now });
+  const board = new StudyBoard({
+    ...{ board: terminal, now, todo, reused, jobs },
+    predictMs: (variant) => assignment.estimates.get(variant)!.timeMs,
+  });
+  const options: StudyRunOptions = {
+    flags,
+    note: (text) => terminal.print(text),
+    onStart: (run) => board.update(run),
+    onProgress: (run, progress) => board.update(run, progress),
+    onFinish: (run, { record, path }) => {
+      board.finish(run, record);
+      if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
+    },
+  };
+  try {
+    if (runner.runStudy === undefined) {
+      await runOnWorkers(context, folder, todo, options, await runner.workers!(context, options, jobs));
+    } else if (todo.length > 0) await runner.runStudy(context, folder, todo, options);
+  } catch (error) {
+    terminal.settle();
+    const how = earlierFolder({ ...assignment, flags: { ...flags, fresh: false } })
+      ? `Repeat the command${flags.fresh ? ' without --fresh' : ''}`
+      : `Run \`${runCommandFor(folder.path, flags)}\`, with any options for the runner,`;
+    output.note(`The finished runs are saved. ${how} to continue.`);
+    saving(() => folder.publish());
+    throw error;
+  }
+  terminal.settle();
+  return folder;
+}
+
+/** Each worker takes the next run when it is free. After an error, the other workers finish their run. */
+async function runOnWorkers(
+  context: Context,
+  folder: StudyFolder,
+  runs: readonly PlannedRun[],
+  options: StudyRunOptions,
+  workers: readonly RunWorker[],
+): Promise<void> {
+  const { signal } = context.interrupts;
+  setMaxListeners(0, signal);
+  const queue = runs.values();
+  const errors: unknown[] = [];
+  const work = async (worker: RunWorker) => {
+    try {
+      for (const run of queue) {
+        signal.throwIfAborted();
+        if (errors.length > 0) return;
+        options.onStart(run);
+        options.onFinish(run, await performRun(context, folder, run, options, worker));
+      }
+    } catch (error) {
+      errors.push(error);
+    } finally {
+      await worker.close();
+    }
+  };
+  await Promise.all(workers.map(work));
+  if (errors.length > 0) throw errors[0];
+}
+
+async function performRun(
+  context: Context,
+  folder: StudyFolder,
+  run: PlannedRun,
+  { flags, note, onProgress }: StudyRunOptions,
+  worker: RunWorker,
+): Promise<SavedRun> {
+  const { plan, scenario } = run.variant;
+  const bundle = folder.begin(run);
+  const listener: RunListener = {
+    ...bundle.collector,
+    onProgress: (progress) => onProgress(run, progress),
+  };
+  try {
+    if (bundle.failure !== undefined) throw new Error(bundle.failure);
+    return bundle.finish(
+      await worker.run(context, plan, {
+        seed: run.seed,
+        scenario,
+        flags,
+        listener,
+        note,
+        bundle: bundle.draft,
+      }),
+    );
+  } catch (error) {
+    const place = bundle.interrupt();
+    if (place) note(`The logs of the interrupted run are in ${join(place, MERGED_LOG)}`);
+    context.interrupts.signal.throwIfAborted();
+    const problem = error instanceof Error ? error.message : String(error);
+    return bundle.finish(inconclusiveRecord(folder.study, run, problem));
+  } finally {
+    bundle.discard();
+  }
+}

@@ -1,0 +1,83 @@
+/** Formats the statistics of a study for the terminal. */
+import { groupFigure, metricNamed, parseGroupMetric, type RunMetricName } from '@skep/contract';
+import { comparedGroups, formatSigned, overviewText, type StudySummary } from '@skep/experiments';
+import { formatWideTable, printable, wrapParts } from '../../basics/terminal/format.ts';
+import { Footnotes } from '../run/footnotes.ts';
+import { marks } from '../run/summary.ts';
+
+/** The question, a table, the expectations, the warnings and the answer. */
+export function studySummaryLines(summary: StudySummary, table?: string[]): string[] {
+  const { question, expectations, warnings, sentence, headline, failure, changes } = summary;
+  const notes = new Footnotes();
+  return [
+    question,
+    ...(failure === '' ? [] : wrapParts(failure.split(' '))),
+    '',
+    ...(table ?? variantTable(summary, notes)),
+    '',
+    ...groupTable(summary, notes),
+    ...notes.lines,
+    ...(changes === '' ? [] : [changes]),
+    ...expectations.flatMap(({ expectation, outcome, detail }) => {
+      const [finding, ...evidence] = detail.split('\n');
+      return [`${marks[outcome]} ${expectation}: ${finding}`, ...evidence.map((line) => `  | ${line}`)];
+    }),
+    ...warnings.map((warning) => `! ${warning}`),
+    '',
+    `${headline} ${sentence}`.trim(),
+  ].map(printable);
+}
+
+const MAX_GROUP_COLUMNS = 4;
+
+/** A row for each group of each variant, and an empty line. The report has the figures that do not fit. */
+function groupTable({ variants, overview, keyMetrics }: StudySummary, notes: Footnotes): string[] {
+  const { groups, figures: all } = comparedGroups(overview ? [] : variants);
+  const wanted = all.filter((figure) =>
+    keyMetrics.some((metric) => parseGroupMetric(metric)?.figure === figure),
+  );
+  const others = all.filter(
+    (figure) => !wanted.includes(`${figure}.max`) && !wanted.includes(`${figure}.min`),
+  );
+  const figures = [...new Set([...wanted, ...others])].slice(0, MAX_GROUP_COLUMNS);
+  const rows = variants.flatMap(({ name, metrics }) =>
+    groups.flatMap((group) => {
+      const medians = figures.map((figure) => metrics[`${group}${figure}` as RunMetricName]?.median);
+      const cells = medians.map((median, index) => notes.format(median, groupFigure(figures[index]!).unit));
+      return medians.some(Boolean) ? [[name, group, ...cells]] : [];
+    }),
+  );
+  if (rows.length === 0) return [];
+  return [
+    ...formatWideTable(['Variant', 'Group', ...figures.map((figure) => groupFigure(figure).label)], rows, 2),
+    '',
+  ];
+}
+
+function variantTable({ variants, keyMetrics, overview }: StudySummary, notes: Footnotes): string[] {
+  if (overview !== undefined) {
+    // The intervals would not fit on a line.
+    const [headings, ...rows] = overviewText(overview, (median, unit) =>
+      notes.format(median && { ...median, interval: undefined }, unit),
+    );
+    return formatWideTable(headings!, rows, 2);
+  }
+  const columns = keyMetrics.slice(0, 2).flatMap((metric, index) => {
+    const { label, unit } = metricNamed(metric);
+    const all = variants.map(({ metrics }) => metrics[metric]);
+    const medians = { label, cells: all.map((one) => notes.format(one?.median, unit)) };
+    if (index > 0 || variants.length === 1) return [medians];
+    return [
+      medians,
+      { label: 'Difference', cells: all.map((one) => notes.format(one?.difference, unit, formatSigned)) },
+    ];
+  });
+  return formatWideTable(
+    ['Variant', 'Passed', ...columns.map(({ label }) => label)],
+    variants.map(({ name, runs }, row) => [
+      name,
+      `${runs.passed} of ${runs.planned}`,
+      ...columns.map(({ cells }) => cells[row]!),
+    ]),
+  );
+}

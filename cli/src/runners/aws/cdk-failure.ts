@@ -1,0 +1,71 @@
+/** Converts the output of a failed CDK CLI run to an error with advice. */
+import { type ExitCode, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { logGroupOf } from './stack-outputs.ts';
+
+export interface CdkFailure {
+  readonly stderr: string;
+  /** Resource failures that CloudFormation reported. */
+  readonly failures: readonly string[];
+  readonly stack: string;
+  readonly account: string;
+  readonly region: string;
+  readonly logFile: string;
+}
+
+export function cdkError(failure: CdkFailure): CliError {
+  const { stderr, failures, stack, account, region, logFile } = failure;
+  const output = [stderr, ...failures].join('\n');
+  const reason = failures[0] ?? lastErrorLine(stderr);
+  const fail = (code: string, exitCode: ExitCode, message: string) => new CliError(code, exitCode, message);
+  if (/environment been bootstrapped|not been bootstrapped|requires bootstrap stack version/i.test(output)) {
+    return fail(
+      'not-bootstrapped',
+      exitCodes.refused,
+      `The CDK is not set up in ${region} for this account. Run \`npx cdk bootstrap aws://${account}/${region}\` once, then try again.`,
+    );
+  }
+  if (/Unable to resolve AWS (account|credentials)|no credentials have been configured/i.test(output)) {
+    return fail(
+      'no-credentials',
+      exitCodes.refused,
+      'AWS credentials are missing. Run `aws configure` or `aws sso login`, or choose a profile with --profile.',
+    );
+  }
+  if (/No stacks match/.test(output)) {
+    return fail('not-found', exitCodes.notFound, `The CDK app has no stack ${stack}. See ${logFile}.`);
+  }
+  if (/LimitExceeded|QuotaExceeded|limit .*exceeded|exceeded .*(limit|quota)/i.test(output)) {
+    return fail(
+      'quota',
+      exitCodes.refused,
+      `The deployment exceeds an account quota (${reason}). Request an increase in Service Quotas, or use fewer or smaller machines. ${nextSteps(failure)}`,
+    );
+  }
+  if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT/.test(output)) {
+    return fail(
+      'unreachable',
+      exitCodes.unreachable,
+      `AWS cannot be reached (${reason}). Check your network connection.`,
+    );
+  }
+  return fail('cdk', exitCodes.failed, `${capitalised(reason)}. ${nextSteps(failure)}`);
+}
+
+function nextSteps({ failures, stack, region, logFile }: CdkFailure): string {
+  if (failures.length === 0) return `The CDK's output is in ${logFile}.`;
+  return `CloudFormation rolls back its changes, but keeps the logs: \`aws logs tail ${logGroupOf(stack)} --since 1h --region ${region}\`. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
+}
+
+/** Returns the last line that is not part of a stack trace. */
+function lastErrorLine(stderr: string): string {
+  const lines = stderr
+    .split('\n')
+    .map((line) => line.replace(/^[\s‣❌]+/u, '').trim())
+    .filter((line) => line !== '' && !/^(at |Source Location|\.\.\.)/.test(line));
+  return (lines.at(-1) ?? 'The CDK failed without an error message').replace(/\.$/, '');
+}
+
+function capitalised(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

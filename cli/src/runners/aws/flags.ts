@@ -1,0 +1,76 @@
+/** Options that select the AWS account, region and stack. */
+import type { Command } from 'commander';
+import { InvalidArgumentError } from 'commander';
+import type { Context } from '../../basics/context.ts';
+
+export interface RegionFlags {
+  readonly region?: string;
+  readonly json?: boolean;
+}
+
+export interface AwsFlags extends RegionFlags {
+  readonly profile?: string;
+}
+
+export interface StackFlags extends AwsFlags {
+  readonly stack: string;
+}
+
+export const DEFAULT_STACK = 'Skep';
+/** Region for cost estimates if none is set. */
+const EXAMPLE_REGION = 'us-east-1';
+
+export function withRegionOption(command: Command): Command {
+  return withJson(addRegion(command));
+}
+
+export function withStackOptions(command: Command): Command {
+  return withJson(withAccountOptions(addStack(command, DEFAULT_STACK)));
+}
+
+/** Like `withStackOptions`, but without --json and without a default stack. */
+export function withOptionalStack(command: Command): Command {
+  return withAccountOptions(addStack(command, undefined));
+}
+
+function withJson(command: Command): Command {
+  return command.option('--json', 'print the result as JSON');
+}
+
+function addStack(command: Command, byDefault: string | undefined): Command {
+  return command.option('--stack <name>', 'name of the CloudFormation stack', parseStackName, byDefault);
+}
+
+export function withAccountOptions(command: Command): Command {
+  return addRegion(command).option('--profile <name>', 'AWS profile (default: $AWS_PROFILE)', parseProfile);
+}
+
+function addRegion(command: Command): Command {
+  return command.option(
+    '--region <region>',
+    "AWS region (default: $AWS_REGION, or the profile's region)",
+    parseRegion,
+  );
+}
+
+/** Returns the region for cost estimates, without reading the AWS configuration files. */
+export function priceRegion({ env }: Context, flags: RegionFlags): string {
+  return flags.region ?? (env.AWS_REGION || env.AWS_DEFAULT_REGION || EXAMPLE_REGION);
+}
+
+function parseRegion(text: string): string {
+  if (/^[a-z]{2}(-[a-z]+)+-\d$/.test(text)) return text;
+  throw new InvalidArgumentError('Use a region name such as eu-central-1.');
+}
+
+function parseProfile(text: string): string {
+  if (/^[\w.@:+/-]{1,200}$/.test(text)) return text;
+  throw new InvalidArgumentError('Use the name of a profile in ~/.aws/config.');
+}
+
+function parseStackName(text: string): string {
+  if (/^[a-z][a-z0-9-]{0,37}[a-z0-9]$/i.test(text)) return text;
+  throw new InvalidArgumentError(
+    'Use 2 to 39 letters, digits and dashes. Start with a letter, and do not end with a dash.',
+  );
+}

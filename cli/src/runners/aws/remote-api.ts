@@ -1,0 +1,178 @@
+/**
+ * A connection to a deployment's control API. It keeps a tunnel open to the current instance, and provides a
+ * client that uses the admin token from Secrets Manager.
+ */
+import { type ApiClient, ApiError } from '@skep/contract';
+import { jsonOf } from '@skep/contract/unknown-values';
+import { sleep } from '@skep/p2p-core/timing';
+import * as z from 'zod';
+import type { Context } from '../../basics/context.ts';
+import { apiClient } from '../../operations/daemon/connect.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { freePort } from '../../basics/free-port.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { aborted, until } from '../../basics/timing.ts';
+import type { TargetDeployment } from './deployment.ts';
+import { openTunnel, requireSessionManager, type Tunnel } from './session-manager.ts';
+import type { StackOutputs } from './stack-outputs.ts';
+
+/** The control API's loopback port on its instance. */
+const CONTROL_API_PORT = 7701;
+const POLL_MS = 300;
+/** Delay before reopening a tunnel. The instance may be restarting or being replaced. */
+const REOPEN_MS = 3_000;
+const REOPEN_TIMEOUT_MS = 60_000;
+/** Session Manager's error for an instance that has not registered yet. */
+const notRegistered = /TargetNotConnected/;
+
+const AdminSecret = z.object({ token: z.string().regex(/^[\x21-\x7e]{16,1000}$/) });
+
+export interface RemoteApiOptions {
+  /** Local port. 0 picks a free one. */
+  readonly port: number;
+  readonly outputs: StackOutputs;
+  /** Prints status messages about the tunnel. */
+  readonly note: (text: string) => void;
+}
+
+/** The caller must call `close`. */
+export class RemoteApi {
+  readonly url: string;
+  readonly api: ApiClient;
+  /** The admin token. Never print it. */
+  readonly token: string;
+  readonly #context: Context;
+  readonly #deployment: TargetDeployment;
+  readonly #options: RemoteApiOptions;
+  #tunnel: Tunnel | undefined;
+
+  private constructor(
+    { context, deployment }: { context: Context; deployment: TargetDeployment },
+    options: RemoteApiOptions,
+    token: string,
+  ) {
+    this.#context = context;
+    this.#deployment = deployment;
+    this.#options = options;
+    this.token = token;
+    this.url = `http://127.0.0.1:${options.port}`;
+    this.api = apiClient(context.host, this.url, token, context.interrupts.signal);
+  }
+
+  /**
+   * Creates the connection without opening it. Rejects with `CliError` if a program or permission is missing.
+   */
+  static async prepare(
+    components: { context: Context; deployment: TargetDeployment },
+    options: RemoteApiOptions,
+  ): Promise<RemoteApi> {
+    requireSessionManager(components.context.env.PATH ?? '');
+    const token = await adminToken(components.deployment, options.outputs);
+    const port = options.port === 0 ? await freePort() : options.port;
+    return new RemoteApi(components, { ...options, port }, token);
+  }
+
+  /** Resolves with the instance id once the control API responds. Rejects with `CliError`. */
+  async open(timeoutMs: number): Promise<string> {
+    const { host, interrupts } = this.#context;
+    const { account, region, profile } = this.#deployment;
+    const { outputs, port } = this.#options;
+    const group = outputs.ControlGroup;
+    const [instanceId] = await account.instancesOf(group);
+    if (instanceId === undefined) {
+      throw new CliError(
+        'not-running',
+        exitCodes.unreachable,
+        `No instance of the control API is in service (group ${group}). Try again in a few minutes, and check that the deployment has not expired.`,
+      );
+    }
+    let closeReason: string | undefined;
+    const begin = () => {
+      closeReason = undefined;
+      const tunnel = openTunnel({
+        instanceId,
+        remotePort: CONTROL_API_PORT,
+        localPort: port,
+        region,
+        profile,
+      });
+      this.#tunnel = tunnel;
+      void tunnel.ended.then((lastLine) => {
+        closeReason = lastLine;
+      });
+    };
+    begin();
+    const timing = {
+      clock: host.clock,
+      signal: interrupts.signal,
+      timeoutMs,
+      everyMs: POLL_MS,
+      awaited: () => `the control API on ${instanceId} to respond through the tunnel`,
+    };
+    return until(timing, async (signal) => {
+      if (closeReason !== undefined) {
+        if (!notRegistered.test(closeReason)) {
+          throw new CliError(
+            'tunnel',
+            exitCodes.unreachable,
+            `The tunnel to ${instanceId} closed: ${printable(closeReason)}`,
+          );
+        }
+        await sleep(host.clock, REOPEN_MS, signal);
+        begin();
+      }
+      const healthy = await this.api.health({}).catch((error) => {
+        if (isTransient(error)) return undefined;
+        throw error;
+      });
+      return healthy?.ok ? instanceId : undefined;
+    });
+  }
+
+  /** Reopens the tunnel whenever it closes, until the signal is aborted. Never rejects. */
+  async hold(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#context.host;
+    while (!signal.aborted) {
+      const closeReason = await Promise.race([this.#tunnel?.ended, aborted(signal)]);
+      if (signal.aborted) return;
+      this.#options.note(`The tunnel closed (${printable(closeReason ?? '')}); opening it again.`);
+      for (let isOpen = false; !isOpen && !signal.aborted; ) {
+        await sleep(clock, REOPEN_MS, signal).catch(() => undefined);
+        isOpen = await this.#reopened(signal);
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#tunnel?.close();
+  }
+
+  async #reopened(signal: AbortSignal): Promise<boolean> {
+    await this.close();
+    try {
+      await this.open(REOPEN_TIMEOUT_MS);
+      this.#options.note('The tunnel is open again.');
+      return true;
+    } catch (error) {
+      if (!signal.aborted) this.#options.note(error instanceof Error ? error.message : String(error));
+      return false;
+    }
+  }
+}
+
+/** The tunnel accepts connections before the control API does, so early requests can fail. */
+function isTransient(error: unknown): boolean {
+  if (error instanceof CliError) return error.code === 'unreachable';
+  return error instanceof ApiError && (error.status === 503 || error.problem === undefined);
+}
+
+async function adminToken({ account, stack }: TargetDeployment, outputs: StackOutputs): Promise<string> {
+  const secret = AdminSecret.safeParse(jsonOf(await account.secret(outputs.AdminTokenSecret)));
+  if (secret.success) return secret.data.token;
+  throw new CliError(
+    'not-a-deployment',
+    exitCodes.failed,
+    `The admin secret of ${stack} contains no valid token. It may have been edited. Deploy the stack again to create a new one.`,
+  );
+}

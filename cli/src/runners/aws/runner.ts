@@ -1,0 +1,100 @@
+import { ClusterSpec } from '@skep/contract';
+import { hasApt, installing } from '@skep/control-api/remedies';
+import { AwsAccount } from './account.ts';
+import { type AccountCheck, accountChecks } from './account-checks.ts';
+import { deploymentSize } from './cost/deployment-size.ts';
+import { type AwsFlags, DEFAULT_STACK } from './flags.ts';
+import type { Context } from '../../basics/context.ts';
+import { CliError } from '../../basics/failure.ts';
+import { isInstalled } from '../../basics/programs.ts';
+import type { RunOptions } from '../interface/run-options.ts';
+import { estimateOnAws, priceOnAws } from './cost/run-price.ts';
+import { remoteRuns } from '../shared/remote/remote-runner.ts';
+import { type Requirement, succeeds } from '../interface/requirement.ts';
+import type { Runner } from '../interface/runner.ts';
+
+const PLUGIN_PACKAGE = 'session-manager-plugin.deb';
+const PLUGIN_FOLDER = `session-manager-downloads/plugin/latest/ubuntu_${process.arch === 'arm64' ? 'arm64' : '64bit'}`;
+
+const requirements: readonly Requirement[] = [
+  {
+    name: 'the CDK',
+    fix: isInstalled ? 'npm install aws-cdk path/to/skep-infra-*.tgz' : 'npm ci',
+    check: () =>
+      import('./cdk.ts')
+        .then(({ findCdk }) => findCdk())
+        .then(
+          () => ({ state: 'ok' }),
+          () => ({ state: 'missing' }),
+        ),
+  },
+  { name: 'the AWS CLI', ...installing('awscli'), check: succeeds('command -v aws') },
+  {
+    name: 'the Session Manager plugin',
+    ...(hasApt()
+      ? {
+          fix: `curl -fO https://s3.amazonaws.com/${PLUGIN_FOLDER}/${PLUGIN_PACKAGE} && sudo dpkg -i ${PLUGIN_PACKAGE}`,
+        }
+      : { advice: 'Follow "Install the Session Manager plugin" in the user guide of AWS Systems Manager.' }),
+    check: succeeds('command -v session-manager-plugin'),
+  },
+];
+
+const credentials: AccountCheck = {
+  name: 'AWS credentials and a region',
+  check: (account) =>
+    account.identity().then(
+      ({ caller, region }) => ({ state: 'ok', note: `Signed in as ${caller}, in ${region}.` }),
+      (error) => {
+        if (!(error instanceof CliError) || error.code === 'unreachable') throw error;
+        return { state: 'missing', note: error.message };
+      },
+    ),
+};
+
+/** Asks AWS whether the default cluster fits into the account. */
+function accountRequirements({ region, profile }: AwsFlags): Requirement[] {
+  const size = deploymentSize(ClusterSpec.parse({ name: 'skep' }), { region: region ?? '' });
+  const usual = { stack: DEFAULT_STACK, size, context: {} };
+  return [credentials, ...accountChecks].map((each) => {
+    const isUsual = each.applies?.(usual) ?? true;
+    return {
+      name: each.name,
+      onlyFor: isUsual ? undefined : 'spot=true',
+      mayBeUnknown: each !== credentials,
+      async check(env, signal) {
+        const { isOffline } = await import('@skep/p2p-core/host/node');
+        if (isOffline(env) && !env.AWS_ENDPOINT_URL?.startsWith('http://127.0.0.1:'))
+          return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
+        const account = new AwsAccount({ region, profile, signal });
+        return each.check(account, isUsual ? usual : { ...usual, context: { spot: 'true' } });
+      },
+    };
+  });
+}
+
+const askedByName: Requirement = {
+  name: 'the AWS account',
+  mayBeUnknown: true,
+  check: async () => ({ state: 'unknown', note: 'Not checked. `skep doctor aws` asks AWS.' }),
+};
+
+export const awsRunner: Runner = {
+  name: 'aws',
+  nodeIs: 'an EC2 instance',
+  requirements: (flags) => [...requirements, ...(flags.runner ? accountRequirements(flags) : [askedByName])],
+  estimate: estimateOnAws,
+  price: priceOnAws,
+  fleet: 'aws',
+  usesStack: true,
+  ...remoteRuns(sessionOf),
+  demo: async (context, options) => (await import('./demo-stage.ts')).awsStage(context, options),
+};
+
+async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'flags' | 'note'>) {
+  const { AwsSession } = await import('./aws-session.ts');
+  const { stack = DEFAULT_STACK } = flags;
+  const options = { flags: { ...flags, stack }, cluster: 'run', ownStack: stack, context: {}, note };
+  note(`Connecting to the control API of ${stack}.`);
+  return new AwsSession(context, options);
+}

@@ -1,0 +1,113 @@
+/** Deploys and destroys stacks. The caller asks the user for confirmation first. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Context } from '../../basics/context.ts';
+import { CliError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { until } from '../../basics/timing.ts';
+import type { AppContext } from './app-context.ts';
+import type { TargetDeployment } from './deployment.ts';
+import { forgetDeployment, rememberDeployment } from './deployments.ts';
+import { findLeftovers, type Leftovers } from './leftovers.ts';
+import { changeStack, STACK_ID } from './stack-change.ts';
+import { logGroupOf, type StackOutputs, stackOutputs } from './stack-outputs.ts';
+
+export interface DeployOptions {
+  readonly deployment: TargetDeployment;
+  readonly account: string;
+  /** ISO 8601 time after which the reaper Lambda terminates the instances. */
+  readonly expiresAt: string;
+  /** Extra context values for the CDK app. */
+  readonly context: AppContext;
+}
+
+const POLL_MS = 5_000;
+
+/** Runs `cdk deploy`. Rejects with `CliError` or `Interrupted`. */
+export async function deployStack(
+  context: Context,
+  { deployment, account, expiresAt, ...more }: DeployOptions,
+): Promise<StackOutputs> {
+  const { stack, region, profile } = deployment;
+  const directory = mkdtempSync(join(tmpdir(), 'skep-outputs-'));
+  const outputsFile = join(directory, 'outputs.json');
+  try {
+    // Save the record first, so that later commands find the stack even if the deployment fails.
+    rememberDeployment(stateDirectory(context.env), { stack, region, profile, expiresAt });
+    await changeStack(context, {
+      args: [
+        ...['deploy', STACK_ID, '--require-approval', 'never', '--progress', 'events'],
+        ...['--outputs-file', outputsFile],
+      ],
+      deployment,
+      account,
+      context: { ...more.context, stack, expiresAt },
+    });
+    const written: unknown = JSON.parse(readFileSync(outputsFile, 'utf8'));
+    return stackOutputs(stack, Object.values(written as Record<string, unknown>)[0]);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+export interface DestroyOptions {
+  readonly deployment: TargetDeployment;
+  readonly account: string;
+  /** Used to find leftover resources by their tag. */
+  readonly stackArn: string;
+  /** Maximum time to wait for leftover resources to disappear. */
+  readonly timeoutMs: number;
+}
+
+/** Runs `cdk destroy`. Resolves with any resources that AWS still lists after the timeout. */
+export async function destroyStack(
+  context: Context,
+  { deployment, account, ...more }: DestroyOptions,
+): Promise<Leftovers> {
+  const { stack } = deployment;
+  await changeStack(context, {
+    args: ['destroy', STACK_ID, '--force', '--progress', 'events'],
+    deployment,
+    account,
+    context: { stack },
+  });
+  await deleteLogs(deployment);
+  const left = await waitForCleanup(context, deployment, more);
+  if (left.machines.length + left.others.length === 0) forgetDeployment(stateDirectory(context.env), stack);
+  return left;
+}
+
+/** A stack that has rolled back no longer contains its log group, so CloudFormation does not delete it. */
+async function deleteLogs({ account, stack }: TargetDeployment): Promise<void> {
+  const { CloudWatchLogsClient, DeleteLogGroupCommand } = await import('@aws-sdk/client-cloudwatch-logs');
+  const request = new DeleteLogGroupCommand({ logGroupName: logGroupOf(stack) });
+  await account.ask((abortSignal) =>
+    new CloudWatchLogsClient(account.settings).send(request, { abortSignal }).catch((error: Error) => {
+      if (error.name !== 'ResourceNotFoundException') throw error;
+    }),
+  );
+}
+
+/** Polls, because AWS keeps listing deleted resources for a while. */
+async function waitForCleanup(
+  { host, interrupts }: Context,
+  { account }: TargetDeployment,
+  { stackArn, timeoutMs }: Pick<DestroyOptions, 'stackArn' | 'timeoutMs'>,
+): Promise<Leftovers> {
+  let left: Leftovers = { machines: [], others: [] };
+  const timing = {
+    clock: host.clock,
+    signal: interrupts.signal,
+    timeoutMs,
+    everyMs: POLL_MS,
+    awaited: () => 'the remaining resources to disappear',
+  };
+  return until(timing, async () => {
+    left = await findLeftovers(account, stackArn);
+    return left.machines.length + left.others.length === 0 ? left : undefined;
+  }).catch((error) => {
+    if (error instanceof CliError && error.code === 'timeout') return left;
+    throw error;
+  });
+}

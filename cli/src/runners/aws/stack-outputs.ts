@@ -1,0 +1,49 @@
+/** Validates the stack outputs that infra/ defines. They come from the CDK CLI or from CloudFormation. */
+import * as z from 'zod';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+
+const text = z.string().min(1).max(2_048);
+
+export const StackOutputs = z.object({
+  /** Names of Lambda functions. */
+  DeployFunction: text,
+  TeardownFunction: text,
+  BuildFunction: text,
+  RunTestsFunction: text,
+  ReapFunction: text,
+  /** ARN of the secret that holds `{"token": …}`. */
+  AdminTokenSecret: text,
+  /** Name of the Auto Scaling group that runs the control API's single instance. */
+  ControlGroup: text,
+  /** Hash of the source code that the image is built from. A deployment with a prebuilt image has none. */
+  SourceHash: text.optional(),
+  /** Name of the bucket for bundles and content. */
+  BundlesBucket: text,
+  /** The instance type of nodes whose cluster lists none. */
+  NodeInstanceType: text.optional(),
+  /** The context values `spot` and `onDemandFallback`. */
+  Spot: text.default('false'),
+  OnDemandFallback: text.default('false'),
+  /** URL of the load balancer, if there is one. */
+  Url: text.optional(),
+  LoadBalancerDnsName: text.optional(),
+});
+export type StackOutputs = z.infer<typeof StackOutputs>;
+
+/** Throws `CliError` if outputs are missing or invalid. */
+export function stackOutputs(stack: string, values: unknown): StackOutputs {
+  const outputs = StackOutputs.safeParse(values);
+  if (outputs.success) return outputs.data;
+  const missing = outputs.error.issues.map((issue) => issue.path.join('.')).join(', ');
+  throw new CliError(
+    'not-a-deployment',
+    exitCodes.notFound,
+    `The stack ${stack} lacks the outputs ${missing}, so this version of Skep cannot use it. Check --stack, or deploy it again.`,
+  );
+}
+
+/** The deployment's log group. It is not read from the outputs, because a failed deployment has none. */
+export function logGroupOf(stack: string): string {
+  return `/skep/${stack}`;
+}

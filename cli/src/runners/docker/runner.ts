@@ -1,0 +1,101 @@
+import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { containerName } from '@skep/control-api/container-names';
+import { execInContainer } from '@skep/control-api/containers';
+import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
+import { version } from '@skep/p2p-core/version';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { engineRequirements, usableEngine } from './engine.ts';
+import { localRunner } from '../shared/local/local-runner.ts';
+import type { OwnMachines } from '../shared/local/own-machines.ts';
+
+export const DEFAULT_IMAGE = `skep:${version}`;
+
+export const dockerRunner = localRunner({
+  name: 'docker',
+  nodeIs: 'a container',
+  usesImage: true,
+  requirements: ({ image = DEFAULT_IMAGE }) => engineRequirements(image),
+  choice: ({ image = DEFAULT_IMAGE }, content) => ({
+    name: 'docker',
+    image,
+    dockerHost: usableEngine(),
+    content: [...content],
+  }),
+  clientPlace: ({ image = DEFAULT_IMAGE }) => ({
+    shell: [
+      'docker',
+      '--host',
+      usableEngine(),
+      'run',
+      '--rm',
+      '--pull=never',
+      '--network=none',
+      '--',
+      image,
+      'sh',
+    ],
+    advice: (packages) =>
+      `The image ${image} lacks ${packages}. Run ` +
+      '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
+  }),
+  // The runner reports other failures itself, such as an engine that does not respond.
+  lacksImage: (image) => /no such image/i.test(String(inspect(image).stderr)),
+  imageId: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
+  async exec(node, { dockerHost = usableEngine() }) {
+    const container = containerName(node) + (node.hasImage ? '-program' : '');
+    const docker = ['docker', '--host', dockerHost, 'exec', node.isTerminal ? '-it' : '-i'];
+    return { line: [...docker, container, ...execInContainer(node.hasImage)] };
+  },
+  ownMachines: () => new OwnContainers(),
+});
+
+const inspect = (image: string) =>
+  spawnSync('docker', ['--host', usableEngine(), 'image', 'inspect', '--format={{.Id}}', '--', image]);
+
+const ownerPattern = /^command\.(\d+)\.(\d+)\.[0-9a-f]+$/;
+
+/**
+ * Labels containers with this process's identity. If this process is killed, a later command uses the labels
+ * to remove them.
+ */
+class OwnContainers implements OwnMachines {
+  readonly #owner: string;
+
+  constructor() {
+    const self = identifyProcess(process.pid);
+    this.#owner = `command.${self?.pid}.${self?.startTime}.${randomBytes(4).toString('hex')}`;
+  }
+
+  get environment() {
+    return { SKEP_DOCKER_OWNER: this.#owner };
+  }
+
+  prepare(): Promise<void> {
+    return removeRemains((owner) => {
+      const [, pid, startTime] = ownerPattern.exec(owner) ?? [];
+      return startTime !== undefined && !isAlive({ pid: Number(pid), startTime });
+    });
+  }
+
+  /** Does nothing. `endAll` finds the containers by their labels, so it needs no list of nodes. */
+  remember(): void {}
+
+  endAll(): Promise<void> {
+    return removeRemains((owner) => owner === this.#owner);
+  }
+}
+
+/** Imports the Docker client on demand, so that other runners do not load it. */
+async function removeRemains(matches: (owner: string) => boolean): Promise<void> {
+  const remains = await import('@skep/control-api/docker-remains');
+  try {
+    await remains.removeRemains(matches, /^unix:\/\/(.+)/.exec(usableEngine())?.[1]);
+  } catch (error) {
+    const why = error instanceof Error ? error.message : String(error);
+    throw new CliError('engine', exitCodes.machine, `${why.slice(0, 1).toUpperCase()}${why.slice(1)}.`, {
+      cause: error,
+    });
+  }
+}

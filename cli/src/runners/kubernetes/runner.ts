@@ -1,0 +1,115 @@
+import { join } from 'node:path';
+import { execInContainer } from '@skep/control-api/containers';
+import { shellCommand } from '@skep/experiments/shell-command';
+import type { Context } from '../../basics/context.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import type { RunOptions } from '../interface/run-options.ts';
+import { placeOptions, type RunnerFlags } from '../../api/runner-choice.ts';
+import { estimateOnKubernetes } from '../aws/cost/run-price.ts';
+import { remoteRuns } from '../shared/remote/remote-runner.ts';
+import { type Requirement, succeeds } from '../interface/requirement.ts';
+import type { Runner } from '../interface/runner.ts';
+
+/** Allows time for an autoscaler to add a Kubernetes node, and for that node to pull the image. */
+const POD_MS = 1_200_000;
+
+export const kubernetesRunner: Runner = {
+  name: 'kubernetes',
+  nodeIs: 'a pod',
+  usesImage: true,
+  usesChart: true,
+  startMs: POD_MS,
+  estimate: estimateOnKubernetes,
+  requirements: (flags) => [
+    { name: 'kubectl', fix: 'sudo snap install kubectl --classic', check: succeeds('command -v kubectl') },
+    { name: 'helm', fix: 'sudo snap install helm --classic', check: succeeds('command -v helm') },
+    ...clusterNeeds(flags),
+  ],
+  async up({ env, interrupts }, flags) {
+    const { resolveTarget } = await import('./target.ts');
+    return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };
+  },
+  async exec({ machine, hasImage, isTerminal }, { kubernetes }) {
+    const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
+    const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', hasImage ? 'program' : 'agent', '--'];
+    return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
+  },
+  ...remoteRuns(sessionOf),
+  async workers(context, options, count) {
+    if (count > 1)
+      throw usageError('On Kubernetes, the control API performs one run at a time. Remove --jobs.');
+    return [
+      await (await import('../shared/remote/remote-runs.ts')).remoteWorker(context, await sessionOf(context, options)),
+    ];
+  },
+  async demo(context, options) {
+    const session = await sessionOf(context, options);
+    return {
+      session,
+      cluster: session.cluster,
+      nodeIs: 'a pod',
+      howKilled: 'with SIGKILL',
+      servingMs: POD_MS,
+      healingMs: 300_000,
+      orphanMs: 60_000,
+      reachesNodes: false,
+      async offer({ contentRoot, metainfo: { info } }) {
+        if (info.files[0]!.path !== info.name)
+          throw usageError('On Kubernetes, --content must be a single file.');
+        const { uploadFile } = await import('../../api/upload.ts');
+        const onPart = () => context.interrupts.signal.throwIfAborted();
+        return uploadFile(context.host, session.api, join(contentRoot, info.name), onPart);
+      },
+    };
+  },
+};
+
+async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'flags' | 'note'>) {
+  const { KubernetesSession } = await import('./session.ts');
+  return new KubernetesSession(context, flags, note);
+}
+
+function clusterNeeds(flags: RunnerFlags): Requirement[] {
+  const kubectl = shellCommand(['kubectl', ...placeOptions({ ...flags, values: undefined })]);
+  const doctor = shellCommand(['skep', 'doctor', 'kubernetes', '--image', 'IMAGE', ...placeOptions(flags)]);
+  const beAdmin = `${kubectl} create rolebinding skep-user --clusterrole admin --user USER`;
+  const createNamespace = `${kubectl} create namespace ${shellCommand([flags.namespace ?? 'NAMESPACE'])}`;
+  return [
+    clusterNeed(flags, 'access', 'access to the namespace', createNamespace),
+    clusterNeed(flags, 'rights', 'the rights to install the chart, or to use an installed one', beAdmin),
+    clusterNeed(flags, 'values', 'valid values for the chart'),
+    clusterNeed(flags, 'storage', 'a volume for the control API', `${kubectl} get storageclasses`),
+    clusterNeed(
+      flags,
+      'image',
+      'an image that the cluster can run',
+      `docker build -t IMAGE . && docker push IMAGE && ${doctor}`,
+    ),
+  ];
+}
+
+function clusterNeed(
+  flags: RunnerFlags,
+  id: 'access' | 'rights' | 'values' | 'storage' | 'image',
+  name: string,
+  fix?: string,
+) {
+  const check: Requirement['check'] = async (env, signal) => {
+    const { isOffline } = await import('@skep/p2p-core/host/node');
+    if (isOffline(env) && flags.runner === undefined)
+      return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
+    if (id === 'image' && flags.runner === undefined)
+      return { state: 'unknown', note: 'Only `skep doctor kubernetes` starts a pod to check this.' };
+    const checks = await import('./checks.ts');
+    const { resolveTarget } = await import('./target.ts');
+    try {
+      const note = await checks[id](await resolveTarget(env, flags, signal), flags, signal);
+      return { state: note === undefined ? 'ok' : 'missing', note };
+    } catch (error) {
+      if (!(error instanceof CliError) || signal.aborted) throw error;
+      const state = id === 'access' && error.code === 'kubernetes' ? 'missing' : 'unknown';
+      return { state, note: checks.withoutAdvice(error) };
+    }
+  };
+  return { name, fix, check };
+}

@@ -1,0 +1,94 @@
+import type { NodeView } from '@skep/contract';
+import {
+  downloadLimitNeed,
+  execInProcess,
+  localAbilities,
+  namespaceNeeds,
+} from '@skep/control-api/namespaces';
+import { describeRemedy, installing, USE_THE_CONTAINER } from '@skep/control-api/remedies';
+import type { Clock } from '@skep/p2p-core/host';
+import {
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/p2p-core/process-identity';
+import { sleep } from '@skep/p2p-core/timing';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { localRunner } from '../shared/local/local-runner.ts';
+import type { OwnMachines } from '../shared/local/own-machines.ts';
+import { after, type Requirement, succeeds } from '../interface/requirement.ts';
+
+/** Skep creates missing folders, so the nearest existing one must be writable. */
+const CAN_WRITE = `p=$1; while [ ! -e "$p" ]; do p=\${p%/*}; p=\${p:-/}; done; [ -d "$p" ] && [ -w "$p" ]`;
+
+const stateFolder: Requirement = {
+  name: 'a writable state folder',
+  fix: 'export SKEP_STATE="$PWD/skep-state"',
+  check: (env, signal) => succeeds(CAN_WRITE, stateDirectory(env))(env, signal),
+};
+
+function systemRequirements(): Requirement[] {
+  if (process.platform !== 'linux') {
+    const onlyFor = 'programs, other clients, attacks and the field `network`';
+    return [{ name: 'Linux', onlyFor, advice: USE_THE_CONTAINER, check: async () => ({ state: 'missing' }) }];
+  }
+  const checks = namespaceNeeds.map(({ script }) => succeeds(script));
+  const forShaping = namespaceNeeds.map(({ name, remedy }, index) => ({
+    name,
+    onlyFor: 'NAT, and network faults for programs and other clients',
+    ...remedy(),
+    check: after(checks.slice(0, index), checks[index]!),
+  }));
+  const { name, script, remedy } = downloadLimitNeed;
+  const onlyFor = 'download limits with kernel shaping';
+  return [...forShaping, { name, onlyFor, ...remedy(), check: after(checks, succeeds(script)) }];
+}
+
+export const processRunner = localRunner({
+  name: 'process',
+  nodeIs: 'a process',
+  requirements: () => [stateFolder, ...systemRequirements()],
+  choice: () => ({ name: 'process' }),
+  localAbilities,
+  clientPlace: () => ({
+    shell: ['sh'],
+    advice: (packages) => `A client is not installed. ${describeRemedy(installing(packages))}`,
+  }),
+  exec: async ({ machine }) => ({
+    line: execInProcess(machine),
+    env: { PATH: process.env.PATH, TERM: process.env.TERM },
+  }),
+  ownMachines: (clock) => new OwnProcesses(clock),
+});
+
+const GONE_MS = 2_000;
+
+class OwnProcesses implements OwnMachines {
+  readonly environment = {};
+  readonly #clock: Clock;
+  readonly #processes = new Map<number, ProcessIdentity>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async prepare(): Promise<void> {}
+
+  remember(nodes: readonly NodeView[]): void {
+    for (const { machine } of nodes) {
+      const pid = Number(machine);
+      if (!(pid > 1) || this.#processes.has(pid)) continue;
+      const identity = identifyProcess(pid);
+      if (identity !== undefined) this.#processes.set(pid, identity);
+    }
+  }
+
+  async endAll(): Promise<void> {
+    const processes = [...this.#processes.values()];
+    for (const machine of processes) signalProcess(machine, 'SIGKILL');
+    const giveUpAt = this.#clock.now() + GONE_MS;
+    const never = new AbortController().signal;
+    while (processes.some(isAlive) && this.#clock.now() < giveUpAt) await sleep(this.#clock, 20, never);
+  }
+}

@@ -1,0 +1,61 @@
+/** Runs a scenario on local processes or containers, with a temporary control API, and then cleans up. */
+
+import { copyFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
+import { generatedContent, runExperiment } from '@skep/experiments';
+import { version } from '@skep/p2p-core/version';
+import type { Context } from '../../../basics/context.ts';
+import { PrivateSession, type SessionOptions } from './private-session.ts';
+import { requireSpace } from '../../../operations/demo/content.ts';
+import { sendPacks } from '../../../operations/scenario/program-files.ts';
+import type { RunOptions } from '../../interface/run-options.ts';
+
+/** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */
+export async function runOnMachines(
+  { host, interrupts }: Context,
+  plan: ScenarioPlan,
+  options: RunOptions & Pick<SessionOptions, 'runner' | 'machines'>,
+): Promise<RunRecord> {
+  const { seed, runner, machines, listener, note, flags, bundle } = options;
+  const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, machines, note });
+  const signal = AbortSignal.any([interrupts.signal, session.failure]);
+  try {
+    requireSpace(session.directory, spaceFor(plan));
+    await session.start();
+    await sendPacks(host, session.api, plan.packs, signal);
+    session.expectCluster();
+    const record = await runExperiment(
+      plan,
+      {
+        api: session.api,
+        clock: host.clock,
+        compute: host.compute,
+        content: generatedContent(
+          { host, api: session.api },
+          { cluster: 'run', seed, scratch: join(session.directory, 'content'), signal },
+        ),
+        listener: {
+          ...listener,
+          onProgress: (progress) => {
+            listener.onProgress(progress);
+            // Listing the nodes records their machines for cleanup.
+            void session.nodes().catch(() => undefined);
+          },
+        },
+      },
+      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, signal },
+    );
+    if (record.verdict === 'inconclusive' && bundle !== undefined)
+      await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);
+    return { ...record, ...(flags.image && { image: flags.image }) };
+  } finally {
+    await session.end(interrupts.hurry);
+  }
+}
+
+/** Bytes needed for one copy per peer, including peers that the timeline adds. */
+function spaceFor({ content, cluster, timeline }: ScenarioPlan): number {
+  const peers = cluster.peers + peersAdded(timeline);
+  return content.reduce((sum, { bytes }) => sum + bytes * peers, 0);
+}

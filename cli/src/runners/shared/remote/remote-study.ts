@@ -1,0 +1,168 @@
+/** Sends a study to a control API, follows it, and downloads each run when it has finished. */
+import {
+  type ApiClient,
+  ApiError,
+  hasEnded,
+  type NewStudy,
+  type Page,
+  type RunRecord,
+  type RunView,
+} from '@skep/contract';
+import { type Clock, HostError } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
+import type { Context } from '../../../basics/context.ts';
+import { obstacleNotes } from '../../../api/refusals.ts';
+import { exitCodes } from '../../../basics/exit-codes.ts';
+import { CliError, isTransient } from '../../../basics/failure.ts';
+import { until } from '../../../basics/timing.ts';
+import type { RunListener } from '../../interface/run-options.ts';
+import { withoutSetup } from '../../../operations/scenario/setup.ts';
+
+export interface RemoteStudyComponents {
+  /** Must keep working after the first Ctrl-C. */
+  readonly api: ApiClient;
+  readonly clock: Clock;
+  readonly interrupts: Pick<Context['interrupts'], 'signal' | 'hurry'>;
+  readonly note: (text: string) => void;
+}
+
+export interface RunFollower {
+  onProgress(run: RunView): void;
+  /** Called once for each finished run. */
+  onFinish(run: RunView): Promise<void>;
+  /** Called when all runs have ended, also after Ctrl-C. */
+  onEnd?(): void;
+}
+
+const POLL_MS = 1_000;
+/** Long enough for AWS to replace the control API's instance. */
+const MAX_OUTAGE_MS = 900_000;
+const LIMIT = 5_000;
+
+export class RemoteStudy {
+  readonly #parts: RemoteStudyComponents;
+  readonly #id: string;
+  readonly #seen = new Map<string, RunView>();
+  readonly #showObstacle = obstacleNotes((text) => this.#parts.note(text));
+
+  constructor(components: RemoteStudyComponents, id: string) {
+    this.#parts = components;
+    this.#id = id;
+  }
+
+  async exists(): Promise<boolean> {
+    try {
+      await this.#call((api) => api.getStudy({ params: { study: this.#id } }));
+      return true;
+    } catch (error) {
+      if (error instanceof ApiError && error.status === 404) return false;
+      throw error;
+    }
+  }
+
+  async create(request: Omit<NewStudy, 'id'>): Promise<void> {
+    this.#parts.interrupts.signal.throwIfAborted();
+    const body = { ...request, scenario: withoutSetup(request.scenario), id: this.#id };
+    await this.#call((api) => api.createStudy({ body }));
+  }
+
+  /** Resolves when all runs have ended. Ctrl-C cancels them, and then rejects with `Interrupted`. */
+  async follow(follower: RunFollower): Promise<void> {
+    const { clock, interrupts, note } = this.#parts;
+    const study = this.#id;
+    note(`The control API has this as study ${study}. Ctrl-C cancels it; a lost connection does not.`);
+    let isCancelled = false;
+    try {
+      while (!(await this.#update(follower))) {
+        await sleep(clock, POLL_MS, isCancelled ? interrupts.hurry : interrupts.signal).catch(() =>
+          interrupts.hurry.throwIfAborted(),
+        );
+        if (isCancelled || !interrupts.signal.aborted) continue;
+        // A terminal that closes is a lost connection.
+        if (interrupts.signal.reason.signalName === 'SIGHUP') throw interrupts.signal.reason;
+        await this.#call((api) => api.cancelStudy({ params: { study } }));
+        isCancelled = true;
+        note('Cancelled. The control API is deleting the machines. Press Ctrl-C again to stop waiting.');
+      }
+    } catch (error) {
+      if (!isCancelled)
+        note(`Study ${study} may still be running. To cancel it, send DELETE /v1/studies/${study}.`);
+      throw error;
+    }
+    // An interrupted run may have left logs.
+    for (const run of isCancelled ? this.#seen.values() : []) {
+      if (run.state !== 'cancelled' || run.attempts === 0) continue;
+      if ((await this.#call((api) => api.getRun({ params: { run: run.id } }))).record)
+        await follower.onFinish(run);
+    }
+    follower.onEnd?.();
+    interrupts.signal.throwIfAborted();
+  }
+
+  /** Passes a finished run's events, samples and logs to the listener. Rejects with `CliError` if it has none. */
+  async download(
+    { id }: RunView,
+    listener: Pick<RunListener, 'onEvent' | 'onSample' | 'onLog' | 'onHistory'>,
+  ): Promise<RunRecord> {
+    const params = { run: id };
+    const { record, problem = 'Run it again.' } = await this.#call((api) => api.getRun({ params }));
+    if (record === undefined) {
+      throw new CliError('no-results', exitCodes.inconclusive, `Run ${id} left no results. ${problem}`);
+    }
+    for await (const event of this.#items((api, query) => api.listRunEvents({ params, query })))
+      listener.onEvent(event);
+    for await (const sample of this.#items((api, query) => api.listRunSamples({ params, query })))
+      listener.onSample(sample);
+    for (const slot of record.logs ?? [])
+      listener.onLog(
+        slot,
+        await this.#call(async (api) => (await api.getRunLog({ params: { run: id, slot } })).text()),
+      );
+    const history = await this.#call(async (api) => (await api.getRunHistory({ params })).text());
+    const lines = history.split('\n').filter(Boolean);
+    if (lines.length > 0) listener.onHistory(lines.map((line) => JSON.parse(line)));
+    return record;
+  }
+
+  /** Reports the changes since the last call. Returns true if all runs have ended. */
+  async #update(follower: RunFollower): Promise<boolean> {
+    for await (const run of this.#items((api, page) =>
+      api.listRuns({ query: { ...page, study: this.#id } }),
+    )) {
+      const before = this.#seen.get(run.id);
+      this.#seen.set(run.id, run);
+      if (run.attempts > (before?.attempts || 1)) {
+        this.#parts.note(
+          `The control API restarted, so run ${run.number} began again (attempt ${run.attempts}).`,
+        );
+      }
+      this.#showObstacle(run.progress?.obstacle);
+      if (run.state === 'running') follower.onProgress(run);
+      if (run.state === 'finished' && before?.state !== 'finished') await follower.onFinish(run);
+    }
+    return [...this.#seen.values()].every(hasEnded);
+  }
+
+  async *#items<T>(read: (api: ApiClient, query: { cursor: number; limit: number }) => Promise<Page<T>>) {
+    for (let cursor = 0; ; ) {
+      const { items, next } = await this.#call((api) => read(api, { cursor, limit: LIMIT }));
+      yield* items;
+      if (next === undefined) return;
+      cursor = next;
+    }
+  }
+
+  /** Repeats a request while the control API is away. */
+  #call<T>(request: (api: ApiClient) => Promise<T>): Promise<T> {
+    const { api, clock, interrupts } = this.#parts;
+    const awaited = () => 'the control API to respond';
+    return until(
+      { clock, signal: interrupts.hurry, timeoutMs: MAX_OUTAGE_MS, everyMs: POLL_MS, awaited },
+      () =>
+        request(api).catch((error) => {
+          if (isTransient(error) || error instanceof HostError) return undefined;
+          throw error;
+        }),
+    );
+  }
+}
