@@ -4,9 +4,9 @@ import { type Outcome, performer } from './basics/context.ts';
 import { exactArgs } from './basics/exact-names.ts';
 import { exitCodes } from './basics/exit-codes.ts';
 import { describeFailure } from './basics/failure.ts';
-import { createProgram } from './program.ts';
 import type { Interrupts } from './basics/terminal/interrupts.ts';
 import { createOutput } from './basics/terminal/output.ts';
+import { createProgram } from './program.ts';
 
 const EXIT_DELAY_MS = 20;
 const outcome: Outcome = { exitCode: exitCodes.ok };

@@ -5,7 +5,6 @@ export {
   type ExperimentProgress,
   runExperiment,
 } from './experiment.ts';
-export { generatedContent } from './generated-content.ts';
 export { instanceWarnings } from './instances.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';

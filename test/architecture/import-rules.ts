@@ -43,12 +43,52 @@ const workspaces = Object.keys(allowedImports);
 /** Leaves out the command's starter, which imports the build step in a clone. */
 const product = { path: inAnyOf(workspaces), pathNot: [TEST_CODE, '^cli/bin/'] };
 
+/** The layers of `cli/src/`, from the top. A folder may import only itself and the folders of later lines. */
+const cliLayers = [
+  ['commands'],
+  ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
+  ['operations/run'],
+  ['operations/assignment'],
+  ['operations/scenario', 'operations/daemon'],
+  ['runners/registry'],
+  ['sim', 'process', 'docker', 'kubernetes', 'aws'].map((name) => `runners/${name}`),
+  ['runners/shared'],
+  ['runners/interface'],
+  ['api'],
+  ['basics'],
+];
+const inCli = (parts: readonly string[]) => `^cli/src/(${parts.join('|')})[/.]`;
+const runnerInterface = ['runners/interface', 'runners/registry'];
+
+const cliRules: IForbiddenRuleType[] = [
+  ...cliLayers.flatMap((layer, index) =>
+    layer.map((folder) => ({
+      name: 'cli-layers',
+      from: { ...product, path: inCli([folder]) },
+      to: { path: '^cli/src/', pathNot: inCli([folder, ...cliLayers.slice(index + 1).flat()]) },
+    })),
+  ),
+  {
+    name: 'operations-use-the-runner-interface',
+    from: { path: inCli(['operations']), pathNot: [TEST_CODE, inCli(['operations/daemon'])] },
+    to: { path: inCli(['runners']), pathNot: inCli(runnerInterface) },
+  },
+  {
+    // On Kubernetes, the daemon is a tunnel. Asking the registry for it would make every command load all runners.
+    name: 'daemon-knows-only-kubernetes',
+    from: { ...product, path: inCli(['operations/daemon']) },
+    to: { path: inCli(['runners']), pathNot: inCli([...runnerInterface, 'runners/kubernetes']) },
+  },
+  { name: 'no-cycles-in-cli', from: { path: '^cli/src/' }, to: { circular: true } },
+];
+
 const forbidden: IForbiddenRuleType[] = [
   ...Object.entries(allowedImports).map(([name, allowed]) => ({
     name: `layer-${name}`,
     from: { ...product, path: inAnyOf([name]) },
     to: { path: inAnyOf([...workspaces, 'test', 'tools']), pathNot: inAnyOf([name, ...allowed]) },
   })),
+  ...cliRules,
   { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
   { name: 'unresolved', from: product, to: { couldNotResolve: true } },
   {

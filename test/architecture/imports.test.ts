@@ -27,6 +27,13 @@ function violations(cwd: string, folders: readonly string[]): string[] {
 const runtimeCycles = (cwd: string) =>
   run(cwd, 'biome', ['lint', '--error-on-warnings', '--only=suspicious/noImportCycles']);
 
+function plant(folder: string, files: Record<string, string>): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+}
+
 it('the repository follows the import rules', { tags: ['slow'], timeout: 180_000 }, () => {
   expect(violations(root, [...Object.keys(allowedImports), 'test', 'tools'])).toEqual([]);
   const { status, stderr } = runtimeCycles(root);
@@ -43,10 +50,7 @@ it('each rule finds a violation', () => {
     'sim/src/b.ts': "export * from './c.ts';",
     'sim/src/c.ts': "export * from './b.ts';",
   };
-  for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(scratch, path)), { recursive: true });
-    writeFileSync(join(scratch, path), text);
-  }
+  plant(scratch, files);
   expect(
     new Set(violations(scratch, ['p2p-core', 'sim', 'experiments']).map((line) => line.split(':')[0])),
   ).toEqual(
@@ -64,4 +68,29 @@ it('each rule finds a violation', () => {
     status: 1,
     stderr: expect.stringContaining('sim/src/b.ts'),
   });
+});
+
+it('finds imports against the layers of the command line', () => {
+  const folder = join(scratch, 'layers');
+  plant(join(folder, 'cli/src'), {
+    'commands/a.ts': "import '../operations/hunt/a.ts';",
+    'operations/hunt/a.ts': "import '../../runners/aws/a.ts';",
+    'operations/daemon/a.ts': "import '../../runners/aws/a.ts';",
+    'runners/aws/a.ts': "import '../../basics/a.ts';",
+    'runners/docker/a.ts': "import '../aws/a.ts';",
+    'api/a.ts': "import type { A } from '../commands/a.ts';",
+    'basics/a.ts': "import type { B } from './b.ts';",
+    'basics/b.ts': "import type { A } from './a.ts';",
+  });
+  expect(
+    violations(folder, ['cli'])
+      .map((line) => line.replaceAll('cli/src/', ''))
+      .sort(),
+  ).toEqual([
+    'cli-layers: api/a.ts imports commands/a.ts',
+    'cli-layers: runners/docker/a.ts imports runners/aws/a.ts',
+    'daemon-knows-only-kubernetes: operations/daemon/a.ts imports runners/aws/a.ts',
+    'no-cycles-in-cli: basics/a.ts imports basics/b.ts',
+    'operations-use-the-runner-interface: operations/hunt/a.ts imports runners/aws/a.ts',
+  ]);
 });

@@ -1,6 +1,8 @@
 /** Sabotages studies: kills the command and its workers, and fills the disk. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { bundleFiles } from '@skep/contract';
 import type { Running } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { studyBench } from '../../cli/src/testing/study-bench.ts';
@@ -32,6 +34,32 @@ it.each(['SIGINT', 'SIGKILL'] as const)(
     expect(readdirSync(at(`${FOLDER}/runs`))).toHaveLength(2);
   },
 );
+
+it.each([
+  ['a simulated run', ['--runner', 'sim']],
+  ['a simulated study', ['--repeats', '2', '--jobs', '1']],
+  ['a BitTorrent run on processes', ['--runner', 'process']],
+])('Ctrl-C keeps the data of %s', async (_, options) => {
+  const { root, file, start } = studyBench('for: 5h\nlimit: 6h\nsampleInterval: 100ms');
+  const running = start('run', file, '--out', root, ...options);
+  const isSampled = (path: string) =>
+    path.endsWith(bundleFiles.samples) && statSync(join(root, path)).size > 0;
+  await vi.waitUntil(
+    () => readdirSync(root, { recursive: true, encoding: 'utf8' }).some(isSampled),
+    patiently,
+  );
+  running.child.kill('SIGINT');
+  const { code, stderr } = await running.finished;
+  expect(code).toBe(130);
+  expect(stderr).toContain('The data of the interrupted run is in');
+  const read = (name: string) => readFileSync(join(/run is in (\S+)/.exec(stderr)![1]!, name), 'utf8');
+  expect(JSON.parse(read(bundleFiles.run))).toMatchObject({
+    verdict: 'inconclusive',
+    interrupted: true,
+    downloads: [{ content: 'a.bin' }],
+  });
+  expect(read(bundleFiles.events)).toContain('cluster-serving');
+});
 
 it('a crashed worker makes its run inconclusive, and the next start retries that run', async () => {
   const { root, file, start, skep, read } = studyBench();

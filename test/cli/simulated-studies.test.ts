@@ -5,7 +5,7 @@ import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, bundleFiles, createApiClient } from '@skep/contract';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
-import { readDaemonRecord } from 'skep/operations/daemon/daemon';
+import { readDaemonRecord } from 'skep/api/records';
 import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { fetchOnNewConnection } from '../setup/fetch.ts';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient } from '@skep/contract';
 import type { Browser } from 'puppeteer-core';
-import { readDaemonRecord } from 'skep/operations/daemon/daemon';
+import { readDaemonRecord } from 'skep/api/records';
 import { runCli } from 'skep/testing';
 import { linkIn, startBrowser, Tab } from './browser.ts';
 

@@ -105,6 +105,7 @@ it('serves the results in pages', async () => {
 it('deletes the cluster of a cancelled study, and skips its other runs', async () => {
   await api.createStudy({ body: { id: 'b', scenario: ENDLESS, repeats: 3, only: [1, 3] } });
   const processes = await processesOf('b-1');
+  await reaches('b-1', { progress: { phase: 'running' } });
   expect(await api.cancelRun({ params: { run: 'b-3' } })).toMatchObject({ state: 'cancelled' });
   await api.cancelStudy({ params: { study: 'b' } });
   await reaches('b-1', { state: 'cancelled' });
@@ -113,7 +114,10 @@ it('deletes the cluster of a cancelled study, and skips its other runs', async (
     { attempts: 1 },
     { attempts: 0 },
   ]);
-  await expect(api.listRunEvents({ params: { run: 'b-1' } })).rejects.toMatchObject({ status: 409 });
+  expect((await show('b-1')).record).toMatchObject({ verdict: 'inconclusive', interrupted: true });
+  const { items } = await api.listRunEvents({ params: { run: 'b-1' } });
+  expect(items.map(({ kind }) => kind)).toContain('cluster-serving');
+  await expect(api.listRunEvents({ params: { run: 'b-3' } })).rejects.toMatchObject({ status: 409 });
 });
 
 it('gives up on a run after three interruptions', async () => {

@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { eventsAfter } from './event-stream.ts';
 
 /** The log of a slot includes this many of its machines, because a dead one often has the explanation. */
@@ -14,9 +15,7 @@ export async function saveTo(
   name: string,
   read: () => Promise<string | Uint8Array>,
 ): Promise<void> {
-  const text = await read().catch(
-    (error) => `unavailable: ${error instanceof Error ? error.message : error}\n`,
-  );
+  const text = await read().catch((error) => `unavailable: ${messageOf(error)}\n`);
   writeFileSync(join(directory, name), text, { mode: 0o600 });
 }
 

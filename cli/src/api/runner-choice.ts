@@ -1,21 +1,5 @@
 import * as z from 'zod';
 
-/** The options that choose a runner and configure it. */
-export interface RunnerFlags {
-  readonly runner?: string;
-  readonly image?: string;
-  readonly context?: string;
-  readonly namespace?: string;
-  /** The path of a file with values for the Helm chart. */
-  readonly values?: string;
-}
-
-/** The options that a suggested command must repeat, or it would act on another namespace. */
-export const placeOptions = (flags: RunnerFlags): string[] =>
-  (['context', 'namespace', 'values'] as const).flatMap((key) =>
-    flags[key] ? [`--${key}`, flags[key]] : [],
-  );
-
 /** A namespace of a Kubernetes cluster. `kubeconfig` is the value of KUBECONFIG, which may be empty. */
 const KubernetesTarget = z.object({ kubeconfig: z.string(), context: z.string(), namespace: z.string() });
 export type KubernetesTarget = z.infer<typeof KubernetesTarget>;

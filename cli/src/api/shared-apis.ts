@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
-import { readRunningApi, writePrivately } from '../operations/daemon/daemon.ts';
+import { writePrivately } from '../basics/private-files.ts';
+import { readRunningApi } from './records.ts';
 
 export type ApiOwner = 'connect' | 'demo';
 

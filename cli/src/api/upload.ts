@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import type { ApiClient } from '@skep/contract';
+import type { ApiClient, Packs } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
 import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -19,4 +19,17 @@ export async function uploadFile(host: Host, api: ApiClient, file: Source, onPar
     onPart(offset);
   }
   return { kind: 'upload', ...params } as const;
+}
+
+/** The packs of this process, by their SHA-256. All runs of a command get them, even if a file changes meanwhile. */
+export const packed = new Map<string, Uint8Array[]>();
+
+/** Uploads those of the packs from `packFiles` that the control API lacks. */
+export async function sendPacks(host: Host, api: ApiClient, packs: Packs = {}, signal?: AbortSignal) {
+  for (const { id } of Object.values(packs)) {
+    const call = { params: { pack: id }, timeoutMs: 300_000 };
+    if ((await api.storePack({ ...call, body: {} })).isStored) continue;
+    const { upload } = await uploadFile(host, api, packed.get(id)!, () => signal?.throwIfAborted());
+    await api.storePack({ ...call, body: { upload } });
+  }
 }

@@ -21,3 +21,6 @@ export function keepBuild(now: Date): void {
     // A service may run from a folder that its account cannot change.
   }
 }
+
+/** The root of a clone. This source file and the built command are both three folders below it. */
+export const cloneRoot = join(import.meta.dirname, '../../../');

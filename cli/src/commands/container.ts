@@ -1,8 +1,8 @@
 /** `skep container` gives the process runner a Linux system on any computer that has Docker. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { runContainer } from '../operations/container/run-container.ts';
 import type { Perform } from '../basics/context.ts';
 import { usageError } from '../basics/failure.ts';
+import { runContainer } from '../operations/container/run-container.ts';
 
 const HELP = `
 Use it where the process runner cannot run programs, as on a Mac. It needs Docker, and builds its image if necessary.

@@ -3,13 +3,19 @@ import { clientPrograms } from '@skep/contract';
 import { installing } from '@skep/control-api/remedies';
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../basics/arguments.ts';
-import { type AwsFlags, withAccountOptions } from '../runners/aws/flags.ts';
 import type { Perform } from '../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../basics/exit-codes.ts';
 import { usageError } from '../basics/failure.ts';
-import type { RunnerFlags } from '../api/runner-choice.ts';
+import { withAccountOptions } from '../runners/aws/flags.ts';
+import type { AwsFlags, RunnerFlags } from '../runners/interface/flags.ts';
+import {
+  checkAll,
+  checkLines,
+  isReady,
+  type Requirement,
+  succeeds,
+} from '../runners/interface/requirement.ts';
 import { hasKubernetesFlags, runnersFor, withKubernetesOptions } from '../runners/registry.ts';
-import { checkAll, checkLines, isReady, type Requirement, succeeds } from '../runners/interface/requirement.ts';
 
 interface DoctorFlags extends RunnerFlags, AwsFlags {
   readonly timeout: number;

@@ -2,21 +2,26 @@ import { type Command, Option } from 'commander';
 import { absolutePath } from '../basics/arguments.ts';
 import { usageError } from '../basics/failure.ts';
 import { awsRunner } from './aws/runner.ts';
-import type { RunnerFlags } from '../api/runner-choice.ts';
 import { DEFAULT_IMAGE, dockerRunner } from './docker/runner.ts';
+import type { RunnerFlags } from './interface/flags.ts';
+import type { Runner } from './interface/runner.ts';
 import { kubernetesRunner } from './kubernetes/runner.ts';
 import { processRunner } from './process/runner.ts';
-import type { Runner } from './interface/runner.ts';
 import { simRunner } from './sim/runner.ts';
 
 /** Register new runners here. A command's default is the first runner that supports it. */
 const runners: readonly Runner[] = [simRunner, processRunner, dockerRunner, kubernetesRunner, awsRunner];
 
-type Use = 'run' | 'workers' | 'demo' | 'up' | 'exec';
-export type RunnerFor<U extends Use> = Runner & Required<Pick<Runner, U>>;
+/** The commands, and the part of a runner that each needs. */
+const neededParts = { run: 'runs', hunt: 'runs', demo: 'demo', up: 'clusters' } as const;
+type Use = keyof typeof neededParts;
+type RunnerFor<U extends Use> = Runner & Required<Pick<Runner, (typeof neededParts)[U]>>;
 
+/** The runners that a command offers. */
 export function runnersFor<U extends Use>(use: U): RunnerFor<U>[] {
-  return runners.filter((runner): runner is RunnerFor<U> => runner[use] !== undefined);
+  const able = runners.filter((runner): runner is RunnerFor<U> => neededParts[use] in runner);
+  // A hunt has no limit on its costs.
+  return use === 'hunt' ? able.filter(({ billing }) => billing === undefined) : able;
 }
 
 /** Adds --runner, --image and the options for Kubernetes. */
@@ -49,10 +54,10 @@ export const hasKubernetesFlags = ({ context, namespace, values }: RunnerFlags):
 export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerFor<U> {
   const { runner, image } = flags;
   const chosen = runnersFor(use).find(({ name }) => runner === undefined || name === runner)!;
-  if (image !== undefined && !chosen.usesImage) {
+  if (image !== undefined && !chosen.abilities.usesImage) {
     throw usageError('--image requires --runner docker or kubernetes.');
   }
-  if (hasKubernetesFlags(flags) && !chosen.usesChart) {
+  if (hasKubernetesFlags(flags) && !chosen.abilities.usesChart) {
     throw usageError('--context, --namespace and --values require --runner kubernetes.');
   }
   return chosen;

@@ -12,6 +12,16 @@ export interface Abilities {
   readonly hasExtraAddresses?: boolean;
   /** Whether all machines are simulated in one process. */
   readonly simulates?: boolean;
+  /** Whether the machines are real, and share the cores of the user's computer. */
+  readonly isLocal?: boolean;
+  /** Whether the command line accepts --image. */
+  readonly usesImage?: boolean;
+  /** Whether the command line accepts --context, --namespace and --values. */
+  readonly usesChart?: boolean;
+  /** Whether the command line accepts --stack, --region and --profile. */
+  readonly usesStack?: boolean;
+  /** The default of `skep up --timeout`, if machines may need minutes to start. */
+  readonly startMs?: number;
   /** Max size of a strategy's file. On AWS, it must fit into the user data of an instance. */
   readonly maxStrategyLength?: number;
   /** Whether machines can run programs and other clients, and honour `shapesInKernel`. */
@@ -57,6 +67,7 @@ const containers = { runsPrograms: true, runsImages: true };
 export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   sim: { hasExtraAddresses: true, simulates: true },
   process: {
+    isLocal: true,
     runsPrograms: true,
     hasExtraAddresses: true,
     loopback: true,
@@ -64,13 +75,22 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     switchesUsers: true,
     spareNetwork: '10.78',
   },
-  docker: { ...containers, readsImages: true, switchesUsers: true },
-  kubernetes: { ...containers, losesDisks: true, kernelNeedsRights: true },
+  docker: { ...containers, readsImages: true, switchesUsers: true, isLocal: true, usesImage: true },
+  kubernetes: {
+    ...containers,
+    losesDisks: true,
+    kernelNeedsRights: true,
+    usesImage: true,
+    usesChart: true,
+    // An autoscaler may have to add a Kubernetes node, which must then pull the image.
+    startMs: 1_200_000,
+  },
   aws: {
     ...containers,
     readsImages: true,
     losesDisks: true,
     placesMachines: true,
+    usesStack: true,
     orphanMs: 600_000,
     maxStrategyLength: 11_000,
   },

@@ -213,6 +213,8 @@ export const RunRecord = z
     verdict: Verdict,
     /** The reason for an `inconclusive` verdict. */
     problem: z.string().optional(),
+    /** Set if the run was stopped before its end. A study repeats such a run, and its statistics ignore it. */
+    interrupted: z.boolean().optional(),
     /** Why the downloads of a failed run did not finish in time, if Skep can tell. */
     cause: z.string().optional(),
     expectations: z.array(ExpectationOutcome),

@@ -30,7 +30,8 @@ export function finishLogs(bundle: string, record: RunRecord): void {
   });
   // The log of a node already has the events that it reported.
   const eventLines = [...readData(bundle).events()].filter(isFromSkep).map(({ atMs, slot, kind, data }) => ({
-    ...{ atMs, name: 'skep' },
+    atMs,
+    name: 'skep',
     text: [kind, slot ?? [], factsOf(data)].flat().join(' '),
   }));
   const lines = [...eventLines, ...nodeLines];

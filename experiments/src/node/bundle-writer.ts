@@ -10,9 +10,8 @@ import {
   type RunSample,
   studyFiles,
 } from '@skep/contract';
-import { HISTORY_FILE } from '@skep/contract/study/history';
+import { HISTORY_FILE, type HistoryEntry } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Collector } from '../observe/observer.ts';
 import { renderReport } from '../report/page.ts';
 import { resultsOfRun } from '../study/results.ts';
 import { finishLogs } from './bundle-logs.ts';
@@ -42,7 +41,6 @@ export class BundleWriter {
   #events: LineFile | undefined;
   #samples: LineFile | undefined;
   #failure: string | undefined;
-  #interrupted: RunRecord | undefined;
   readonly #logged = new Set<string>();
 
   /** `directory` is the path of the finished bundle. */
@@ -80,25 +78,10 @@ export class BundleWriter {
     });
   }
 
-  /** Writes the data of a run into this bundle. */
-  get collector(): Required<Collector> {
-    return {
-      onEvent: (event) => this.event(event),
-      onSample: (sample) => this.sample(sample),
-      onLog: (slot, text) => this.log(slot, text),
-      onHistory: (history) => {
-        const lines = history.map((entry) => `${JSON.stringify(entry)}\n`);
-        this.#attempt(() => this.#write(HISTORY_FILE, lines.join('')));
-      },
-      onInterrupt: (record) => {
-        this.#interrupted = record;
-      },
-    };
-  }
-
-  /** Keeps an interrupted run for the sake of its logs, if it has any. Returns the path of the bundle. */
-  interrupt(): string | undefined {
-    return this.#interrupted && this.#logged.size > 0 ? this.finish(this.#interrupted).path : undefined;
+  /** Writes the operations of a workload. */
+  history(entries: readonly HistoryEntry[]): void {
+    const lines = entries.map((entry) => `${JSON.stringify(entry)}\n`);
+    this.#attempt(() => this.#write(HISTORY_FILE, lines.join('')));
   }
 
   finish(measured: RunRecord): SavedRun {

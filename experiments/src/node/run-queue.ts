@@ -9,12 +9,12 @@ import { type ApiClient, BUNDLE_LOGS, hasEnded, type RunRecord, type RunView } f
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/p2p-core/host';
 import { SerialQueue, sleep } from '@skep/p2p-core/timing';
-import { type ExperimentListener, type ExperimentProgress, runExperiment } from '../experiment.ts';
-import { generatedContent } from '../generated-content.ts';
+import type { ExperimentProgress } from '../experiment.ts';
 import { analyse } from '../statistics/analyse.ts';
 import type { PlannedRun } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { Subject } from '../subject.ts';
+import { performRun, type RunListener, runOnCluster } from './perform-run.ts';
 import { SimWorker } from './sim-worker.ts';
 import type { StudyFolder } from './study-folder.ts';
 import type { Job, StudyStore } from './study-store.ts';
@@ -46,6 +46,8 @@ interface Turn {
   readonly run: RunView;
   readonly cancel: AbortController;
   progress?: ExperimentProgress;
+  /** The path of the bundle that the run left when it was cancelled. */
+  cancelledBundle?: string;
 }
 
 type Outcome = Pick<RunRecord, 'verdict' | 'problem'>;
@@ -128,6 +130,8 @@ export class RunQueue {
       return { verdict: 'inconclusive', problem: `The run could not be completed: ${messageOf(error)}` };
     });
     await this.#removeCluster(turn);
+    // The cluster goes first, because machines cost money while the archive is unavailable.
+    if (turn.cancelledBundle !== undefined) await this.#archive(run, turn.cancelledBundle);
     await this.#insist(`save run ${run.id}`, () =>
       this.#update(turn, () =>
         isCancelled(run) ? { state: 'cancelled' } : { state: 'finished', verdict, problem },
@@ -146,13 +150,15 @@ export class RunQueue {
     // Publishing a large study takes longer than simulating a run, and it blocks the control API.
     const isLast = job.runs.every((other) => other === run || hasEnded(other));
     if (isLast || job.runner !== 'sim') job.verdict = analyse(folder.publish()).verdict;
-    await this.#insist(`archive run ${run.id}`, async () => {
-      const logs = join(folder.bundleOf(planned), BUNDLE_LOGS);
-      if (existsSync(logs)) await store.archive(logs);
-      await store.archive(folder.bundleOf(planned));
-      await store.archive(folder.path);
-    });
+    await this.#archive(run, folder.bundleOf(planned), folder.path);
     return record;
+  }
+
+  #archive(run: RunView, bundle: string, ...otherFolders: string[]): Promise<void> {
+    const folders = [join(bundle, BUNDLE_LOGS), bundle, ...otherFolders].filter(existsSync);
+    return this.#insist(`archive run ${run.id}`, async () => {
+      for (const folder of folders) await this.#parts.store.archive(folder);
+    });
   }
 
   async #attempt(turn: Turn, folder: StudyFolder, planned: PlannedRun): Promise<RunRecord> {
@@ -163,72 +169,52 @@ export class RunQueue {
       if (isCancelled(run)) throw new Error('it was cancelled');
       return { state: 'running', attempts: Math.min(attempts + 1, MAX_ATTEMPTS) };
     });
-    const bundle = folder.begin(planned);
-    const listener: ExperimentListener = {
-      ...bundle.collector,
-      onProgress: (progress) => {
-        turn.progress = progress;
+    const { study } = folder;
+    const problem = `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`;
+    const { record, path } = await performRun({
+      study,
+      run: planned,
+      bundle: folder.begin(planned),
+      signal,
+      measure: async (listener) =>
+        attempts < MAX_ATTEMPTS
+          ? this.#measure(turn, planned, listener, signal)
+          : inconclusiveRecord(study, planned, problem),
+      watcher: {
+        onProgress({ phase, atMs = 0, nodes = 0, serving = 0, downloads = [], obstacle }) {
+          if (phase) turn.progress = { phase, atMs, nodes, serving, downloads, obstacle };
+        },
       },
-    };
-    const measure = () =>
-      job.runner === 'sim'
-        ? this.#simulate(folder, planned, listener, signal)
-        : this.#runOnCluster(turn, planned, listener, signal);
-    try {
-      if (bundle.failure !== undefined) throw new Error(bundle.failure);
-      const problem = `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`;
-      const record =
-        attempts < MAX_ATTEMPTS ? await measure() : inconclusiveRecord(folder.study, planned, problem);
-      if (bundle.finish(record).path === undefined) throw new Error(bundle.failure);
-      return record;
-    } catch (error) {
-      if (turn.cancel.signal.aborted) bundle.interrupt();
-      throw error;
-    } finally {
-      bundle.discard();
-    }
+      // A crash of the simulator makes the run inconclusive, as in `skep run`.
+      tolerates: () => job.runner === 'sim',
+      // If only the control API stops, it repeats the run at its next start.
+      keeps: ({ interrupted }) => !interrupted || isCancelled(run),
+      onInterrupted(bundle) {
+        turn.cancelledBundle = bundle;
+      },
+    });
+    if (path === undefined) throw new Error(record.problem);
+    return record;
   }
 
-  #runOnCluster(
+  #measure(
     { job, run: { cluster, seed } }: Turn,
-    { variant }: PlannedRun,
-    listener: ExperimentListener,
+    { variant: { plan } }: PlannedRun,
+    listener: RunListener,
     signal: AbortSignal,
   ): Promise<RunRecord> {
+    if (job.runner === 'sim') {
+      if (this.#simulator === undefined) throw new Error('This control API has no simulator.');
+      return this.#simulator.run({ plan, seed }, listener, signal);
+    }
     const { host, api } = this.#parts;
     const { runner, version, directory, slowMachines } = this.#options;
-    const content = generatedContent(
-      { host, api },
-      { cluster, seed, scratch: join(directory, 'content'), signal },
+    const scratch = join(directory, 'content');
+    return runOnCluster(
+      { ...plan, packs: job.request.packs },
+      { host, api, listener },
+      { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal },
     );
-    return runExperiment(
-      { ...variant.plan, packs: job.request.packs },
-      { api, clock: host.clock, compute: host.compute, content, listener },
-      { seed, runner, version, cluster, ephemeral: true, slowMachines, signal },
-    );
-  }
-
-  /** A crash of the simulator makes the run inconclusive, as in `skep run`. */
-  async #simulate(
-    { study }: StudyFolder,
-    planned: PlannedRun,
-    listener: ExperimentListener,
-    signal: AbortSignal,
-  ): Promise<RunRecord> {
-    if (this.#simulator === undefined) throw new Error('this control API has no simulator');
-    const onProgress = ({
-      phase,
-      atMs = 0,
-      nodes = 0,
-      serving = 0,
-      downloads = [],
-    }: Partial<ExperimentProgress>) =>
-      phase && listener.onProgress({ phase, atMs, nodes, serving, downloads });
-    const request = { plan: planned.variant.plan, seed: planned.seed };
-    return this.#simulator.run(request, { ...listener, onProgress }, signal).catch((error) => {
-      signal.throwIfAborted();
-      return inconclusiveRecord(study, planned, messageOf(error));
-    });
   }
 
   /** Clients see the new fields only after they are saved. */

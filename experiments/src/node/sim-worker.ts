@@ -23,12 +23,15 @@ export interface SimUpdate {
   readonly progress?: SimProgress;
   /** Present in the last update of a run. */
   readonly record?: RunRecord;
+  /** The answer to the message `interrupt`: the results of the run so far. */
+  readonly partial?: RunRecord;
 }
 
 export interface SimListener {
   onEvent(event: RunEvent): void;
   onSample(sample: RunSample): void;
   onProgress(progress: Partial<ExperimentProgress>, virtualMs: number): void;
+  onInterrupt?(record: RunRecord): void;
 }
 
 export interface SimWorkerOptions {
@@ -40,6 +43,8 @@ export interface SimWorkerOptions {
 }
 
 const KEPT_ERROR_CHARS = 16_384;
+/** An interrupted process has this long to send its results so far. */
+const INTERRUPT_MS = 2_000;
 
 export class SimWorker {
   readonly #options: SimWorkerOptions;
@@ -59,19 +64,28 @@ export class SimWorker {
     const onErrorText = (text: Buffer) => {
       errors = (errors + text).slice(-KEPT_ERROR_CHARS);
     };
-    const onUpdate = ({ events, samples, progress, record }: SimUpdate) => {
+    const onUpdate = ({ events, samples, progress, record, partial }: SimUpdate) => {
       for (const event of events) listener.onEvent(event);
       for (const sample of samples) listener.onSample(sample);
       if (progress !== undefined) listener.onProgress(progress, progress.virtualMs);
       if (record !== undefined) resolve(record);
+      if (partial === undefined) return;
+      listener.onInterrupt?.(partial);
+      this.close();
     };
     const onClose = () => reject(new Error(describeCrash(child, errors, this.#options.memoryAdvice)));
-    const stop = () => this.close();
+    let killTimer: NodeJS.Timeout | undefined;
+    const stop = () => {
+      if (listener.onInterrupt === undefined) return this.close();
+      child.send('interrupt', () => {});
+      killTimer = setTimeout(() => this.close(), INTERRUPT_MS);
+    };
     child.on('message', onUpdate).on('close', onClose).on('error', reject).stderr?.on('data', onErrorText);
     signal.addEventListener('abort', stop);
     // If sending fails, the process has died, and `onClose` says why.
     child.send(request, () => {});
     return promise.finally(() => {
+      clearTimeout(killTimer);
       child
         .off('message', onUpdate)
         .off('close', onClose)

@@ -76,8 +76,14 @@ export class StudyFolder {
     return join(this.path, studyFiles.bundles, run.name);
   }
 
-  /** Returns undefined if the run's bundle is missing, incomplete or damaged. */
+  /** The record that counts for the study. An interrupted run has none. */
   recordOf(run: PlannedRun): RunRecord | undefined {
+    const record = this.savedRecordOf(run);
+    return record?.interrupted ? undefined : record;
+  }
+
+  /** Returns undefined if the run's bundle is missing, incomplete or damaged. */
+  savedRecordOf(run: PlannedRun): RunRecord | undefined {
     const bundle = this.bundleOf(run);
     if (!Object.values(bundleFiles).every((file) => existsSync(join(bundle, file)))) return undefined;
     const record = readJson(join(bundle, bundleFiles.run), RunRecord);
@@ -89,7 +95,7 @@ export class StudyFolder {
     return (this.recordOf(run)?.verdict ?? 'inconclusive') !== 'inconclusive';
   }
 
-  /** The runs that have a bundle, including the inconclusive ones. */
+  /** The runs that have reached their end, including the inconclusive ones. */
   finished(): FinishedRun[] {
     return this.study.runs.flatMap((run) => {
       const record = this.recordOf(run);

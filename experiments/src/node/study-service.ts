@@ -118,7 +118,7 @@ export class StudyService {
     const run = this.#run(id);
     if (!hasEnded(run)) return { ...run, progress: this.#queue.progressOf(run) };
     const folder = await this.#store.folder(run.study);
-    return { ...run, record: folder.recordOf(folder.study.runs[run.number - 1]!) };
+    return { ...run, record: folder.savedRecordOf(folder.study.runs[run.number - 1]!) };
   }
 
   async cancelStudy(id: string): Promise<StudyView> {

@@ -35,6 +35,8 @@ export interface SimRunOptions {
   readonly onEvent: (event: RunEvent) => void;
   readonly onSample: (sample: RunSample) => void;
   readonly onProgress: (progress: SimProgress) => void;
+  /** Receives the results so far, before an aborted run rejects. */
+  readonly onInterrupt?: (record: RunRecord) => void;
   /** Receives all network traffic, process starts and process exits. */
   readonly onTrace?: (entry: TraceEntry) => void;
   /** Returns the experiment's client of the control API. Tests use it to sabotage the platform. */
@@ -62,6 +64,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
   const outbox = new Outbox(options);
   const cluster = await openWorld(plan, options, outbox);
   const { world } = cluster;
+  const interruption = new AbortController();
   const experiment = runExperiment(
     plan,
     {
@@ -81,7 +84,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
       cluster: CLUSTER_NAME,
       ephemeral: false,
       slowMachines: options.fleet === 'aws',
-      signal: new AbortController().signal,
+      signal: interruption.signal,
     },
   );
   let isSettled = false;
@@ -91,7 +94,8 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
   experiment.then(settle, settle);
   let events = 0;
   while (!isSettled) {
-    options.signal.throwIfAborted();
+    // The experiment is simulated code, so it can write its record only while the world runs.
+    if (options.signal.aborted) world.at(world.nowMs, () => interruption.abort(options.signal.reason));
     const batch = await world.run({ maxEvents: EVENTS_PER_BATCH, until: () => isSettled });
     events += batch.events;
     outbox.deliver(world.nowMs, events);
@@ -186,6 +190,10 @@ class Outbox {
 
   onProgress(progress: ExperimentProgress): void {
     this.#progress = progress;
+  }
+
+  onInterrupt(record: RunRecord): void {
+    this.#entries.push(() => this.#options.onInterrupt?.(record));
   }
 
   trace(entry: TraceEntry): void {

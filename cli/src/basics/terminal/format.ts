@@ -92,8 +92,3 @@ export function wrapParts([first = '', ...parts]: readonly string[], indent = ''
   }
   return lines;
 }
-
-/** `1 peer`, `2 peers`. */
-export function countOf(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}

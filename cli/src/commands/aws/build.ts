@@ -2,14 +2,15 @@ import { BuildAnswer, type BuildRequest } from '@skep/contract';
 import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
-import { BuildLog } from '../../runners/aws/build-log.ts';
-import { resolveDeployment } from '../../runners/aws/deployment.ts';
-import { type StackFlags, withStackOptions } from '../../runners/aws/flags.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { within } from '../../basics/timing.ts';
+import { BuildLog } from '../../runners/aws/build-log.ts';
+import { resolveDeployment } from '../../runners/aws/deployment.ts';
+import { withStackOptions } from '../../runners/aws/flags.ts';
+import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface BuildFlags extends StackFlags {
   readonly wait?: boolean;

@@ -3,16 +3,17 @@
  * and read the admin token from a file that only the user can read.
  */
 import { Command } from 'commander';
-import { parseInteger, parsePort } from '../../basics/arguments.ts';
-import { resolveDeployment } from '../../runners/aws/deployment.ts';
-import { type StackFlags, withStackOptions } from '../../runners/aws/flags.ts';
-import { RemoteApi } from '../../runners/aws/remote-api.ts';
-import { requireSessionManager } from '../../runners/aws/session-manager.ts';
-import type { Context, Perform } from '../../basics/context.ts';
-import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
 import { shareApi, sharedTokenFile, unshareApi } from '../../api/shared-apis.ts';
+import { parseInteger, parsePort } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
+import { resolveDeployment } from '../../runners/aws/deployment.ts';
+import { withStackOptions } from '../../runners/aws/flags.ts';
+import { RemoteApi } from '../../runners/aws/remote-api.ts';
+import { requireSessionManager } from '../../runners/aws/session-manager.ts';
+import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface ConnectFlags extends StackFlags {
   readonly port: number;

@@ -1,14 +1,15 @@
 import { Command } from 'commander';
 import { absolutePath, parseSize, parseTimeToLive } from '../../basics/arguments.ts';
-import { type AppContext, costSettings, parseContext } from '../../runners/aws/app-context.ts';
+import type { Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { readSpec } from '../../operations/scenario/spec-file.ts';
+import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { costOf } from '../../runners/aws/cost/cost.ts';
 import { costLines } from '../../runners/aws/cost/cost-table.ts';
 import { deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
 import { priceTable } from '../../runners/aws/cost/price-table.ts';
-import { priceRegion, type RegionFlags, withRegionOption } from '../../runners/aws/flags.ts';
-import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { readSpec } from '../../operations/scenario/spec-file.ts';
+import { priceRegion, withRegionOption } from '../../runners/aws/flags.ts';
+import type { AppContext, RegionFlags } from '../../runners/interface/flags.ts';
 
 interface CostFlags extends RegionFlags {
   readonly ttl?: number;

@@ -1,23 +1,25 @@
 import { clusterRefusal, filesOf, runnerAbilities } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { usageError } from '../../basics/failure.ts';
+import { confirm } from '../../basics/terminal/confirm.ts';
+import { formatDuration } from '../../basics/terminal/format.ts';
+import { readSpec } from '../../operations/scenario/spec-file.ts';
 import { requireAccount } from '../../runners/aws/account-checks.ts';
-import { type AppContext, costSettings, parseContext } from '../../runners/aws/app-context.ts';
+import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { findCdk } from '../../runners/aws/cdk.ts';
 import type { Cost } from '../../runners/aws/cost/cost.ts';
 import { printCost } from '../../runners/aws/cost/cost-table.ts';
 import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
 import { resolveDeployment } from '../../runners/aws/deployment.ts';
-import { type StackFlags, withStackOptions } from '../../runners/aws/flags.ts';
+import { withStackOptions } from '../../runners/aws/flags.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
 import { deployStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../runners/aws/stack-outputs.ts';
-import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { usageError } from '../../basics/failure.ts';
-import { readSpec } from '../../operations/scenario/spec-file.ts';
-import { confirm } from '../../basics/terminal/confirm.ts';
-import { formatDuration } from '../../basics/terminal/format.ts';
+import type { AppContext, StackFlags } from '../../runners/interface/flags.ts';
 
 interface DeployFlags extends StackFlags {
   readonly ttl: number;
@@ -123,10 +125,4 @@ function report({ output }: Context, deployed: Report): void {
   if (Url !== undefined) output.line(`  ${Url} must point to ${LoadBalancerDnsName}`);
   output.line(`  To use it:     skep aws connect --stack ${stack}`);
   output.line(`  To remove it:  skep aws destroy --stack ${stack}`);
-}
-
-function defined(values: Readonly<Record<string, string | undefined>>): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(values).filter((entry): entry is [string, string] => entry[1] !== undefined),
-  );
 }

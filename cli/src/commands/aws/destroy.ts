@@ -1,16 +1,17 @@
 import { Command, Option } from 'commander';
 import { absolutePath, parseInteger } from '../../basics/arguments.ts';
-import { saveResults } from '../../runners/aws/bucket-results.ts';
-import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
-import { forgetDeployment } from '../../runners/aws/deployments.ts';
-import { type StackFlags, withStackOptions } from '../../runners/aws/flags.ts';
-import { destroyStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, describeFailure, notFoundError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
+import { saveResults } from '../../runners/aws/bucket-results.ts';
+import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
+import { forgetDeployment } from '../../runners/aws/deployments.ts';
+import { withStackOptions } from '../../runners/aws/flags.ts';
+import { destroyStack } from '../../runners/aws/stack-lifecycle.ts';
+import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface DestroyFlags extends StackFlags {
   readonly yes?: boolean;

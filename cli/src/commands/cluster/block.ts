@@ -1,8 +1,8 @@
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { usageError } from '../../basics/failure.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface BlockFlags extends ClusterFlags {

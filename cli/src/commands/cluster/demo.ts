@@ -2,19 +2,19 @@
 
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
-import { parseContext } from '../../runners/aws/app-context.ts';
-import { withOptionalStack } from '../../runners/aws/flags.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { requireContent, sampleFile } from '../../operations/demo/content.ts';
-import { Demo, storyLink } from '../../operations/demo/demo.ts';
-import type { Staged, StageFlags } from '../../runners/shared/local/demo-stage.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { describeFailure } from '../../basics/failure.ts';
-import { servePlayground } from '../../operations/playground/playground-server.ts';
-import { chosenRunner, withRunnerOptions } from '../../runners/registry.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { Interrupted } from '../../basics/terminal/interrupts.ts';
 import { aborted } from '../../basics/timing.ts';
+import { requireContent, sampleFile } from '../../operations/demo/content.ts';
+import { Demo, storyLink } from '../../operations/demo/demo.ts';
+import { servePlayground } from '../../operations/playground/playground-server.ts';
+import { parseContext } from '../../runners/aws/app-context.ts';
+import { withOptionalStack } from '../../runners/aws/flags.ts';
+import type { DemoStage, StageFlags } from '../../runners/interface/demo-stage.ts';
+import { chosenRunner, withRunnerOptions } from '../../runners/registry.ts';
 
 interface DemoFlags extends StageFlags {
   readonly content?: string;
@@ -105,7 +105,7 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
 /** Waits for Ctrl-C, which counts as success. Rejects if the control API cannot be restarted. */
 async function stayUp(
   { host, output, interrupts }: Context,
-  { session, cluster }: Staged,
+  { session, cluster }: DemoStage,
   signal: AbortSignal,
 ): Promise<void> {
   output.note('The cluster keeps running until you press Ctrl-C:');

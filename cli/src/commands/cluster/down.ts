@@ -1,12 +1,14 @@
 /** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
 import { Command } from 'commander';
+import { listUnfinishedStudies } from '../../api/client.ts';
+import { deleteCluster } from '../../api/delete-cluster.ts';
+import { readDaemonRecord } from '../../api/records.ts';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
-import { readDaemonRecord, stopDaemon } from '../../operations/daemon/daemon.ts';
-import { deleteCluster, hasRemoteStudies, listUnfinishedStudies } from '../../api/delete-cluster.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
+import { hasRemoteStudies, stopDaemon } from '../../operations/daemon/daemon.ts';
 
 interface DownFlags extends ApiFlags {
   readonly timeout: number;

@@ -8,12 +8,12 @@ import {
   originOf,
 } from '@skep/contract';
 import { type Command, Option } from 'commander';
+import { eventsAfter, followEvents } from '../../api/event-stream.ts';
 import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { eventsAfter, followEvents } from '../../api/event-stream.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 interface EventsFlags extends ClusterFlags {
   readonly follow?: boolean;

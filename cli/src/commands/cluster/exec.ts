@@ -3,13 +3,14 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { memberOf, runsProgram } from '@skep/contract';
 import { Command } from 'commander';
+import { readDaemonRecord } from '../../api/records.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { chooseCluster, connect } from '../../operations/daemon/connect.ts';
-import { readDaemonRecord, readRunner } from '../../operations/daemon/daemon.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
-import { chosenRunner } from '../../runners/registry.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import { chooseCluster, connect } from '../../operations/daemon/connect.ts';
+import { readRunner } from '../../operations/daemon/daemon.ts';
+import { chosenRunner } from '../../runners/registry.ts';
 import { nodeNamed } from './selection.ts';
 
 const HELP = `
@@ -59,7 +60,7 @@ async function exec(context: Context, slot: string, words: string[], name: strin
   const isTerminal = Boolean(process.stdin.isTTY && process.stdout.isTTY);
   const hasImage = memberOf(cluster.spec, slot)?.image !== undefined;
   const target = { ...node, machine: node.machine, clusterUid: cluster.uid, hasImage, isTerminal };
-  const { line, env } = await chosenRunner('exec', { runner: choice.name }).exec(target, choice);
+  const { line, env } = await chosenRunner('up', { runner: choice.name }).clusters.exec(target, choice);
   const command = words.length === 1 && /\s/.test(words[0]!) ? ['sh', '-c', words[0]!] : words;
   const child = spawn(line[0]!, [...line.slice(1), ...command], { env, stdio: 'inherit' });
   const { signal: interrupt } = context.interrupts;

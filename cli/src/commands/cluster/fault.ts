@@ -5,9 +5,9 @@ import { needsLeader, resolveFault } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { readInputFile } from '../../basics/input-file.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { describeFault, timeLeft } from './live-state.ts';
 import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 

@@ -2,9 +2,9 @@ import { CONTROL_API_NODE, choicesOf, NodeSelector, wordOf } from '@skep/contrac
 import { isRunning, resolveNodes } from '@skep/experiments/selectors';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
 
 const KILL_HELP = `

@@ -6,8 +6,8 @@ import { sleep } from '@skep/p2p-core/timing';
 import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { nodeNamed, readSwarm } from './selection.ts';
 
 interface LogsFlags extends ClusterFlags {

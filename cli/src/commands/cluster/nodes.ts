@@ -2,8 +2,13 @@ import { hasPrograms, kindOf, type NodeView } from '@skep/contract';
 import { formatAddress } from '@skep/p2p-core/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
-import { type ClusterFlags, chooseCluster, clusterCommand, connect } from '../../operations/daemon/connect.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
+import {
+  type ClusterFlags,
+  chooseCluster,
+  clusterCommand,
+  connect,
+} from '../../operations/daemon/connect.ts';
 import { activeFaults, describeMetrics, timeLeft } from './live-state.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';

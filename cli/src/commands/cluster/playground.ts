@@ -5,9 +5,9 @@ import { Command } from 'commander';
 import { absolutePath, parsePort } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { playgroundFiles, servePlayground } from '../../operations/playground/playground-server.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { aborted } from '../../basics/timing.ts';
+import { playgroundFiles, servePlayground } from '../../operations/playground/playground-server.ts';
 
 export function playgroundCommand(perform: Perform): Command {
   return new Command('playground')

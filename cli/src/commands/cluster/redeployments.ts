@@ -2,8 +2,8 @@
 import type { RedeploymentView } from '@skep/contract';
 import { type Command, Option } from 'commander';
 import type { Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 const causes: Readonly<Record<RedeploymentView['cause'], string>> = {
   evidence: 'Skep saw the old machine exit, or its port refused a connection.',

@@ -1,8 +1,9 @@
 import type { ReputationView } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
+import { formatBytes, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { countOf, formatBytes, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 
 export function reputationCommand(perform: Perform): Command {
   return clusterCommand('reputation')

@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { countOf } from '@skep/contract/words';
 import { createNode } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
 import { type Address, formatAddress } from '@skep/p2p-core/host';
@@ -19,7 +20,6 @@ import {
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
-import { countOf } from '../../basics/terminal/format.ts';
 import { bootstrapNodes } from '../torrent/torrent-options.ts';
 import { checkNames } from '../torrent/torrent-source.ts';
 import { type FoundTorrent, printResults } from './search-results.ts';

@@ -1,6 +1,7 @@
 /** Prints the torrents that a search found. */
 import type { SearchResult } from '@skep/contract';
-import { countOf, formatBytes, printable } from '../../basics/terminal/format.ts';
+import { countOf } from '@skep/contract/words';
+import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 
 /** Only the control API knows the number of seeds. */

@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import type { DhtSearchFlags } from './search-dht.ts';
 import { printResults } from './search-results.ts';
 

@@ -12,22 +12,22 @@ import { toBase64 } from '@skep/p2p-core/bytes';
 import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
 import type { Command } from 'commander';
+import { apiClient } from '../../api/client.ts';
+import { uploadFile } from '../../api/upload.ts';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, isTransient, notFoundError, usageError } from '../../basics/failure.ts';
+import { type Board, createBoard } from '../../basics/terminal/board.ts';
+import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import {
-  apiClient,
   type ClusterFlags,
   clusterCommand,
   connectToCluster,
   isOwnApi,
 } from '../../operations/daemon/connect.ts';
-import { uploadFile } from '../../api/upload.ts';
 import { requireContent } from '../../operations/demo/content.ts';
 import { downloadRows, holdingOf, progressSummary, torrentErrorOf } from '../../operations/demo/downloads.ts';
-import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, isTransient, notFoundError, usageError } from '../../basics/failure.ts';
-import { type Board, createBoard } from '../../basics/terminal/board.ts';
-import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import { noteWarnings, readTorrentSource } from '../torrent/torrent-source.ts';
 
 interface ShareFlags extends ClusterFlags {

@@ -1,7 +1,11 @@
 import { existsSync, statfsSync } from 'node:fs';
 import { type ClusterView, clusterKindOf, type NodeView, type RedeploymentView } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { formatBytes } from '../../basics/terminal/format.ts';
 import {
   type ApiFlags,
   connect,
@@ -9,9 +13,6 @@ import {
   readOnlyAddress,
   withApiOptions,
 } from '../../operations/daemon/connect.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { stateDirectory } from '../../basics/state-directory.ts';
-import { countOf, formatBytes } from '../../basics/terminal/format.ts';
 import { activeFaults, describeFault, describeMetrics, timeLeft } from './live-state.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;

@@ -10,10 +10,12 @@ import {
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
-import { resolveDeployment } from '../../runners/aws/deployment.ts';
-import { type AwsFlags, withOptionalStack } from '../../runners/aws/flags.ts';
-import { runRemoteTests } from '../../runners/aws/remote-tests.ts';
 import type { Context, Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { isTransient } from '../../basics/failure.ts';
+import { createBoard } from '../../basics/terminal/board.ts';
+import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
 import {
   type ClusterFlags,
   type Connection,
@@ -21,11 +23,10 @@ import {
   clusterCommand,
   connect,
 } from '../../operations/daemon/connect.ts';
-import { exitCodes } from '../../basics/exit-codes.ts';
-import { isTransient } from '../../basics/failure.ts';
-import { createBoard } from '../../basics/terminal/board.ts';
-import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
-import { until } from '../../basics/timing.ts';
+import { resolveDeployment } from '../../runners/aws/deployment.ts';
+import { withOptionalStack } from '../../runners/aws/flags.ts';
+import { runRemoteTests } from '../../runners/aws/remote-tests.ts';
+import type { AwsFlags } from '../../runners/interface/flags.ts';
 import { readScript, SCRIPT_HELP, scriptLines } from './test-script.ts';
 
 interface TestFlags extends ClusterFlags, AwsFlags {

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ApiClient,
-  ApiError,
   type ClusterSpec,
   type ClusterView,
   fileField,
@@ -9,9 +8,19 @@ import {
   type NodeView,
   prefixOf,
 } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import { Command } from 'commander';
+import { deleteCluster } from '../../api/delete-cluster.ts';
+import { refusalCheck } from '../../api/refusals.ts';
+import { sendPacks } from '../../api/upload.ts';
 import { absolutePath, collected, parseInteger, parseRate } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
 import {
   type ApiFlags,
   type Connection,
@@ -20,20 +29,12 @@ import {
   withApiOptions,
 } from '../../operations/daemon/connect.ts';
 import { readRunner } from '../../operations/daemon/daemon.ts';
-import { deleteCluster } from '../../api/delete-cluster.ts';
-import { refusalCheck } from '../../api/refusals.ts';
 import { connectOrStart, type Target } from '../../operations/daemon/start.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
-import { CliError } from '../../basics/failure.ts';
-import { packFiles, sendPacks } from '../../operations/scenario/program-files.ts';
+import { packFiles } from '../../operations/scenario/program-files.ts';
 import { runSetup } from '../../operations/scenario/setup.ts';
 import { DEFAULT_CLUSTER_NAME, readSpec } from '../../operations/scenario/spec-file.ts';
-import type { RunnerFlags } from '../../api/runner-choice.ts';
+import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { runnersFor, withRunnerOptions } from '../../runners/registry.ts';
-import { stateDirectory } from '../../basics/state-directory.ts';
-import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
-import { countOf, printable } from '../../basics/terminal/format.ts';
-import { until } from '../../basics/timing.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
@@ -87,7 +88,7 @@ export function upCommand(perform: Perform): Command {
         const target = await connectOrStart(context, flags);
         const { connection } = target;
         const wanted = specPath === undefined ? overridesOf(flags) : spec;
-        const { startMs = START_MS } = runnersFor('up').find(({ name }) => name === actual) ?? {};
+        const { startMs = START_MS } = runnersFor('up').find(({ name }) => name === actual)?.abilities ?? {};
         const cluster = await bringUp(
           context,
           target,
@@ -143,9 +144,7 @@ async function bringUp(
       output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
       const { clock } = host;
       const limits = { clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
-      await deleteCluster(cleanupApi, spec.name, limits).catch((failure) => {
-        // Ignore a 404: the request to create the cluster may never have arrived.
-        if (failure instanceof ApiError && failure.status === 404) return;
+      await deleteCluster(cleanupApi, spec.name, limits).catch(() => {
         output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
       });
     }

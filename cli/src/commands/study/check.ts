@@ -1,14 +1,15 @@
 import { scenarioJsonSchema } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import { describeMistake, type Mistake, ScenarioError } from '@skep/experiments';
 import { HostError } from '@skep/p2p-core/host';
 import { Command, Option } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { planFile, runnerIssues } from '../../operations/scenario/scenario-file.ts';
-import type { RunnerFlags } from '../../api/runner-choice.ts';
+import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { chosenRunner, runnersFor } from '../../runners/registry.ts';
-import { countOf, printable } from '../../basics/terminal/format.ts';
 
 export function checkCommand(perform: Perform): Command {
   const runners = runnersFor('run').map(({ name }) => name);

@@ -6,8 +6,8 @@ import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
-import { type Comparison, compareLines, type Difference } from '../../operations/scenario/line-diff.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { type Comparison, compareLines, type Difference } from '../../operations/scenario/line-diff.ts';
 
 interface DiffFlags {
   readonly json?: boolean;

@@ -14,22 +14,21 @@ import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
+import { formatWideTable } from '../../basics/terminal/format.ts';
+import { type Assignment, assign, studyName } from '../../operations/assignment/assignment.ts';
+import { saving } from '../../operations/run/saving.ts';
 import { packFiles } from '../../operations/scenario/program-files.ts';
 import { loadStudy } from '../../operations/scenario/scenario-file.ts';
 import { runSetup } from '../../operations/scenario/setup.ts';
+import { performStudy } from '../../operations/study/run-study.ts';
 import { studySummaryLines } from '../../operations/study/study-summary.ts';
-import type { RunnerFlags } from '../../api/runner-choice.ts';
-import { placeOptions } from '../../api/runner-choice.ts';
+import { placeOptions, type RunnerFlags } from '../../runners/interface/flags.ts';
 import {
   chosenRunner,
   hasKubernetesFlags,
   runnersFor,
   withKubernetesOptions,
 } from '../../runners/registry.ts';
-import { type Assignment, assign, studyName } from '../../operations/assignment/assignment.ts';
-import { saving } from '../../operations/study/conclusion.ts';
-import { performStudy } from '../../operations/study/run-study.ts';
-import { formatWideTable } from '../../basics/terminal/format.ts';
 import { save } from './report.ts';
 
 interface FidelityFlags extends RunnerFlags {
@@ -94,7 +93,7 @@ async function assignAll(context: Context, path: string, flags: FidelityFlags): 
   const wanted = [flags.variant ?? variants[0]!.name];
   const assignments: Assignment[] = [];
   for (const runner of runners) {
-    const { usesImage, usesChart } = chosenRunner('run', { runner });
+    const { usesImage, usesChart } = chosenRunner('run', { runner }).abilities;
     const own = { ...(usesImage && { image: flags.image }), ...(usesChart && cluster) };
     const assignment = await assign(context, path, { runner, repeats, fresh, ...own, variant: wanted });
     const { study, runs } = assignment;

@@ -3,7 +3,8 @@ import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { DEFAULT_RUNS, type HuntFlags, runHunt } from '../../operations/hunt/run-hunt.ts';
+import { DEFAULT_RUNS, type HuntFlags } from '../../operations/hunt/options.ts';
+import { runHunt } from '../../operations/hunt/run-hunt.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 import { parseSeed } from './run.ts';
 
@@ -18,7 +19,7 @@ a failing timeline, repeats it, and writes it to a scenario file beside yours. \
 Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is broken or a run could not be completed.`;
 
 export function huntCommand(perform: Perform): Command {
-  return withRunnerOptions(new Command('hunt'), 'workers')
+  return withRunnerOptions(new Command('hunt'), 'hunt')
     .description('Search for the faults that break a scenario, and shrink them to a short timeline')
     .argument('<scenario>', 'YAML file with a workload or the field hunt', absolutePath)
     .option(

@@ -7,7 +7,8 @@ import { absolutePath, collected } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { studyName } from '../../operations/assignment/assignment.ts';
-import { concludeStudy, saving } from '../../operations/study/conclusion.ts';
+import { saving } from '../../operations/run/saving.ts';
+import { concludeStudy } from '../../operations/study/conclusion.ts';
 
 export function mergeCommand(perform: Perform): Command {
   return new Command('merge')

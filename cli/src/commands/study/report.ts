@@ -7,8 +7,8 @@ import { Command } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
+import { saving } from '../../operations/run/saving.ts';
 import { studySummaryLines } from '../../operations/study/study-summary.ts';
-import { saving } from '../../operations/study/conclusion.ts';
 
 interface ReportFlags {
   readonly out?: string;

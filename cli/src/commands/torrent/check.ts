@@ -18,6 +18,7 @@ import {
   runSuite,
   withPrerequisites,
 } from '@skep/check';
+import { countOf } from '@skep/contract/words';
 import { privateNetwork } from '@skep/control-api/namespaces';
 import { describeRemedy, installing } from '@skep/control-api/remedies';
 import { version } from '@skep/p2p-core/version';
@@ -28,7 +29,7 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { type TestCase, writeJunit } from '../../basics/junit.ts';
 import { builtFile } from '../../basics/programs.ts';
-import { countOf, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
+import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 
 interface CheckFlags {
   readonly client?: string;

@@ -1,5 +1,6 @@
 /** `skep dht get` and `skep dht put` read and store items (BEP 44), including mutable torrents (BEP 46). */
 import { readFile, stat, writeFile } from 'node:fs/promises';
+import { countOf } from '@skep/contract/words';
 import { equalBytes, fromHex, toHex } from '@skep/p2p-core/bytes';
 import {
   type DhtItem,
@@ -20,7 +21,7 @@ import { InvalidArgumentError } from 'commander';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
-import { countOf, printable } from '../../basics/terminal/format.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { readTorrentSource } from './torrent-source.ts';
 

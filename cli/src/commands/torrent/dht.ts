@@ -1,4 +1,6 @@
 /** The `skep dht` commands. They ask the DHT as a read-only node, and announce no torrent. */
+
+import { countOf } from '@skep/contract/words';
 import { toHex } from '@skep/p2p-core/bytes';
 import { createDht, isBoundTo, type Pong, type SwarmSize } from '@skep/p2p-core/discovery/dht';
 import { addressFamily, formatAddress } from '@skep/p2p-core/host';
@@ -13,7 +15,6 @@ import {
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
-import { countOf } from '../../basics/terminal/format.ts';
 import { aborted } from '../../basics/timing.ts';
 import { type GetItemFlags, getItem, type PutItemFlags, parseSalt, putItem } from './dht-items.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { countOf } from '@skep/contract/words';
 import { type FileFilter, type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
 import { encodeFileName, toHex } from '@skep/p2p-core/bytes';
 import { type Host, HostError } from '@skep/p2p-core/host';
@@ -13,7 +14,6 @@ import { CliError, describeFailure, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { type Board, type BoardRow, createBoard } from '../../basics/terminal/board.ts';
 import {
-  countOf,
   formatBytes,
   formatDuration,
   formatPercent,

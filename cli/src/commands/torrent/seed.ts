@@ -1,4 +1,5 @@
 import { basename, dirname } from 'node:path';
+import { countOf } from '@skep/contract/words';
 import { type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
 import { formatAddress } from '@skep/p2p-core/host';
 import { isOffline } from '@skep/p2p-core/host/node';
@@ -10,7 +11,7 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
-import { countOf, formatBytes, formatRate, printable } from '../../basics/terminal/format.ts';
+import { formatBytes, formatRate, printable } from '../../basics/terminal/format.ts';
 import { aborted } from '../../basics/timing.ts';
 import { warnOfProxy } from './proxy-warning.ts';
 import { watchDisk } from './slow-disk.ts';

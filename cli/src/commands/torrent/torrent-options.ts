@@ -16,7 +16,7 @@ import {
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { tuneV8 } from '../../tune-v8.ts';
+import { tuneV8 } from '../../basics/tune-v8.ts';
 import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';
 

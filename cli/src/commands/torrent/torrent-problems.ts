@@ -1,6 +1,8 @@
 /** Explains why a torrent makes no progress, and what the user can do. */
+
+import { countOf } from '@skep/contract/words';
 import type { TorrentStatus, TrackerStatus } from '@skep/p2p-core';
-import { countOf, formatBytes, printable } from '../../basics/terminal/format.ts';
+import { formatBytes, printable } from '../../basics/terminal/format.ts';
 
 export interface Problem {
   /** Identifies the problem, so that it is printed only once even if its text changes. */

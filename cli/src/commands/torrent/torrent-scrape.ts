@@ -1,5 +1,6 @@
 /** `skep torrent scrape` asks a torrent's trackers for its numbers of peers. It announces nothing. */
 
+import { countOf } from '@skep/contract/words';
 import { toHex } from '@skep/p2p-core/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
@@ -7,7 +8,7 @@ import { collected, parseInteger, parseTracker } from '../../basics/arguments.ts
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
-import { countOf, printable } from '../../basics/terminal/format.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { warnOfProxy } from './proxy-warning.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 

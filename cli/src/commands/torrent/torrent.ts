@@ -13,7 +13,13 @@ import {
 } from '@skep/p2p-core/metainfo';
 import { version } from '@skep/p2p-core/version';
 import { Command, Option } from 'commander';
-import { absolutePath, collected, parseHttpUrl, parsePieceLength, parseTracker } from '../../basics/arguments.ts';
+import {
+  absolutePath,
+  collected,
+  parseHttpUrl,
+  parsePieceLength,
+  parseTracker,
+} from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { realPath } from '../../basics/exact-names.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';

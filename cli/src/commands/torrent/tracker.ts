@@ -1,4 +1,6 @@
 /** `skep torrent tracker` runs a tracker. */
+
+import { countOf } from '@skep/contract/words';
 import { toHex } from '@skep/p2p-core/bytes';
 import { startTracker } from '@skep/p2p-core/discovery/tracker';
 import { formatAddress } from '@skep/p2p-core/host';
@@ -6,7 +8,6 @@ import { Command } from 'commander';
 import { collected, parseInteger, parsePort } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { countOf } from '../../basics/terminal/format.ts';
 import { aborted } from '../../basics/timing.ts';
 import { parseIpLiteral } from './torrent-options.ts';
 import { infoHashOf, readTorrentSource } from './torrent-source.ts';

@@ -3,14 +3,16 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
+import { apiClient } from '../../api/client.ts';
+import type { RunnerChoice } from '../../api/runner-choice.ts';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { apiClient, pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
-import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../../operations/daemon/daemon.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import type { RunnerChoice } from '../../api/runner-choice.ts';
+import { writePrivately } from '../../basics/private-files.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
+import { ensureDaemon, isWanted, stopDaemon } from '../../operations/daemon/daemon.ts';
 import { warnOfProxy } from './proxy-warning.ts';
 import { bootstrapNodes, type NodeFlags, withLimitOptions, withNetworkOptions } from './torrent-options.ts';
 

@@ -20,13 +20,12 @@ import {
 } from '@skep/experiments';
 import { readBundle, StudyFolder } from '@skep/experiments/node';
 import { absolutePath } from '../../basics/arguments.ts';
-import type { StackFlags } from '../../runners/aws/flags.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
+import { placeOptions, type RunnerFlags, type StackFlags } from '../../runners/interface/flags.ts';
+import type { RunEstimate, Runner } from '../../runners/interface/runner.ts';
+import { chosenRunner } from '../../runners/registry.ts';
 import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
-import { placeOptions, type RunnerFlags } from '../../api/runner-choice.ts';
-import type { RunEstimate } from '../../runners/aws/cost/run-price.ts';
-import { chosenRunner, type RunnerFor } from '../../runners/registry.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
 export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
@@ -57,7 +56,7 @@ export interface Assignment {
   readonly path: string;
   /** Whether the user named the study's folder at `path`. */
   readonly isNamed: boolean;
-  readonly runner: RunnerFor<'run'>;
+  readonly runner: Runner;
   readonly jobs: number;
   /** For one run of each selected variant. */
   readonly estimates: ReadonlyMap<PlannedVariant, RunEstimate>;
@@ -78,7 +77,11 @@ export async function assign(context: Context, source: string, given: RunFlags):
   const runner = chosenRunner('run', flags);
   const isPicked = (name: string) => patterns?.some((pattern) => matchesVariant(name, pattern)) ?? true;
   const study = await loadStudy(context, copy, {
-    ...{ seed, vary, repeats, image, runner: runner.name },
+    seed,
+    vary,
+    repeats,
+    image,
+    runner: runner.name,
     check: (plan, name) => (isPicked(name) ? runnerIssues(runner, plan, flags) : []),
   });
   for (const { plan } of study.variants) if (plan.directory) plan.directory = dirname(file);
@@ -93,15 +96,21 @@ export async function assign(context: Context, source: string, given: RunFlags):
   requireCompatible(flags, runner, isSingle, arePrograms);
   const estimates = new Map<PlannedVariant, RunEstimate>();
   for (const variant of study.variants.filter(({ name }) => isPicked(name))) {
-    estimates.set(variant, runner.estimate(runSizeOf(variant.plan)));
+    estimates.set(variant, runner.runs.estimate(runSizeOf(variant.plan)));
   }
   const name = isSingle ? bundleName({ scenario: study.name, seed, runner: runner.name }) : studyName(study);
   const isNamed = isStudy && given.out === undefined;
   return {
-    ...{ file, study, isSingle, isNamed, runner, estimates, flags },
+    file,
+    study,
+    isSingle,
+    isNamed,
+    runner,
+    estimates,
+    flags,
     runs: shard === undefined ? picked : runsOfShard(picked, shard),
     path: isNamed ? source : join(out, name),
-    jobs: flags.jobs ?? (runner.isSimulated ? defaultJobs(context, [...estimates.values()]) : 1),
+    jobs: flags.jobs ?? (runner.abilities.simulates ? defaultJobs(context, [...estimates.values()]) : 1),
   };
 }
 
@@ -134,18 +143,18 @@ function originalOfBundle(path: string): string | undefined {
 
 function requireCompatible(
   { trace, keep, fresh, shard, jobs = 1, stack, region, profile, ...flags }: RunFlags,
-  runner: RunnerFor<'run'>,
+  runner: Runner,
   isSingle: boolean,
   arePrograms: boolean,
 ): void {
-  if ((stack ?? region ?? profile) !== undefined && !runner.usesStack) {
+  if ((stack ?? region ?? profile) !== undefined && !runner.abilities.usesStack) {
     throw usageError('--stack, --region and --profile require --runner aws.');
   }
   if (fresh && shard !== undefined && shard.count > 1)
     throw usageError(
       '--fresh cannot be used with --shard, because the parts share one folder. Use another --out.',
     );
-  if (trace !== undefined && !runner.isSimulated) {
+  if (trace !== undefined && !runner.abilities.simulates) {
     throw usageError(`The ${runner.name} runner does not record traces. Remove --trace.`);
   }
   if (trace !== undefined && !isSingle) {
@@ -153,7 +162,7 @@ function requireCompatible(
       'A trace records only one run. Run the study first, then use skep run BUNDLE --trace FILE.',
     );
   }
-  if (keep && runner.up === undefined)
+  if (keep && runner.clusters === undefined)
     throw usageError(
       `The ${runner.name} runner cannot keep a cluster. Use --runner process, docker or kubernetes.`,
     );
@@ -163,7 +172,7 @@ function requireCompatible(
     );
   // Programs are often run only for a verdict. The other runs measure times.
   const maySharePrograms = runner.name === 'process' && arePrograms;
-  if (jobs > 1 && !runner.isSimulated && !maySharePrograms) {
+  if (jobs > 1 && !runner.abilities.simulates && !maySharePrograms) {
     throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
   }
 }

@@ -1,16 +1,16 @@
 /** Selects the control API and the cluster that a command uses. */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { type ApiClient, ApiError, type ClusterView, createApiClient, type Fetch } from '@skep/contract';
-import { type Host, HostError, type HttpInit } from '@skep/p2p-core/host';
+import { type ApiClient, ApiError, type ClusterView } from '@skep/contract';
 import { Command, Option } from 'commander';
+import { apiClient } from '../../api/client.ts';
+import { readDaemonRecord } from '../../api/records.ts';
+import { readSharedApis } from '../../api/shared-apis.ts';
 import { absolutePath, parseHttpUrl } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { isWanted, readDaemonRecord, readRunner, restartDaemon, usableDaemon } from './daemon.ts';
-import { readSharedApis } from '../../api/shared-apis.ts';
+import { isWanted, readRunner, restartDaemon, usableDaemon } from './daemon.ts';
 
 export interface ApiFlags {
   readonly api?: string;
@@ -125,54 +125,6 @@ export async function pageAddress(
 
 /** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
 export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
-
-/**
- * Uses the daemon's socket file, because any local program can block the daemon's port. Falls back to the port,
- * because only the process runner creates that file.
- */
-async function fetchFrom(host: Host, url: string, init: HttpInit, directory?: string): Promise<Response> {
-  if (directory === undefined) return host.http.fetch(url, init);
-  try {
-    return await host.http.fetch(url, { ...init, socketFile: join(directory, 'control-api', 'agents.sock') });
-  } catch (error) {
-    if (!(error instanceof HostError && error.code === 'refused')) throw error;
-    return host.http.fetch(url, init);
-  }
-}
-
-/**
- * Creates a client that converts connection errors to `CliError`. For the daemon, pass its state `directory`.
- * The client then sends nothing while the daemon is down, because another program could take its port and
- * read the token.
- */
-export function apiClient(
-  host: Host,
-  baseUrl: string,
-  token: string | undefined,
-  signal?: AbortSignal,
-  directory?: string,
-): ApiClient {
-  const fetch: Fetch = async (url, init) => {
-    if (directory !== undefined && readDaemonRecord(directory)?.url !== baseUrl) {
-      throw new CliError('unreachable', exitCodes.unreachable, `The control API at ${baseUrl} has stopped.`);
-    }
-    const signals = [signal, init.signal].filter((each) => each !== undefined);
-    const either = signals.length === 0 ? undefined : AbortSignal.any(signals);
-    try {
-      return await fetchFrom(host, url, either === undefined ? init : { ...init, signal: either }, directory);
-    } catch (error) {
-      if (either?.aborted) throw either.reason;
-      if (!(error instanceof HostError)) throw error;
-      throw new CliError(
-        'unreachable',
-        exitCodes.unreachable,
-        `The control API at ${baseUrl} cannot be reached (${error.code}). Check that it is running and that the URL is correct.`,
-        { cause: error },
-      );
-    }
-  };
-  return createApiClient({ baseUrl, fetch, ...(token === undefined ? {} : { token }) });
-}
 
 /** Returns the named cluster, or the only cluster if `name` is undefined. */
 export async function chooseCluster({ api }: Connection, name: string | undefined): Promise<ClusterView> {

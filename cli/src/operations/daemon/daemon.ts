@@ -4,14 +4,11 @@
  * On Kubernetes, the control API runs in a pod, and the daemon is the tunnel to it.
  */
 import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import {
   closeSync,
   existsSync,
   mkdirSync,
   openSync,
-  readFileSync,
-  renameSync,
   rmSync,
   statSync,
   unlinkSync,
@@ -19,7 +16,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { jsonOf } from '@skep/contract/unknown-values';
+import type { ApiClient } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -29,36 +26,18 @@ import {
 } from '@skep/p2p-core/process-identity';
 import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
+import { listUnfinishedStudies } from '../../api/client.ts';
+import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
+import { Address, addressFile, type DaemonRecord, readDaemonRecord, tokenFile } from '../../api/records.ts';
+import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
+import { supervise } from '../../api/supervise.ts';
 import { type CliError, usageError } from '../../basics/failure.ts';
+import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
+import { builtFile } from '../../basics/programs.ts';
 import { describeTarget } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
-import { builtFile } from '../../basics/programs.ts';
-import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
-import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
-import { supervise } from '../../api/supervise.ts';
-
-export interface DaemonRecord {
-  readonly url: string;
-  readonly token: string;
-  readonly process: ProcessIdentity;
-}
 
 const Identity = z.object({ pid: z.int(), startTime: z.string() });
-const Address = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
-
-/** Returns undefined if the daemon is not running. */
-export function readDaemonRecord(directory: string): DaemonRecord | undefined {
-  return readRunningApi(addressFile(directory), tokenFile(directory));
-}
-
-/** Reads the two files that describe a control API. Returns undefined if their process is not running. */
-export function readRunningApi(addressPath: string, tokenPath: string): DaemonRecord | undefined {
-  const address = readRecord(addressPath, Address);
-  const token = readOrEmpty(tokenPath).trim();
-  if (address === undefined || token === '') return undefined;
-  const { url, ...identity } = address;
-  return isAlive(identity) ? { url, token, process: identity } : undefined;
-}
 
 /**
  * Returns the running daemon, or starts one with the saved state and runner. Rejects with `CliError` if the
@@ -231,10 +210,8 @@ function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerC
 }
 
 const logFile = (directory: string): string => join(directory, 'control-api.log');
-const addressFile = (directory: string): string => join(directory, 'control-api.json');
 const runnerFile = (directory: string): string => join(directory, 'runner.json');
 const supervisorFile = (directory: string): string => join(directory, 'supervisor.json');
-const tokenFile = (directory: string): string => join(directory, 'admin-token');
 
 function ensureToken(directory: string): string {
   const path = tokenFile(directory);
@@ -243,17 +220,6 @@ function ensureToken(directory: string): string {
   const token = newToken();
   writePrivately(path, token);
   return token;
-}
-
-export function newToken(): string {
-  return randomBytes(32).toString('hex');
-}
-
-/** Replaces a file atomically. Other users cannot read it at any time. */
-export function writePrivately(path: string, text: string): void {
-  const draft = `${path}.${process.pid}.new`;
-  writeFileSync(draft, `${text}\n`, { mode: 0o600 });
-  renameSync(draft, path);
 }
 
 const LOCK_STALE_MS = 60_000;
@@ -291,15 +257,7 @@ function isAbandoned(path: string, clock: Clock): boolean {
   return clock.wallTime() - modifiedMs > LOCK_STALE_MS;
 }
 
-/** Returns undefined if the JSON file cannot be read or does not match the schema. */
-export function readRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
-  return schema.safeParse(jsonOf(readOrEmpty(path))).data;
-}
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+/** Whether the daemon leads to unfinished studies on Kubernetes. They must keep their control API. */
+export async function hasRemoteStudies(api: ApiClient, directory: string): Promise<boolean> {
+  return readRunner(directory)?.kubernetes !== undefined && (await listUnfinishedStudies(api)).length > 0;
 }

@@ -1,13 +1,13 @@
 /** Finds or starts the control API on which a command creates a cluster that outlives it. */
 import type { ApiClient } from '@skep/contract';
+import { apiClient } from '../../api/client.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
-import type { RunnerFlags } from '../../api/runner-choice.ts';
-import { chosenRunner, hasKubernetesFlags } from '../../runners/registry.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { type ApiFlags, apiClient, type Connection, connect } from './connect.ts';
-import { ensureDaemon, stopDaemon } from './daemon.ts';
-import { hasRemoteStudies } from '../../api/delete-cluster.ts';
+import type { RunnerFlags } from '../../runners/interface/flags.ts';
+import { chosenRunner, hasKubernetesFlags } from '../../runners/registry.ts';
+import { type ApiFlags, type Connection, connect } from './connect.ts';
+import { ensureDaemon, hasRemoteStudies, stopDaemon } from './daemon.ts';
 
 export interface Target {
   readonly connection: Connection;
@@ -41,7 +41,8 @@ export async function connectOrStart(
       '--content mounts a path in containers, so it requires --runner docker. To put a file into a cluster, run `skep up` and then `skep share PATH`.',
     );
   }
-  const requested = runner === undefined ? undefined : await chosen.up(context, flags, content);
+  const requested =
+    runner === undefined ? undefined : await chosen.clusters.settings(context, flags, content);
   const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
     if (requested?.kubernetes === undefined) return;
     const { ensureRelease } = await import('../../runners/kubernetes/release.ts');

@@ -5,7 +5,6 @@
  */
 
 import {
-  type ApiClient,
   ApiError,
   type ClusterEvent,
   type ClusterView,
@@ -18,7 +17,6 @@ import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { sleep } from '@skep/p2p-core/timing';
-import { pageAddress } from '../daemon/connect.ts';
 import { followEvents } from '../../api/event-stream.ts';
 import { refusalCheck } from '../../api/refusals.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -26,7 +24,14 @@ import { CliError, isTransient } from '../../basics/failure.ts';
 import type { Board } from '../../basics/terminal/board.ts';
 import { formatBytes, formatDuration } from '../../basics/terminal/format.ts';
 import { until, within } from '../../basics/timing.ts';
-import { type DemoContent, readContent } from './content.ts';
+import type {
+  DemoContent,
+  DemoSession,
+  DemoStage,
+  OfferedContent,
+} from '../../runners/interface/demo-stage.ts';
+import { pageAddress } from '../daemon/connect.ts';
+import { readContent } from './content.ts';
 import {
   type Download,
   downloadOf,
@@ -37,42 +42,6 @@ import {
 } from './downloads.ts';
 import { lookUpThrough } from './lookup.ts';
 import { type DemoSearch, searchThroughReplacement } from './search.ts';
-
-/** The parts of the demo that depend on the runner. */
-export interface DemoStage {
-  readonly session: DemoSession;
-  /** Name of the cluster. */
-  readonly cluster: string;
-  /** Completes "each node is …" in the output, for example "a process". */
-  readonly nodeIs: string;
-  /** Completes "Killing the leader …" in the output, for example "with SIGKILL". */
-  readonly howKilled: string;
-  /** Timeouts for nodes to start serving, and for a dead node to be replaced. */
-  readonly servingMs: number;
-  readonly healingMs: number;
-  /** An agent exits if it cannot reach the control API for this long. */
-  readonly orphanMs: number;
-  /** Whether this computer can connect to the nodes directly. */
-  readonly reachesNodes: boolean;
-  /** Makes the content available to the seed. Rejects with `CliError` if the copies would not fit on disk. */
-  offer(content: DemoContent, copies: number): Promise<OfferedContent>;
-}
-
-export type OfferedContent =
-  | { readonly contentRoot: string }
-  | { readonly contentUrl: string }
-  | { readonly kind: 'upload'; readonly upload: string };
-
-/** The control API and the temporary cluster that the demo uses. */
-export interface DemoSession {
-  readonly url: string;
-  readonly api: ApiClient;
-  readonly isEphemeral: boolean;
-  start(): Promise<void>;
-  /** Call this before creating the cluster, so that cleanup deletes it even if the response was lost. */
-  expectCluster(): void;
-  nodes(): Promise<NodeView[]>;
-}
 
 export interface DemoOptions {
   readonly contentPath: string;

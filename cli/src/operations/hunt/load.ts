@@ -1,7 +1,8 @@
 /** Decides how many real runs of a hunt share this computer, from the load that they cause. */
-import { cpus } from 'node:os';
+import { availableParallelism, cpus } from 'node:os';
+import type { Abilities } from '@skep/contract';
 
-export const MAX_JOBS = 16;
+const MAX_JOBS = 16;
 /** A computer whose cores are busy for more than this share of a run may have delayed the programs. */
 const OVERLOAD_SHARE = 0.85;
 /** Faults cause bursts of work, so the runs together should normally need only this share of the cores. */
@@ -22,6 +23,27 @@ export const isOverload = ({ busyShare }: Load): boolean => busyShare > OVERLOAD
 export function jobsFor({ busyShare, memoryShare }: Load): number {
   const fitting = Math.floor(Math.min(TARGET_SHARE / busyShare, MEMORY_SHARE / memoryShare));
   return Math.max(1, Math.min(MAX_JOBS, fitting));
+}
+
+/** The number of runs at a time. Without --jobs, the load of the runs on this computer decides it. */
+export class Jobs {
+  count: number;
+  readonly max: number;
+  readonly #adapts: boolean;
+
+  constructor({ isLocal = false, simulates }: Abilities, given: number | undefined) {
+    this.#adapts = isLocal && given === undefined;
+    this.count = given ?? (simulates ? availableParallelism() : 1);
+    this.max = this.#adapts ? MAX_JOBS : this.count;
+  }
+
+  /** Takes the load of a finished run into account. The run began when the number was `countAtStart`. */
+  adapt(load: Load, isBaseline: boolean, countAtStart: number): void {
+    if (!this.#adapts) return;
+    if (isBaseline) this.count = jobsFor(load);
+    // The runs that share an overload end at about the same time, and must lower the number only once.
+    else if (isOverload(load)) this.count = Math.min(this.count, Math.max(1, countAtStart - 1));
+  }
 }
 
 /** Milliseconds, summed over all cores. */

@@ -4,7 +4,9 @@ import type { Output } from '../../basics/terminal/output.ts';
 import { HuntReport } from './report.ts';
 
 const run = (verdict: string, entry: object, phase = 'long') => ({
-  ...{ phase, bundle: 'run', timeline: [entry] },
+  phase,
+  bundle: 'run',
+  timeline: [entry],
   record: { verdict },
 });
 

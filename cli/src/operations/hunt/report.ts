@@ -2,6 +2,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { cutsPower, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import { assertionWarnings, shellCommand } from '@skep/experiments';
 import {
   type Finding,
@@ -13,11 +14,11 @@ import {
   timelineInWords,
 } from '@skep/experiments/hunt';
 import { problemOf, type TestCase, writeJunit } from '../../basics/junit.ts';
-import { placeOptions } from '../../api/runner-choice.ts';
-import { saving } from '../study/conclusion.ts';
-import { countOf, printable } from '../../basics/terminal/format.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
-import type { HuntFlags } from './run-hunt.ts';
+import { placeOptions } from '../../runners/interface/flags.ts';
+import { saving } from '../run/saving.ts';
+import type { HuntFlags } from './options.ts';
 
 interface Source {
   readonly file: string;
@@ -110,7 +111,9 @@ export class HuntReport {
     ];
     const blocks: (TestCase & { lines: string[] })[] = [
       ...found.map(({ summary, file, command }, index) => ({
-        ...{ group: name, name: basename(file), problem: problemOf('failed') },
+        group: name,
+        name: basename(file),
+        problem: problemOf('failed'),
         lines: [
           summary,
           `  scenario      ${file}`,
@@ -119,7 +122,9 @@ export class HuntReport {
         ],
       })),
       ...problems.map(({ result, text }) => ({
-        ...{ group: name, name: `run ${result.number}`, problem: problemOf('inconclusive') },
+        group: name,
+        name: `run ${result.number}`,
+        problem: problemOf('inconclusive'),
         lines: [...text.split('\n'), ...placesOf(result)],
       })),
       {
@@ -135,7 +140,11 @@ export class HuntReport {
     const warnings = assertionWarnings(results.map(({ record }) => record));
     for (const warning of warnings) output.line(printable(`  ! ${warning}`));
     output.result({
-      ...{ verdict, isComplete, runs: results.length, findings: found, warnings },
+      verdict,
+      isComplete,
+      runs: results.length,
+      findings: found,
+      warnings,
       problems: problems.map(({ result, text }) => ({ message: text, bundle: result.bundle })),
     });
     const { junit } = this.#source.flags;

@@ -4,21 +4,21 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
-import { generatedContent, runExperiment } from '@skep/experiments';
+import { runOnCluster } from '@skep/experiments/node';
 import { version } from '@skep/p2p-core/version';
-import type { Context } from '../../basics/context.ts';
-import { pageAddress } from '../daemon/connect.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { obstacleNotes } from '../../api/refusals.ts';
-import { connectOrStart } from '../daemon/start.ts';
-import { chosenRunner } from '../../runners/registry.ts';
+import { sendPacks } from '../../api/upload.ts';
+import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { sendPacks } from '../scenario/program-files.ts';
 import type { RunOptions } from '../../runners/interface/run-options.ts';
+import { chosenRunner } from '../../runners/registry.ts';
+import { pageAddress } from '../daemon/connect.ts';
+import { connectOrStart } from '../daemon/start.ts';
 
 const REMOVAL_MS = 60_000;
 
-/** See `Runner.run`. If the cluster stays, `onKept` gets the lines that tell the user what to do with it. */
+/** See `Runs.run`. If the cluster stays, `onKept` gets the lines that tell the user what to do with it. */
 export async function runKeeping(
   context: Context,
   plan: ScenarioPlan,
@@ -33,17 +33,26 @@ export async function runKeeping(
   let isKept = false;
   try {
     await sendPacks(host, api, plan.packs, signal);
-    const content = generatedContent({ host, api }, { cluster, seed, scratch, signal });
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {
       showObstacle(progress.obstacle);
       listener.onProgress(progress);
     };
-    const slowMachines = chosenRunner('up', flags).startMs !== undefined;
-    const record = await runExperiment(
+    const slowMachines = chosenRunner('up', flags).abilities.startMs !== undefined;
+    const record = await runOnCluster(
       plan,
-      { api, clock: host.clock, compute: host.compute, content, listener: { ...listener, onProgress } },
-      { seed, runner: flags.runner!, version, cluster, ephemeral: false, keeps: true, slowMachines, signal },
+      { host, api, listener: { ...listener, onProgress } },
+      {
+        seed,
+        runner: flags.runner!,
+        version,
+        cluster,
+        ephemeral: false,
+        keeps: true,
+        slowMachines,
+        scratch,
+        signal,
+      },
     );
     const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
     isKept = record.verdict !== 'passed' && nodes.length > 0;
@@ -62,9 +71,7 @@ export async function runKeeping(
     rmSync(scratch, { recursive: true, force: true });
     if (!isKept) {
       const limits = { clock: host.clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
-      await deleteCluster(api, cluster, limits).catch(
-        (error) => error.status === 404 || Promise.reject(error),
-      );
+      await deleteCluster(api, cluster, limits);
       await abandon();
     }
   }

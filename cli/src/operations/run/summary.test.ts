@@ -12,8 +12,16 @@ const names = [
   'entriesBehindTheLeader',
 ].map((name) => `app.${name}`);
 const record: RunRecord = {
-  ...{ format: BUNDLE_FORMAT, scenario: 'store', seed: '1', runner: 'process', versions: { skep: '0' } },
-  ...{ downloads: [], peers: [], faults: [], redeployments: [], violations: [] },
+  format: BUNDLE_FORMAT,
+  scenario: 'store',
+  seed: '1',
+  runner: 'process',
+  versions: { skep: '0' },
+  downloads: [],
+  peers: [],
+  faults: [],
+  redeployments: [],
+  violations: [],
   verdict: 'failed',
   groups: [{ name: 'app', downloads: 0 }],
   expectations: [{ expectation: 'app.lost', outcome: 'failed', detail: '89 on app-2' }],

@@ -1,5 +1,14 @@
 /** Formats the summary of a finished run. */
-import { type DownloadSummary, groupFigure, parseGroupMetric, type RunRecord } from '@skep/contract';
+
+import { join } from 'node:path';
+import {
+  type DownloadSummary,
+  groupFigure,
+  MERGED_LOG,
+  parseGroupMetric,
+  type RunRecord,
+} from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import {
   assertionWarnings,
   coverageOf,
@@ -8,7 +17,7 @@ import {
   instanceWarnings,
   overflowWarning,
 } from '@skep/experiments';
-import { countOf, formatBytes, formatDuration, printable, wrapParts } from '../../basics/terminal/format.ts';
+import { formatBytes, formatDuration, printable, wrapParts } from '../../basics/terminal/format.ts';
 import { Footnotes } from './footnotes.ts';
 
 export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
@@ -25,12 +34,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...groupLines(record),
     ...(changes === '' ? [] : [`  nodes         ${changes}`]),
     ...healingLines(record),
-    ...record.violations
-      .slice(0, 3)
-      .map(({ invariant, detail }) => `  violation     ${invariant}: ${detail}`),
-    ...record.expectations.map(
-      ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
-    ),
+    ...checkLines(record),
     ...(cause === undefined ? [] : [`  cause         ${cause}`]),
     ...[
       ...instanceWarnings([record]),
@@ -40,7 +44,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
     ...(problem === undefined ? [] : [`  ${problem}`]),
     verdict,
-  ].flatMap((text) => text.split('\n').map((line, at) => (at === 0 ? line : `    | ${line}`)));
+  ].flatMap(splitLines);
 }
 
 function downloadLines(download: DownloadSummary): string[] {
@@ -109,3 +113,23 @@ function healingLines({ healing }: RunRecord): string[] {
     `  healing       ${countOf(faults, 'fault')}, ${countOf(redeployments, 'redeployment')}, ${healed}`,
   ];
 }
+
+/** Lists the violations that an interrupted run had found, and says where its data is. */
+export function interruptionLines(bundle: string, record: RunRecord): string[] {
+  const failed = record.expectations.filter(({ outcome }) => outcome === 'failed');
+  const place = record.logs
+    ? `The logs of the interrupted run are in ${join(bundle, MERGED_LOG)}`
+    : `The data of the interrupted run is in ${bundle}`;
+  return [...checkLines({ ...record, expectations: failed }).flatMap(splitLines), place];
+}
+
+function checkLines({ violations, expectations }: RunRecord): string[] {
+  return [
+    ...violations.slice(0, 3).map(({ invariant, detail }) => `  violation     ${invariant}: ${detail}`),
+    ...expectations.map(
+      ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
+    ),
+  ];
+}
+
+const splitLines = (text: string) => text.split('\n').map((line, at) => (at === 0 ? line : `    | ${line}`));

@@ -1,14 +1,7 @@
 /** Finds the BitTorrent clients that a runner's nodes lack. */
 import { spawnSync } from 'node:child_process';
 import { clientPrograms, type Grouping, sizedGroups } from '@skep/contract';
-
-/** The place where a runner starts other clients. */
-export interface ClientPlace {
-  /** A command line that starts a shell like that of a node. */
-  readonly shell: readonly [string, ...string[]];
-  /** Tells the user how to get these Debian packages. */
-  advice(packages: string): string;
-}
+import type { ClientPlace } from '../../runners/interface/runner.ts';
 
 /** Missing packages by shell. A study checks each variant, and a container is slow to start. */
 const knownMissing = new Map<string, string[]>();

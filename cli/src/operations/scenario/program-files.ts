@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { type ApiClient, filesOf, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
+import { filesOf, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES as PART } from '@skep/contract/api/upload-parts';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Host } from '@skep/p2p-core/host';
-import { uploadFile } from '../../api/upload.ts';
+import type { StudyPlan } from '@skep/experiments';
+import { packed } from '../../api/upload.ts';
 import { usageError } from '../../basics/failure.ts';
 import { formatBytes, printable } from '../../basics/terminal/format.ts';
 
@@ -16,8 +16,6 @@ type Command = Pick<NonNullable<Plan['cluster']['groups']>[string], 'command' | 
 type Item = { readonly path: string; readonly stat: fs.Stats; readonly linkpath?: string };
 
 const MAX_BYTES = 256 * 2 ** 20;
-/** The packs of this process, by their SHA-256. All runs of a command get them, even if a file changes meanwhile. */
-const packed = new Map<string, Uint8Array[]>();
 
 const sha256Of = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
 const isInside = (folder: string, path: string) => !/^\.\.(\/|$)/.test(relative(folder, path));
@@ -130,12 +128,9 @@ export async function packFiles(file: string, variants: readonly { plan: Plan }[
   return plans[0]!.packs;
 }
 
-/** Uploads those of the packs from `packFiles` that the control API lacks. */
-export async function sendPacks(host: Host, api: ApiClient, packs: Packs = {}, signal?: AbortSignal) {
-  for (const { id } of Object.values(packs)) {
-    const call = { params: { pack: id }, timeoutMs: 300_000 };
-    if ((await api.storePack({ ...call, body: {} })).isStored) continue;
-    const { upload } = await uploadFile(host, api, packed.get(id)!, () => signal?.throwIfAborted());
-    await api.storePack({ ...call, body: { upload } });
-  }
-}
+/** Whether the study runs code that its scenario does not contain. */
+export const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
+  manifest.image !== undefined ||
+  variants
+    .flatMap(({ plan }) => Object.values(plan.cluster.groups ?? {}))
+    .some(({ command, image, client = 'skep' }) => command || image || client !== 'skep');

@@ -15,6 +15,7 @@ import {
   withPlannedPeers,
   workloadCommands,
 } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import {
   describeMistake,
   inlineScripts,
@@ -32,10 +33,10 @@ import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { readInputFile } from '../../basics/input-file.ts';
-import { describeMissingClients } from './installed-clients.ts';
-import { runnersFor } from '../../runners/registry.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import type { Runner } from '../../runners/interface/runner.ts';
-import { countOf, printable } from '../../basics/terminal/format.ts';
+import { runnersFor } from '../../runners/registry.ts';
+import { describeMissingClients } from './installed-clients.ts';
 
 export type FileOptions = Omit<StudyOptions, 'version'>;
 
@@ -136,12 +137,12 @@ export function runnerIssues(
   plan: ScenarioPlan,
   flags: { readonly image?: string },
 ): readonly ScenarioIssue[] {
-  const limits = runnerLimits(plan, runner.name, runner.localAbilities);
+  const limits = runnerLimits(plan, runner.name, runner.abilities);
   if (limits.length > 0) return limits;
   // The setup may build or pull the image.
   const images = imagesOf(withPlannedPeers(plan.cluster, plan.timeline));
-  const missing = images.find((image) => !plan.setup && runner.lacksImage?.(image));
-  const place = runner.clientPlace?.(flags);
+  const missing = images.find((image) => !plan.setup && runner.software?.images?.isMissing(image));
+  const place = runner.software?.clientPlace(flags);
   const message = missing
     ? describeMissingImage(missing)
     : place && describeMissingClients(plan.cluster, place);

@@ -1,6 +1,6 @@
 import { planStudy } from '@skep/experiments';
 import { expect, it } from 'vitest';
-import { withoutSetup } from './setup.ts';
+import { withoutSetup } from '../../runners/shared/remote/remote-study.ts';
 
 it('removes the setup for a control API, and keeps the order of the runs', () => {
   const text = `name: lab

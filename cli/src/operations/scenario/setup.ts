@@ -2,8 +2,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { dirname } from 'node:path';
-import { yamlOptions } from '@skep/contract/yaml-options';
-import * as yaml from 'yaml';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -26,11 +24,4 @@ export async function runSetup({ env, output, interrupts }: Context, file: strin
   if (code === 0) return;
   const message = `The setup command ended with ${signal ?? `exit code ${code}`}, so nothing was started. Correct setup in ${file}.`;
   throw new CliError('setup-failed', exitCodes.inconclusive, message);
-}
-
-/** The text of a scenario for a control API, which refuses `setup`. */
-export function withoutSetup(scenario: string): string {
-  // An object would sort the numeric steps of `vary`, and so change the numbers of the runs.
-  const fields: Map<string, unknown> = yaml.parse(scenario, { ...yamlOptions, mapAsMap: true });
-  return fields.delete('setup') ? yaml.stringify(fields) : scenario;
 }

@@ -6,11 +6,11 @@ import type { ApiClient, RunRecord, RunView } from '@skep/contract';
 import { analyse, inconclusiveRecord, planStudy, runSizeOf } from '@skep/experiments';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { eventsAfter } from '../../api/event-stream.ts';
-import { packFiles } from './program-files.ts';
 import { RemoteStudy, type RemoteStudyComponents } from '../../runners/shared/remote/remote-study.ts';
-import { scriptWarning } from './scenario-file.ts';
-import { studySummaryLines } from '../study/study-summary.ts';
 import { summaryLines } from '../run/summary.ts';
+import { studySummaryLines } from '../study/study-summary.ts';
+import { packFiles } from './program-files.ts';
+import { scriptWarning } from './scenario-file.ts';
 
 const scenario = {
   name: 'store',

@@ -2,14 +2,14 @@
 import { join } from 'node:path';
 import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { analyse, type PlannedRun } from '@skep/experiments';
-import { type StudyFolder, writeFailure } from '@skep/experiments/node';
+import type { StudyFolder } from '@skep/experiments/node';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError } from '../../basics/failure.ts';
 import { caseOfRun, problemOf, writeJunit } from '../../basics/junit.ts';
-import { studySummaryLines } from './study-summary.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { type RunFlags, runCommandFor } from '../assignment/assignment.ts';
+import { saving } from '../run/saving.ts';
+import { studySummaryLines } from './study-summary.ts';
 
 const MAX_LISTED = 20;
 
@@ -68,14 +68,4 @@ function listRuns(kind: string, runs: readonly PlannedRun[]): string[] {
     const more = group.length > MAX_LISTED ? ` and ${group.length - MAX_LISTED} more` : '';
     return `  ${kind.padEnd(13)} ${printable(name)} with seed ${seeds.join(', ')}${more}`;
   });
-}
-
-/** Turns an error of the file system into a `CliError` with the exit status for "inconclusive". */
-export function saving<T>(write: () => T): T {
-  try {
-    return write();
-  } catch (error) {
-    if (!(error instanceof Error && 'syscall' in error)) throw error;
-    throw new CliError('not-saved', exitCodes.inconclusive, writeFailure(error), { cause: error });
-  }
 }

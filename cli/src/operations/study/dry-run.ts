@@ -1,9 +1,10 @@
 /** Prints what `skep run` would do, and what that would cost. */
 
+import { countOf } from '@skep/contract/words';
 import { runSizeOf } from '@skep/experiments';
 import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
-import { countOf, formatBytes, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
+import { formatBytes, formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 import type { Assignment } from '../assignment/assignment.ts';
 import { rehearsalLines, rehearse } from './rehearsal.ts';
 import { earlierFolder } from './resume.ts';
@@ -18,7 +19,7 @@ export async function printPlan(context: Context, assignment: Assignment): Promi
 
 /** Prints the cost and the rehearsal's verdict before runs that cost money. Neither can prevent the runs. */
 export async function printOutlook(context: Context, assignment: Assignment): Promise<void> {
-  if (assignment.runner.price === undefined) return;
+  if (assignment.runner.billing === undefined) return;
   const { result, outlook } = await planOf(context, assignment);
   if (result.runs > 0) for (const line of outlook) context.output.note(line);
 }
@@ -35,7 +36,7 @@ async function planOf(context: Context, assignment: Assignment) {
       const size = runSizeOf(variant.plan);
       const estimate = estimates.get(variant)!;
       const price = async (timeMs: number) =>
-        (await runner.price?.(context, size, timeMs, flags).catch((error) => {
+        (await runner.billing?.price(context, size, timeMs, flags).catch((error) => {
           if (flags.dryRun || !(error instanceof CliError)) throw error;
           priceProblem = `unknown. ${error.message}`;
         })) ?? 0;
@@ -60,7 +61,7 @@ async function planOf(context: Context, assignment: Assignment) {
     dollarsAtLimit: total('dollarsAtLimit'),
   };
   const reused = runs.length - todo.length;
-  const rehearsals = runner.fleet && (await rehearse(context, todo, runner.fleet));
+  const rehearsals = runner.billing && (await rehearse(context, todo, runner.billing.fleet));
   const result = { scenario: study.name, runner: runner.name, runs: todo.length, reused, jobs, ...cost };
 
   const rows = variants.map(({ name, runs, nodes, perRun }) => [
@@ -78,7 +79,7 @@ async function planOf(context: Context, assignment: Assignment) {
     `  disk          about ${formatBytes(cost.resultBytes)} of results${scratch}`,
   ];
   const outlook = [
-    `  money         ${runner.price === undefined ? 'none' : (priceProblem ?? money)}`,
+    `  money         ${runner.billing === undefined ? 'none' : (priceProblem ?? money)}`,
     ...rehearsalLines(rehearsals ?? [], runner.name),
   ];
   return { result: { ...result, variants, rehearsals }, lines, outlook };

@@ -5,9 +5,9 @@ import { type PlannedRun, runSizeOf } from '@skep/experiments';
 import { type SimRequest, SimWorker } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { builtFile } from '../../basics/programs.ts';
-import { estimateInSim } from '../../runners/aws/cost/run-price.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { within } from '../../basics/timing.ts';
+import { chosenRunner } from '../../runners/registry.ts';
 
 export interface Rehearsal {
   readonly variant: string;
@@ -32,7 +32,7 @@ export async function rehearse(
     const plan = { ...variant.plan, cluster: { ...variant.plan.cluster, placement: undefined } };
     if (runnerLimits(plan, 'sim').length > 0) throw new Error('The simulator cannot run this scenario.');
     const timeoutMs = deadlineMs - clock.now();
-    if (estimateInSim(runSizeOf(plan)).timeMs > timeoutMs)
+    if (chosenRunner('run', { runner: 'sim' }).runs.estimate(runSizeOf(plan)).timeMs > timeoutMs)
       throw new Error(`The rehearsal would take more than ${BUDGET_MS / 1_000} s.`);
     const limits = { clock, signal: interrupts.signal, timeoutMs, awaited: () => 'the simulator' };
     return within(limits, (signal) => worker.run({ plan, seed, fleet }, silent, signal));

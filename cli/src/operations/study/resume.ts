@@ -4,20 +4,12 @@ import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { imagesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
-import type { StudyPlan } from '@skep/experiments';
 import { StudyFolder } from '@skep/experiments/node';
 import { usageError } from '../../basics/failure.ts';
-import { namedFiles } from '../scenario/program-files.ts';
-import { PENDING_FILE } from '../../runners/shared/remote/remote-runs.ts';
+import { PENDING_FILE } from '../../runners/interface/run-options.ts';
 import type { Assignment } from '../assignment/assignment.ts';
-import { saving } from './conclusion.ts';
-
-/** Whether the study runs code that its scenario does not contain. */
-export const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
-  manifest.image !== undefined ||
-  variants
-    .flatMap(({ plan }) => Object.values(plan.cluster.groups ?? {}))
-    .some(({ command, image, client = 'skep' }) => command || image || client !== 'skep');
+import { saving } from '../run/saving.ts';
+import { hasOtherCode, namedFiles } from '../scenario/program-files.ts';
 
 /** The folder that the command continues, if any. */
 export function earlierFolder({ study, path, flags, isNamed }: Assignment): StudyFolder | undefined {
@@ -64,7 +56,8 @@ async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Re
   for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
     code[`The entry ${path} of \`files\``] = id;
   const ofGroups = plans.flatMap(({ cluster, timeline }) => imagesOf(withPlannedPeers(cluster, timeline)));
+  const images = runner.software?.images;
   for (const image of new Set([flags.image, ...ofGroups]))
-    if (runner.imageId) code[`The image ${image ?? 'of the nodes'}`] = runner.imageId(image);
+    if (images) code[`The image ${image ?? 'of the nodes'}`] = images.idOf(image);
   return code;
 }

@@ -1,17 +1,17 @@
 /** Performs the runs that a study's folder still lacks. */
 import { setMaxListeners } from 'node:events';
-import { join } from 'node:path';
-import { MERGED_LOG } from '@skep/contract';
-import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
-import { type SavedRun, StudyFolder } from '@skep/experiments/node';
+import { countOf } from '@skep/contract/words';
+import type { PlannedRun } from '@skep/experiments';
+import { performRun, type SavedRun, StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import type { RunListener, RunWorker, StudyRunOptions } from '../../runners/interface/run-options.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
-import { countOf } from '../../basics/terminal/format.ts';
+import type { RunWorker, StudyRunOptions } from '../../runners/interface/run-options.ts';
 import { type Assignment, runCommandFor } from '../assignment/assignment.ts';
-import { concludeStudy, saving } from './conclusion.ts';
+import { saving } from '../run/saving.ts';
+import { interruptionLines } from '../run/summary.ts';
+import { concludeStudy } from './conclusion.ts';
 import { earlierFolder, openFolder } from './resume.ts';
 import { StudyBoard } from './study-board.ts';
 
@@ -46,7 +46,11 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
   const now = () => host.clock.now();
   const terminal = createBoard({ sink: output.progress, colour: output.colour, now });
   const board = new StudyBoard({
-    ...{ board: terminal, now, todo, reused, jobs },
+    board: terminal,
+    now,
+    todo,
+    reused,
+    jobs,
     predictMs: (variant) => assignment.estimates.get(variant)!.timeMs,
   });
   const options: StudyRunOptions = {
@@ -55,14 +59,16 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
     onStart: (run) => board.update(run),
     onProgress: (run, progress) => board.update(run, progress),
     onFinish: (run, { record, path }) => {
-      board.finish(run, record);
+      if (record.interrupted && path)
+        for (const line of interruptionLines(path, record)) terminal.print(line);
+      else board.finish(run, record);
       if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
     },
   };
   try {
-    if (runner.runStudy === undefined) {
-      await runOnWorkers(context, folder, todo, options, await runner.workers!(context, options, jobs));
-    } else if (todo.length > 0) await runner.runStudy(context, folder, todo, options);
+    if (runner.runs.runStudy === undefined) {
+      await runOnWorkers(context, folder, todo, options, await runner.runs.workers(context, options, jobs));
+    } else if (todo.length > 0) await runner.runs.runStudy(context, folder, todo, options);
   } catch (error) {
     terminal.settle();
     const how = earlierFolder({ ...assignment, flags: { ...flags, fresh: false } })
@@ -94,7 +100,7 @@ async function runOnWorkers(
         signal.throwIfAborted();
         if (errors.length > 0) return;
         options.onStart(run);
-        options.onFinish(run, await performRun(context, folder, run, options, worker));
+        options.onFinish(run, await runOnWorker(context, folder, run, options, worker));
       }
     } catch (error) {
       errors.push(error);
@@ -106,38 +112,24 @@ async function runOnWorkers(
   if (errors.length > 0) throw errors[0];
 }
 
-async function performRun(
+function runOnWorker(
   context: Context,
   folder: StudyFolder,
   run: PlannedRun,
-  { flags, note, onProgress }: StudyRunOptions,
+  { flags, note, onProgress, onFinish }: StudyRunOptions,
   worker: RunWorker,
 ): Promise<SavedRun> {
   const { plan, scenario } = run.variant;
   const bundle = folder.begin(run);
-  const listener: RunListener = {
-    ...bundle.collector,
-    onProgress: (progress) => onProgress(run, progress),
-  };
-  try {
-    if (bundle.failure !== undefined) throw new Error(bundle.failure);
-    return bundle.finish(
-      await worker.run(context, plan, {
-        seed: run.seed,
-        scenario,
-        flags,
-        listener,
-        note,
-        bundle: bundle.draft,
-      }),
-    );
-  } catch (error) {
-    const place = bundle.interrupt();
-    if (place) note(`The logs of the interrupted run are in ${join(place, MERGED_LOG)}`);
-    context.interrupts.signal.throwIfAborted();
-    const problem = error instanceof Error ? error.message : String(error);
-    return bundle.finish(inconclusiveRecord(folder.study, run, problem));
-  } finally {
-    bundle.discard();
-  }
+  return performRun({
+    study: folder.study,
+    run,
+    bundle,
+    signal: context.interrupts.signal,
+    measure: (listener) =>
+      worker.run(context, plan, { seed: run.seed, scenario, flags, listener, note, bundle: bundle.draft }),
+    watcher: { onProgress: (progress) => onProgress(run, progress) },
+    tolerates: () => true,
+    onInterrupted: (path, record) => onFinish(run, { path, record }),
+  });
 }

@@ -11,7 +11,10 @@ it('corrects the prediction for all variants by the time that the first run took
   let nowMs = 0;
   const board = new StudyBoard({
     board: { show, print() {}, settle() {} },
-    ...{ now: () => nowMs, todo: study.runs, reused: 5, jobs: 1 },
+    now: () => nowMs,
+    todo: study.runs,
+    reused: 5,
+    jobs: 1,
     predictMs: ({ plan }) => plan.cluster.peers * 1_000,
   });
   const status = () => show.mock.lastCall![0][0].detail;
@@ -31,7 +34,11 @@ it('prints each line of a problem on a line of its own', () => {
   const print = vi.fn();
   const board = new StudyBoard({
     board: { show() {}, print, settle() {} },
-    ...{ now: () => 0, todo: study.runs, reused: 0, jobs: 1, predictMs: () => 1_000 },
+    now: () => 0,
+    todo: study.runs,
+    reused: 0,
+    jobs: 1,
+    predictMs: () => 1_000,
   });
   board.finish(
     study.runs[0]!,

@@ -2,14 +2,15 @@
 import type { _InstanceType, Instance } from '@aws-sdk/client-ec2';
 import { type ClusterSpec, tagKeys } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
+import { countOf } from '@skep/contract/words';
 import * as z from 'zod';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import type { AppContext } from '../interface/flags.ts';
 import { checkAll, checkLines, type Finding, isReady } from '../interface/requirement.ts';
-import { countOf } from '../../basics/terminal/format.ts';
 import type { AwsAccount } from './account.ts';
-import { type AppContext, costSettings } from './app-context.ts';
+import { costSettings } from './app-context.ts';
 import type { DeploymentSize } from './cost/cost.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { freePlanTypes, isOnFreePlan } from './free-plan.ts';

@@ -1,9 +1,8 @@
 /** Context values for the CDK app, from `--context KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
 import { InvalidArgumentError } from 'commander';
 import { usageError } from '../../basics/failure.ts';
+import type { AppContext } from '../interface/flags.ts';
 import type { SizeOptions } from './cost/deployment-size.ts';
-
-export type AppContext = Readonly<Record<string, string>>;
 
 /** Keys that have their own flag or spec field. The CLI needs them to estimate costs and find the stack. */
 export const reservedKeys: Readonly<Record<string, string>> = {

@@ -51,7 +51,7 @@ describe('awsFailure', () => {
 });
 
 it('no file imports the AWS SDK statically, because it is slow to load', () => {
-  const root = join(import.meta.dirname, '..');
+  const root = join(import.meta.dirname, '../..');
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((path) =>
     /(?<!\.test)\.ts$/.test(path),
   );

@@ -5,20 +5,20 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ApiClient, ApiError, type NodeView, peersAdded, type ScenarioPlan } from '@skep/contract';
+import { type ApiClient, type NodeView, peersAdded, type ScenarioPlan } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
-import type { Context } from '../../basics/context.ts';
 import { saveClusterLogs } from '../../api/cluster-logs.ts';
-import type { DemoContent } from '../../operations/demo/content.ts';
+import { deleteCluster } from '../../api/delete-cluster.ts';
+import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, describeFailure, isTransient, usageError } from '../../basics/failure.ts';
 import { until } from '../../basics/timing.ts';
+import type { DemoContent } from '../interface/demo-stage.ts';
+import type { AppContext, StackFlags } from '../interface/flags.ts';
 import { instanceChecks, requireAccount } from './account-checks.ts';
-import type { AppContext } from './app-context.ts';
 import { type UploadedContent, uploadContent } from './content-upload.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
 import { resolveDeployment, type TargetDeployment } from './deployment.ts';
-import type { StackFlags } from './flags.ts';
 import { waitForVerification } from './region-verification.ts';
 import { RemoteApi } from './remote-api.ts';
 import { requireSessionManager } from './session-manager.ts';
@@ -212,23 +212,14 @@ export class AwsSession {
   }
 
   async #deleteCluster(hurry: AbortSignal): Promise<void> {
-    const params = { cluster: this.#options.cluster };
-    const timing = {
+    const { cluster } = this.#options;
+    await deleteCluster(this.api, cluster, {
       clock: this.#context.host.clock,
       signal: hurry,
       timeoutMs: DELETE_MS,
       everyMs: DELETE_EVERY_MS,
-      awaited: () => `${params.cluster} to be deleted`,
-    };
-    await until(timing, async () => {
-      try {
-        await this.api.deleteCluster({ params });
-        return undefined;
-      } catch (error) {
-        if (error instanceof ApiError && error.status === 404) return true;
-        if (isTransient(error)) return undefined;
-        throw error;
-      }
+      awaited: () => `${cluster} to be deleted`,
+      retries: isTransient,
     });
   }
 

@@ -9,10 +9,9 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { isInstalled } from '../../basics/programs.ts';
+import { cloneRoot, isInstalled } from '../../basics/programs.ts';
 
 export interface CdkOptions {
   /** Passed to the app with `--context`. */
@@ -99,9 +98,7 @@ export function findCdk(): { program: string; appDirectory: string } {
   try {
     return {
       program: join(folderOf('aws-cdk/package.json'), 'bin', 'cdk'),
-      appDirectory: isInstalled
-        ? folderOf('@skep/infra/cdk.json')
-        : fileURLToPath(new URL('../../../', import.meta.url)),
+      appDirectory: isInstalled ? folderOf('@skep/infra/cdk.json') : cloneRoot,
     };
   } catch (cause) {
     const message = isInstalled

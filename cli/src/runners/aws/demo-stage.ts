@@ -1,19 +1,19 @@
 import { ClusterSpec } from '@skep/contract';
+import type { Context } from '../../basics/context.ts';
+import { confirm } from '../../basics/terminal/confirm.ts';
+import type { DemoStage, StageFlags, StageOptions } from '../interface/demo-stage.ts';
 import { requireAccount } from './account-checks.ts';
 import { costSettings } from './app-context.ts';
 import { AwsSession, TEMPORARY_STACK_HOURS } from './aws-session.ts';
 import { printCost } from './cost/cost-table.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
 import { resolveDeployment } from './deployment.ts';
-import type { Context } from '../../basics/context.ts';
-import { confirm } from '../../basics/terminal/confirm.ts';
-import type { Staged, StageFlags, StageOptions } from '../shared/local/demo-stage.ts';
 
 /** Instances take minutes to start. */
 const INSTANCE_MS = 600_000;
 
 /** Rejects with CliError if the user declines the cost, or if the account cannot hold the demo. */
-export async function awsStage(context: Context, { flags, note }: StageOptions): Promise<Staged> {
+export async function awsStage(context: Context, { flags, note }: StageOptions): Promise<DemoStage> {
   const tail = Buffer.from(context.host.random.bytes(3)).toString('hex');
   // The random suffix lets several demos share a deployment.
   const cluster = `demo-${tail}`;

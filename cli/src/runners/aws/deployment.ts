@@ -1,9 +1,9 @@
 /** Resolves the stack, region and profile from flags, the environment and the saved deployment record. */
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import type { StackFlags } from '../interface/flags.ts';
 import { AwsAccount } from './account.ts';
 import { recallDeployment } from './deployments.ts';
-import type { StackFlags } from './flags.ts';
 
 export interface TargetDeployment {
   readonly stack: string;

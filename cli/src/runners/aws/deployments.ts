@@ -5,7 +5,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { readRecord, writePrivately } from '../../operations/daemon/daemon.ts';
+import { readRecord, writePrivately } from '../../basics/private-files.ts';
 
 const Deployment = z.object({
   stack: z.string(),

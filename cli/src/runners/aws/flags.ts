@@ -1,20 +1,7 @@
 /** Options that select the AWS account, region and stack. */
-import type { Command } from 'commander';
-import { InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import type { Context } from '../../basics/context.ts';
-
-export interface RegionFlags {
-  readonly region?: string;
-  readonly json?: boolean;
-}
-
-export interface AwsFlags extends RegionFlags {
-  readonly profile?: string;
-}
-
-export interface StackFlags extends AwsFlags {
-  readonly stack: string;
-}
+import type { RegionFlags } from '../interface/flags.ts';
 
 export const DEFAULT_STACK = 'Skep';
 /** Region for cost estimates if none is set. */

@@ -3,11 +3,11 @@
  * client that uses the admin token from Secrets Manager.
  */
 import { type ApiClient, ApiError } from '@skep/contract';
-import { jsonOf } from '@skep/contract/unknown-values';
+import { jsonOf, messageOf } from '@skep/contract/unknown-values';
 import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
+import { apiClient } from '../../api/client.ts';
 import type { Context } from '../../basics/context.ts';
-import { apiClient } from '../../operations/daemon/connect.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { freePort } from '../../basics/free-port.ts';
@@ -155,7 +155,7 @@ export class RemoteApi {
       this.#options.note('The tunnel is open again.');
       return true;
     } catch (error) {
-      if (!signal.aborted) this.#options.note(error instanceof Error ? error.message : String(error));
+      if (!signal.aborted) this.#options.note(messageOf(error));
       return false;
     }
   }

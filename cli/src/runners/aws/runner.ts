@@ -1,18 +1,20 @@
-import { ClusterSpec } from '@skep/contract';
+import { ClusterSpec, runnerAbilities } from '@skep/contract';
 import { hasApt, installing } from '@skep/control-api/remedies';
-import { AwsAccount } from './account.ts';
-import { type AccountCheck, accountChecks } from './account-checks.ts';
-import { deploymentSize } from './cost/deployment-size.ts';
-import { type AwsFlags, DEFAULT_STACK } from './flags.ts';
 import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
 import { isInstalled } from '../../basics/programs.ts';
-import type { RunOptions } from '../interface/run-options.ts';
-import { estimateOnAws, priceOnAws } from './cost/run-price.ts';
-import { remoteRuns } from '../shared/remote/remote-runner.ts';
+import type { AwsFlags } from '../interface/flags.ts';
 import { type Requirement, succeeds } from '../interface/requirement.ts';
+import type { RunnerOptions } from '../interface/run-options.ts';
 import type { Runner } from '../interface/runner.ts';
+import { remoteRuns } from '../shared/remote/remote-runner.ts';
+import { AwsAccount } from './account.ts';
+import { type AccountCheck, accountChecks } from './account-checks.ts';
+import { deploymentSize } from './cost/deployment-size.ts';
+import { DEFAULT_STACK } from './flags.ts';
 
+/** Time to boot and to terminate EC2 instances. This is an assumption, not a measurement. */
+const AWS_OVERHEAD_MS = 240_000;
 const PLUGIN_PACKAGE = 'session-manager-plugin.deb';
 const PLUGIN_FOLDER = `session-manager-downloads/plugin/latest/ubuntu_${process.arch === 'arm64' ? 'arm64' : '64bit'}`;
 
@@ -83,15 +85,16 @@ export const awsRunner: Runner = {
   name: 'aws',
   nodeIs: 'an EC2 instance',
   requirements: (flags) => [...requirements, ...(flags.runner ? accountRequirements(flags) : [askedByName])],
-  estimate: estimateOnAws,
-  price: priceOnAws,
-  fleet: 'aws',
-  usesStack: true,
-  ...remoteRuns(sessionOf),
+  abilities: runnerAbilities.aws!,
+  runs: remoteRuns('AWS', AWS_OVERHEAD_MS, sessionOf),
+  billing: {
+    price: async (...run) => (await import('./cost/run-price.ts')).priceOfRun(...run),
+    fleet: 'aws',
+  },
   demo: async (context, options) => (await import('./demo-stage.ts')).awsStage(context, options),
 };
 
-async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'flags' | 'note'>) {
+async function sessionOf(context: Context, { flags, note }: RunnerOptions) {
   const { AwsSession } = await import('./aws-session.ts');
   const { stack = DEFAULT_STACK } = flags;
   const options = { flags: { ...flags, stack }, cluster: 'run', ownStack: stack, context: {}, note };

@@ -6,7 +6,7 @@ import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
-import type { AppContext } from './app-context.ts';
+import type { AppContext } from '../interface/flags.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';

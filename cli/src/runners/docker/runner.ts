@@ -1,21 +1,23 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { runnerAbilities } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { containerName } from '@skep/control-api/container-names';
 import { execInContainer } from '@skep/control-api/containers';
 import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
 import { version } from '@skep/p2p-core/version';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { engineRequirements, usableEngine } from './engine.ts';
 import { localRunner } from '../shared/local/local-runner.ts';
 import type { OwnMachines } from '../shared/local/own-machines.ts';
+import { engineRequirements, usableEngine } from './engine.ts';
 
 export const DEFAULT_IMAGE = `skep:${version}`;
 
 export const dockerRunner = localRunner({
   name: 'docker',
   nodeIs: 'a container',
-  usesImage: true,
+  abilities: runnerAbilities.docker!,
   requirements: ({ image = DEFAULT_IMAGE }) => engineRequirements(image),
   choice: ({ image = DEFAULT_IMAGE }, content) => ({
     name: 'docker',
@@ -23,26 +25,30 @@ export const dockerRunner = localRunner({
     dockerHost: usableEngine(),
     content: [...content],
   }),
-  clientPlace: ({ image = DEFAULT_IMAGE }) => ({
-    shell: [
-      'docker',
-      '--host',
-      usableEngine(),
-      'run',
-      '--rm',
-      '--pull=never',
-      '--network=none',
-      '--',
-      image,
-      'sh',
-    ],
-    advice: (packages) =>
-      `The image ${image} lacks ${packages}. Run ` +
-      '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
-  }),
-  // The runner reports other failures itself, such as an engine that does not respond.
-  lacksImage: (image) => /no such image/i.test(String(inspect(image).stderr)),
-  imageId: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
+  software: {
+    clientPlace: ({ image = DEFAULT_IMAGE }) => ({
+      shell: [
+        'docker',
+        '--host',
+        usableEngine(),
+        'run',
+        '--rm',
+        '--pull=never',
+        '--network=none',
+        '--',
+        image,
+        'sh',
+      ],
+      advice: (packages) =>
+        `The image ${image} lacks ${packages}. Run ` +
+        '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
+    }),
+    images: {
+      // The runner reports other failures itself, such as an engine that does not respond.
+      isMissing: (image) => /no such image/i.test(String(inspect(image).stderr)),
+      idOf: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
+    },
+  },
   async exec(node, { dockerHost = usableEngine() }) {
     const container = containerName(node) + (node.hasImage ? '-program' : '');
     const docker = ['docker', '--host', dockerHost, 'exec', node.isTerminal ? '-it' : '-i'];
@@ -93,7 +99,7 @@ async function removeRemains(matches: (owner: string) => boolean): Promise<void>
   try {
     await remains.removeRemains(matches, /^unix:\/\/(.+)/.exec(usableEngine())?.[1]);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = messageOf(error);
     throw new CliError('engine', exitCodes.machine, `${why.slice(0, 1).toUpperCase()}${why.slice(1)}.`, {
       cause: error,
     });

@@ -1,25 +1,26 @@
-import type { RunEvent, RunRecord, RunSample, ScenarioPlan } from '@skep/contract';
-import type { HistoryEntry } from '@skep/contract/study/history';
+import type { RunRecord, ScenarioPlan } from '@skep/contract';
 import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
-import type { SavedRun } from '@skep/experiments/node';
-import type { StackFlags } from '../aws/flags.ts';
+import type { RunListener, SavedRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
-import type { RunnerFlags } from '../../api/runner-choice.ts';
+import type { RunnerFlags, StackFlags } from './flags.ts';
 
-/** The options that `skep run` passes to a runner. */
-export interface RunOptions {
-  readonly seed: string;
-  /** The text of a scenario file that gives the plan. */
-  readonly scenario: string;
+export interface RunnerOptions {
   readonly flags: RunnerFlags & Partial<StackFlags>;
-  readonly listener: RunListener;
-  /** The folder in which the bundle is being written. */
-  readonly bundle?: string;
   readonly note: (text: string) => void;
 }
 
+/** The options of one run. */
+export interface RunOptions extends RunnerOptions {
+  readonly seed: string;
+  /** The text of a scenario file that gives the plan. */
+  readonly scenario: string;
+  readonly listener: RunListener;
+  /** The folder in which the bundle is being written. */
+  readonly bundle?: string;
+}
+
 /** The options for a runner that takes a whole study. */
-export interface StudyRunOptions extends Pick<RunOptions, 'flags' | 'note'> {
+export interface StudyRunOptions extends RunnerOptions {
   onStart(run: PlannedRun): void;
   onProgress(run: PlannedRun, progress: Partial<ExperimentProgress>): void;
   /** Throws `CliError` if the run could not be saved. */
@@ -32,12 +33,5 @@ export interface RunWorker {
   close(): unknown;
 }
 
-export interface RunListener {
-  onEvent(event: RunEvent): void;
-  onSample(sample: RunSample): void;
-  onLog(slot: string, text: string): void;
-  onHistory(history: readonly HistoryEntry[]): void;
-  onInterrupt(record: RunRecord): void;
-  onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
-  onTrace?(entry: object): void;
-}
+/** Holds the id of the remote study until all its runs are downloaded. */
+export const PENDING_FILE = '.pending-study';

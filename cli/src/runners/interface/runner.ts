@@ -1,74 +1,97 @@
-import type { LocalAbilities, NodeView, RunRecord, ScenarioPlan } from '@skep/contract';
+import type { Abilities, NodeView } from '@skep/contract';
 import type { PlannedRun, RunSize } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/node';
-import type { AwsFlags, RegionFlags } from '../aws/flags.ts';
+import type { RunnerChoice } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
-import type { Staged, StageOptions } from '../shared/local/demo-stage.ts';
-import type { RunOptions, RunWorker, StudyRunOptions } from './run-options.ts';
-import type { RunnerChoice, RunnerFlags } from '../../api/runner-choice.ts';
-import type { RunEstimate } from '../aws/cost/run-price.ts';
-import type { ClientPlace } from '../../operations/scenario/installed-clients.ts';
+import type { DemoStage, StageOptions } from './demo-stage.ts';
+import type { AwsFlags, RegionFlags, RunnerFlags } from './flags.ts';
 import type { Requirement } from './requirement.ts';
-
-export interface ExecTarget extends Pick<NodeView, 'slot' | 'generation' | 'attempt'> {
-  readonly machine: string;
-  readonly clusterUid: string;
-  readonly hasImage: boolean;
-  readonly isTerminal: boolean;
-}
+import type { RunnerOptions, RunWorker, StudyRunOptions } from './run-options.ts';
 
 /**
- * A place where nodes run. Each command offers the runners that have its method. Commands load all runners
- * at start, so a runner imports large modules inside its methods.
+ * A place where nodes run. Each command offers the runners that have the part that it needs. Commands load all
+ * runners at start, so a runner imports large modules inside its methods.
  */
 export interface Runner {
   readonly name: string;
   /** Completes "each node is …" in the help. */
   readonly nodeIs: string;
-  /** Whether runs repeat exactly, cannot disturb each other, and call `onTrace`. */
-  readonly isSimulated?: boolean;
-  /** Whether the runner accepts --image. */
-  readonly usesImage?: boolean;
-  /** Whether the runner accepts --context, --namespace and --values. */
-  readonly usesChart?: boolean;
-  /** The default of `skep up --timeout`, if machines may need minutes to start. */
-  readonly startMs?: number;
-  /** Whether the runner accepts --stack, --region and --profile. */
-  readonly usesStack?: boolean;
+  /** The runner's entry in `runnerAbilities`, with the abilities that depend on this computer. */
+  readonly abilities: Abilities;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
   requirements(flags: RunnerFlags & AwsFlags): readonly Requirement[];
-  readonly localAbilities?: LocalAbilities;
-  /** Implemented by runners that can look for other BitTorrent clients before a run. */
-  clientPlace?(flags: { readonly image?: string }): ClientPlace;
-  /** Whether the image of a group is known to be missing. */
-  lacksImage?(image: string): boolean;
-  /** The ID of an image, by default that of Skep's nodes. Empty if it is unknown. */
-  imageId?(image?: string): string;
-  /** Runs a scenario for `skep run`. */
-  run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
-  /** Predicts the cost of one run, for --dry-run and the progress display. */
+  readonly runs: Runs;
+  readonly clusters?: LastingClusters;
+  readonly software?: NodeSoftware;
+  readonly billing?: Billing;
+  /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
+  demo?(context: Context, options: StageOptions): Promise<DemoStage>;
+}
+
+/** Runs scenarios for `skep run` and `skep hunt`. The caller saves the data that its listener receives. */
+export interface Runs {
+  /** Predicts the cost of one run. docs/reference/study.md has the measurements behind the estimates. */
   estimate(size: RunSize): RunEstimate;
-  /** US dollars for a run that takes `timeMs`. Absent if runs are free. */
-  price?(context: Context, size: RunSize, timeMs: number, flags: RegionFlags): Promise<number>;
-  /** The simulator's preset for this runner. If set, `skep run` rehearses each variant with it first. */
-  readonly fleet?: SimRequest['fleet'];
+  /** Performs a single run. */
+  run: RunWorker['run'];
   /** Creates workers for a series of runs. Rejects with `CliError` if the runner cannot have that many. */
-  workers?(
-    context: Context,
-    options: Pick<RunOptions, 'flags' | 'note'>,
-    count: number,
-  ): Promise<RunWorker[]>;
-  /** Takes all `runs` of a study at once, in place of a call of `run` for each. Saves them with `folder.begin`. */
+  workers(context: Context, options: RunnerOptions, count: number): Promise<RunWorker[]>;
+  /** Takes all `runs` of a study at once, so that they go on without this command. Saves them in `folder`. */
   runStudy?(
     context: Context,
     folder: StudyFolder,
     runs: readonly PlannedRun[],
     options: StudyRunOptions,
   ): Promise<void>;
-  /** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
-  exec?(node: ExecTarget, choice: RunnerChoice): Promise<{ line: string[]; env?: NodeJS.ProcessEnv }>;
-  /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
-  demo?(context: Context, options: StageOptions): Promise<Staged>;
+}
+
+/** Clusters that outlive the command, for `skep up` and `skep run --keep`. */
+export interface LastingClusters {
   /** Returns the settings of the control API that `skep up` starts. Nodes may read the paths in `content`. */
-  up?(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
+  settings(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
+  /** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
+  exec(node: ExecTarget, choice: RunnerChoice): Promise<{ line: string[]; env?: NodeJS.ProcessEnv }>;
+}
+
+/** Inspects the software of the nodes before a run. */
+export interface NodeSoftware {
+  clientPlace(flags: { readonly image?: string }): ClientPlace;
+  readonly images?: {
+    /** Whether the image of a group is known to be missing. */
+    isMissing(image: string): boolean;
+    /** The ID of an image, by default that of Skep's nodes. Empty if it is unknown. */
+    idOf(image?: string): string;
+  };
+}
+
+/** The part of a runner whose runs cost money. */
+export interface Billing {
+  /** US dollars for a run that takes `timeMs`. */
+  price(context: Context, size: RunSize, timeMs: number, flags: RegionFlags): Promise<number>;
+  /** The simulator's preset with which `skep run` rehearses each variant first. */
+  readonly fleet: SimRequest['fleet'];
+}
+
+export interface RunEstimate {
+  /** Real time, including startup. */
+  readonly timeMs: number;
+  /** Peak memory on this computer. */
+  readonly memoryBytes: number;
+  /** Temporary files on this computer. */
+  readonly scratchBytes: number;
+}
+
+/** The place where a runner starts other clients. */
+export interface ClientPlace {
+  /** A command line that starts a shell like that of a node. */
+  readonly shell: readonly [string, ...string[]];
+  /** Tells the user how to get these Debian packages. */
+  advice(packages: string): string;
+}
+
+export interface ExecTarget extends Pick<NodeView, 'slot' | 'generation' | 'attempt'> {
+  readonly machine: string;
+  readonly clusterUid: string;
+  readonly hasImage: boolean;
+  readonly isTerminal: boolean;
 }

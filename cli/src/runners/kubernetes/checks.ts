@@ -2,8 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseAllDocuments } from 'yaml';
+import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { builtFile } from '../../basics/programs.ts';
-import type { KubernetesTarget, RunnerFlags } from '../../api/runner-choice.ts';
+import type { RunnerFlags } from '../interface/flags.ts';
 import { CONTROL_API_SELECTOR, conditionOf, type Item, list, problemOf } from './pod-status.ts';
 import { claimIn, conflictOf, installedValues, valuesOf } from './release.ts';
 import { call, RELEASE } from './target.ts';

@@ -1,8 +1,8 @@
 /** Waits for the control API's pod, and finds Kubernetes' own reason if a pod does not start. */
 import type { Clock } from '@skep/p2p-core/host';
+import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import { call, commandIn, describeTarget, RELEASE } from './target.ts';

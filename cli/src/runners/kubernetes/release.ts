@@ -4,10 +4,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@skep/contract/unknown-values';
 import { isOffline } from '@skep/p2p-core/host/node';
 import { parse } from 'yaml';
+import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { builtFile } from '../../basics/programs.ts';
-import type { KubernetesTarget, RunnerFlags } from '../../api/runner-choice.ts';
+import type { RunnerFlags } from '../interface/flags.ts';
 import { awaitControlApi, type Item, list } from './pod-status.ts';
 import { call, commandIn, describeTarget, RELEASE } from './target.ts';
 

@@ -1,47 +1,40 @@
 import { join } from 'node:path';
+import { runnerAbilities } from '@skep/contract';
 import { execInContainer } from '@skep/control-api/containers';
 import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../../basics/context.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
-import type { RunOptions } from '../interface/run-options.ts';
-import { placeOptions, type RunnerFlags } from '../../api/runner-choice.ts';
-import { estimateOnKubernetes } from '../aws/cost/run-price.ts';
-import { remoteRuns } from '../shared/remote/remote-runner.ts';
+import { placeOptions, type RunnerFlags } from '../interface/flags.ts';
 import { type Requirement, succeeds } from '../interface/requirement.ts';
+import type { RunnerOptions } from '../interface/run-options.ts';
 import type { Runner } from '../interface/runner.ts';
+import { remoteRuns } from '../shared/remote/remote-runner.ts';
 
-/** Allows time for an autoscaler to add a Kubernetes node, and for that node to pull the image. */
-const POD_MS = 1_200_000;
+const abilities = runnerAbilities.kubernetes!;
+/** Time to start and to delete pods whose image is already on the Kubernetes nodes. */
+const KUBERNETES_OVERHEAD_MS = 20_000;
 
 export const kubernetesRunner: Runner = {
   name: 'kubernetes',
   nodeIs: 'a pod',
-  usesImage: true,
-  usesChart: true,
-  startMs: POD_MS,
-  estimate: estimateOnKubernetes,
+  abilities,
   requirements: (flags) => [
     { name: 'kubectl', fix: 'sudo snap install kubectl --classic', check: succeeds('command -v kubectl') },
     { name: 'helm', fix: 'sudo snap install helm --classic', check: succeeds('command -v helm') },
     ...clusterNeeds(flags),
   ],
-  async up({ env, interrupts }, flags) {
-    const { resolveTarget } = await import('./target.ts');
-    return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };
+  clusters: {
+    async settings({ env, interrupts }, flags) {
+      const { resolveTarget } = await import('./target.ts');
+      return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };
+    },
+    async exec({ machine, hasImage, isTerminal }, { kubernetes }) {
+      const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
+      const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', hasImage ? 'program' : 'agent', '--'];
+      return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
+    },
   },
-  async exec({ machine, hasImage, isTerminal }, { kubernetes }) {
-    const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
-    const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', hasImage ? 'program' : 'agent', '--'];
-    return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
-  },
-  ...remoteRuns(sessionOf),
-  async workers(context, options, count) {
-    if (count > 1)
-      throw usageError('On Kubernetes, the control API performs one run at a time. Remove --jobs.');
-    return [
-      await (await import('../shared/remote/remote-runs.ts')).remoteWorker(context, await sessionOf(context, options)),
-    ];
-  },
+  runs: remoteRuns('Kubernetes', KUBERNETES_OVERHEAD_MS, sessionOf),
   async demo(context, options) {
     const session = await sessionOf(context, options);
     return {
@@ -49,7 +42,7 @@ export const kubernetesRunner: Runner = {
       cluster: session.cluster,
       nodeIs: 'a pod',
       howKilled: 'with SIGKILL',
-      servingMs: POD_MS,
+      servingMs: abilities.startMs!,
       healingMs: 300_000,
       orphanMs: 60_000,
       reachesNodes: false,
@@ -64,7 +57,7 @@ export const kubernetesRunner: Runner = {
   },
 };
 
-async function sessionOf(context: Context, { flags, note }: Pick<RunOptions, 'flags' | 'note'>) {
+async function sessionOf(context: Context, { flags, note }: RunnerOptions) {
   const { KubernetesSession } = await import('./session.ts');
   return new KubernetesSession(context, flags, note);
 }

@@ -2,10 +2,11 @@
 import { execFile } from 'node:child_process';
 import { delimiter, resolve } from 'node:path';
 import { shellCommand } from '@skep/experiments/shell-command';
+import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import type { KubernetesTarget, RunnerFlags } from '../../api/runner-choice.ts';
+import type { RunnerFlags } from '../interface/flags.ts';
 
 /** The name of the Helm release, and of each of its objects. */
 export const RELEASE = 'skep';

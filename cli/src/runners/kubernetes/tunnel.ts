@@ -9,10 +9,10 @@ import {
   signalProcess,
 } from '@skep/p2p-core/process-identity';
 import { sleep } from '@skep/p2p-core/timing';
+import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { freePort } from '../../basics/free-port.ts';
-import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { until } from '../../basics/timing.ts';
 import { awaitControlApi } from './pod-status.ts';
 import { call, directTo, RELEASE } from './target.ts';

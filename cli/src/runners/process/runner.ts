@@ -1,4 +1,4 @@
-import type { NodeView } from '@skep/contract';
+import { type NodeView, runnerAbilities } from '@skep/contract';
 import {
   downloadLimitNeed,
   execInProcess,
@@ -15,9 +15,9 @@ import {
 } from '@skep/p2p-core/process-identity';
 import { sleep } from '@skep/p2p-core/timing';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import { after, type Requirement, succeeds } from '../interface/requirement.ts';
 import { localRunner } from '../shared/local/local-runner.ts';
 import type { OwnMachines } from '../shared/local/own-machines.ts';
-import { after, type Requirement, succeeds } from '../interface/requirement.ts';
 
 /** Skep creates missing folders, so the nearest existing one must be writable. */
 const CAN_WRITE = `p=$1; while [ ! -e "$p" ]; do p=\${p%/*}; p=\${p:-/}; done; [ -d "$p" ] && [ -w "$p" ]`;
@@ -50,11 +50,13 @@ export const processRunner = localRunner({
   nodeIs: 'a process',
   requirements: () => [stateFolder, ...systemRequirements()],
   choice: () => ({ name: 'process' }),
-  localAbilities,
-  clientPlace: () => ({
-    shell: ['sh'],
-    advice: (packages) => `A client is not installed. ${describeRemedy(installing(packages))}`,
-  }),
+  abilities: { ...runnerAbilities.process, ...localAbilities },
+  software: {
+    clientPlace: () => ({
+      shell: ['sh'],
+      advice: (packages) => `A client is not installed. ${describeRemedy(installing(packages))}`,
+    }),
+  },
   exec: async ({ machine }) => ({
     line: execInProcess(machine),
     env: { PATH: process.env.PATH, TERM: process.env.TERM },

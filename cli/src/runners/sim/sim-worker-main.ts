@@ -7,7 +7,17 @@ import { runInSim } from '@skep/sim';
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => {});
 process.on('disconnect', () => process.exit());
 
-process.on('message', async ({ plan, seed, fleet }: SimRequest) => {
+let interruption = new AbortController();
+process.on('message', (message: SimRequest | 'interrupt') => {
+  if (message === 'interrupt') return interruption.abort();
+  interruption = new AbortController();
+  const { signal } = interruption;
+  simulate(message, signal).catch((error) => {
+    if (!signal.aborted) throw error;
+  });
+});
+
+async function simulate({ plan, seed, fleet }: SimRequest, signal: AbortSignal): Promise<void> {
   let batch: SimUpdate = { events: [], samples: [] };
   const send = (rest: Partial<SimUpdate>) => {
     process.send!({ ...batch, ...rest });
@@ -17,10 +27,11 @@ process.on('message', async ({ plan, seed, fleet }: SimRequest) => {
     seed,
     fleet,
     version,
-    signal: new AbortController().signal,
+    signal,
     onEvent: (event) => batch.events.push(event),
     onSample: (sample) => batch.samples.push(sample),
     onProgress: (progress) => send({ progress }),
+    onInterrupt: (partial) => send({ partial }),
   });
   send({ record });
-});
+}

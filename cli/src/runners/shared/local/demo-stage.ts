@@ -1,50 +1,20 @@
-/** A stage is a place where the demo runs. This file has the interface and the stage on this computer. */
+/** The demo's stage on this computer. */
 
-import type { AppContext } from '../../aws/app-context.ts';
-import type { AwsFlags } from '../../aws/flags.ts';
+import { statSync } from 'node:fs';
 import type { Context } from '../../../basics/context.ts';
-import { PrivateSession, type SessionOptions } from './private-session.ts';
-import type { RunnerFlags } from '../../../api/runner-choice.ts';
+import { requireSpace } from '../../../basics/disk.ts';
+import { exitCodes } from '../../../basics/exit-codes.ts';
+import { CliError } from '../../../basics/failure.ts';
 import { stateDirectory } from '../../../basics/state-directory.ts';
-import { requireReadable, requireSpace } from '../../../operations/demo/content.ts';
-import type { DemoSession, DemoStage } from '../../../operations/demo/demo.ts';
+import type { DemoStage, StageOptions } from '../../interface/demo-stage.ts';
+import { PrivateSession, type SessionOptions } from './private-session.ts';
 
-/** A demo session with failure handling and cleanup. */
-export interface StagedSession extends DemoSession {
-  /** Aborted with `CliError` if the control API keeps crashing. */
-  readonly failure: AbortSignal;
-  /** Saves the logs and returns their directory. */
-  saveLogs(): Promise<string>;
-  /** Removes everything that the session created. Stops waiting if `hurry` is aborted. */
-  end(hurry: AbortSignal): Promise<void>;
-}
-
-export interface Staged extends DemoStage {
-  readonly session: StagedSession;
-}
-
-export interface StageFlags extends AwsFlags, RunnerFlags {
-  readonly bootstrap: number;
-  readonly index: number;
-  readonly peers: number;
-  readonly keep?: boolean;
-  /** The AWS deployment to use. Without it, the demo deploys its own and destroys it at the end. */
-  readonly stack?: string;
-  readonly appContext?: AppContext;
-  readonly yes?: boolean;
-}
-
-export interface StageOptions {
-  readonly flags: StageFlags;
-  readonly contentPath: string;
-  readonly note: (text: string) => void;
-}
-
-type LocalOptions = StageOptions & Pick<SessionOptions, 'runner' | 'machines'> & Pick<Staged, 'nodeIs'>;
+type LocalOptions = StageOptions & Pick<SessionOptions, 'runner' | 'machines'> & Pick<DemoStage, 'nodeIs'>;
 
 const NAME = 'demo';
 
-export function localStage({ host, env }: Context, options: LocalOptions): Staged {
+/** Throws `CliError` if the nodes cannot read the content. */
+export function localStage({ host, env }: Context, options: LocalOptions): DemoStage {
   const { runner, machines, nodeIs, flags, note } = options;
   for (const path of runner.content ?? []) requireReadable(path);
   const keep = flags.keep === true;
@@ -64,4 +34,15 @@ export function localStage({ host, env }: Context, options: LocalOptions): Stage
       return { contentRoot };
     },
   };
+}
+
+/** Throws `CliError` unless the path is world-readable. Nodes in containers run as another user. */
+function requireReadable(path: string): void {
+  const { mode } = statSync(path);
+  if ((mode & 0o004) !== 0) return;
+  throw new CliError(
+    'permission',
+    exitCodes.machine,
+    `Nodes in containers cannot read ${path}. Make it readable with \`chmod o+r\`.`,
+  );
 }

@@ -3,13 +3,13 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
-import { generatedContent, runExperiment } from '@skep/experiments';
+import { runOnCluster } from '@skep/experiments/node';
 import { version } from '@skep/p2p-core/version';
+import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
-import { PrivateSession, type SessionOptions } from './private-session.ts';
-import { requireSpace } from '../../../operations/demo/content.ts';
-import { sendPacks } from '../../../operations/scenario/program-files.ts';
+import { requireSpace } from '../../../basics/disk.ts';
 import type { RunOptions } from '../../interface/run-options.ts';
+import { PrivateSession, type SessionOptions } from './private-session.ts';
 
 /** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */
 export async function runOnMachines(
@@ -25,26 +25,16 @@ export async function runOnMachines(
     await session.start();
     await sendPacks(host, session.api, plan.packs, signal);
     session.expectCluster();
-    const record = await runExperiment(
+    const onProgress: typeof listener.onProgress = (progress) => {
+      listener.onProgress(progress);
+      // Listing the nodes records their machines for cleanup.
+      void session.nodes().catch(() => undefined);
+    };
+    const scratch = join(session.directory, 'content');
+    const record = await runOnCluster(
       plan,
-      {
-        api: session.api,
-        clock: host.clock,
-        compute: host.compute,
-        content: generatedContent(
-          { host, api: session.api },
-          { cluster: 'run', seed, scratch: join(session.directory, 'content'), signal },
-        ),
-        listener: {
-          ...listener,
-          onProgress: (progress) => {
-            listener.onProgress(progress);
-            // Listing the nodes records their machines for cleanup.
-            void session.nodes().catch(() => undefined);
-          },
-        },
-      },
-      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, signal },
+      { host, api: session.api, listener: { ...listener, onProgress } },
+      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal },
     );
     if (record.verdict === 'inconclusive' && bundle !== undefined)
       await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);

@@ -1,19 +1,20 @@
+import type { RunSize } from '@skep/experiments';
 import type { Clock } from '@skep/p2p-core/host';
+import type { RunnerChoice } from '../../../api/runner-choice.ts';
+import type { RunnerFlags } from '../../interface/flags.ts';
 import type { RunWorker } from '../../interface/run-options.ts';
-import type { RunnerChoice, RunnerFlags } from '../../../api/runner-choice.ts';
-import { estimateLocally } from '../../aws/cost/run-price.ts';
+import type { LastingClusters, RunEstimate, Runner } from '../../interface/runner.ts';
 import type { OwnMachines } from './own-machines.ts';
-import type { Runner } from '../../interface/runner.ts';
 
-interface LocalRunner
-  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'clientPlace' | 'requirements' | 'exec'>>,
-    Pick<Runner, 'usesImage' | 'lacksImage' | 'localAbilities' | 'imageId'> {
+const localMs = { base: 3_000, perNode: 400 };
+
+interface LocalRunner extends Omit<Runner, 'runs' | 'clusters' | 'demo'>, Pick<LastingClusters, 'exec'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
 }
 
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
-export function localRunner({ ownMachines, choice, ...shared }: LocalRunner): Runner {
+export function localRunner({ ownMachines, choice, exec, ...shared }: LocalRunner): Runner {
   const { nodeIs } = shared;
   const run: RunWorker['run'] = async (context, plan, options) => {
     const { runOnMachines } = await import('./local-run.ts');
@@ -22,14 +23,24 @@ export function localRunner({ ownMachines, choice, ...shared }: LocalRunner): Ru
   };
   return {
     ...shared,
-    estimate: estimateLocally,
-    up: async (_, flags, content) => choice(flags, content),
-    run,
-    workers: async (_, __, length) => Array.from({ length }, () => ({ run, close() {} })),
+    clusters: { settings: async (_, flags, content) => choice(flags, content), exec },
+    runs: {
+      estimate,
+      run,
+      workers: async (_, __, length) => Array.from({ length }, () => ({ run, close() {} })),
+    },
     async demo(context, options) {
       const { localStage } = await import('./demo-stage.ts');
       const runner = choice(options.flags, [options.contentPath]);
       return localStage(context, { ...options, nodeIs, runner, machines: ownMachines(context.host.clock) });
     },
+  };
+}
+
+function estimate({ nodes, peers, durationMs, contentBytes }: RunSize): RunEstimate {
+  return {
+    timeMs: localMs.base + localMs.perNode * nodes + durationMs,
+    memoryBytes: (200 + 80 * nodes) * 2 ** 20,
+    scratchBytes: contentBytes * (peers + 1),
   };
 }

@@ -5,20 +5,20 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ApiClient, ApiError, type NodeView } from '@skep/contract';
-import type { Clock, Host } from '@skep/p2p-core/host';
+import type { ApiClient, NodeView } from '@skep/contract';
+import type { Host } from '@skep/p2p-core/host';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
-import { sleep } from '@skep/p2p-core/timing';
-import { exitCodes } from '../../../basics/exit-codes.ts';
-import { CliError, describeFailure } from '../../../basics/failure.ts';
-import { type RunnerChoice, runnerEnvironment } from '../../../api/runner-choice.ts';
-import type { OwnMachines } from './own-machines.ts';
+import { apiClient } from '../../../api/client.ts';
 import { saveClusterLogs, saveTo } from '../../../api/cluster-logs.ts';
-import { apiClient } from '../../../operations/daemon/connect.ts';
 import { type ControlApiProcess, startControlApi, stopControlApi } from '../../../api/control-api-process.ts';
-import { newToken, writePrivately } from '../../../operations/daemon/daemon.ts';
+import { deleteCluster } from '../../../api/delete-cluster.ts';
+import { type RunnerChoice, runnerEnvironment } from '../../../api/runner-choice.ts';
 import { shareApi, unshareApi } from '../../../api/shared-apis.ts';
 import { supervise } from '../../../api/supervise.ts';
+import { exitCodes } from '../../../basics/exit-codes.ts';
+import { CliError, describeFailure } from '../../../basics/failure.ts';
+import { newToken, writePrivately } from '../../../basics/private-files.ts';
+import type { OwnMachines } from './own-machines.ts';
 
 const MAX_RESTARTS = 5;
 const DELETE_MS = 20_000;
@@ -133,7 +133,8 @@ export class PrivateSession {
     try {
       if (this.#clusterRequested && this.#api !== undefined) {
         await this.nodes().catch(() => undefined);
-        await this.#deleteCluster(clock, hurry).catch(() => undefined);
+        const limits = { clock, signal: hurry, timeoutMs: DELETE_MS, everyMs: 50 };
+        await deleteCluster(this.api, this.#options.cluster, limits).catch(() => undefined);
       }
       if (this.#process !== undefined) await stopControlApi(this.#process.process, clock, hurry);
     } finally {
@@ -181,20 +182,5 @@ export class PrivateSession {
     }
     this.#options.note(`The control API exited (${how}); starting it again.`);
     await this.#startApi(Number(new URL(this.url).port));
-  }
-
-  async #deleteCluster(clock: Clock, hurry: AbortSignal): Promise<void> {
-    const params = { cluster: this.#options.cluster };
-    const call = { params, timeoutMs: 5_000, signal: hurry };
-    const giveUpAt = clock.now() + DELETE_MS;
-    try {
-      await this.api.deleteCluster(call);
-      while (clock.now() < giveUpAt) {
-        await this.api.getCluster(call);
-        await sleep(clock, 50, hurry);
-      }
-    } catch (error) {
-      if (!(error instanceof ApiError && error.status === 404)) throw error;
-    }
   }
 }

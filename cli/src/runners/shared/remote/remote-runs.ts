@@ -4,14 +4,19 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient, RunRecord, ScenarioPlan } from '@skep/contract';
-import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
-import type { StudyFolder } from '@skep/experiments/node';
+import type { PlannedRun } from '@skep/experiments';
+import { performRun, type StudyFolder } from '@skep/experiments/node';
+import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
 import { exitCodes } from '../../../basics/exit-codes.ts';
 import { CliError } from '../../../basics/failure.ts';
-import { sendPacks } from '../../../operations/scenario/program-files.ts';
+import {
+  PENDING_FILE,
+  type RunOptions,
+  type RunWorker,
+  type StudyRunOptions,
+} from '../../interface/run-options.ts';
 import { RemoteStudy, type RunFollower } from './remote-study.ts';
-import type { RunOptions, RunWorker, StudyRunOptions } from '../../interface/run-options.ts';
 
 /** The connection to the control API. `end` also follows a failed `start`. */
 export interface RemoteSession {
@@ -22,11 +27,9 @@ export interface RemoteSession {
   end(hurry: AbortSignal): Promise<void>;
 }
 
-/** Holds the id of the remote study until all its runs are downloaded. */
-export const PENDING_FILE = '.pending-study';
 const newId = () => randomBytes(6).toString('hex');
 
-/** See `Runner.run`. */
+/** See `Runs.run`. */
 export async function runRemotely(
   context: Context,
   session: RemoteSession,
@@ -44,7 +47,8 @@ export async function runRemotely(
       onProgress: ({ progress = {} }) => listener.onProgress(progress),
       onFinish: async (run) => {
         record = await remote.download(run, listener);
-        if (run.state === 'cancelled') listener.onInterrupt(record);
+        // After Ctrl-C, `follow` rejects even if the run has just finished.
+        if (context.interrupts.signal.aborted) listener.onInterrupt(record);
       },
     });
     if (record !== undefined) return record;
@@ -64,7 +68,7 @@ export async function remoteWorker({ interrupts }: Context, session: RemoteSessi
   };
 }
 
-/** See `Runner.runStudy`. First collects the runs that an earlier command sent but did not download. */
+/** See `Runs.runStudy`. First collects the runs that an earlier command sent but did not download. */
 export async function runStudyRemotely(
   context: Context,
   session: RemoteSession,
@@ -109,17 +113,15 @@ function collector(
     async onFinish(view) {
       const run = missing.get(view.number);
       if (run === undefined) return;
-      const bundle = folder.begin(run);
-      try {
-        const record = await remote.download(view, bundle.collector).catch((error) => {
-          if (!(error instanceof CliError && error.code === 'no-results')) throw error;
-          return inconclusiveRecord(folder.study, run, error.message);
-        });
-        options.onFinish(run, bundle.finish(record));
-        missing.delete(run.number);
-      } finally {
-        bundle.discard();
-      }
+      const saved = await performRun({
+        study: folder.study,
+        run,
+        bundle: folder.begin(run),
+        measure: (listener) => remote.download(view, listener),
+        tolerates: (error) => error instanceof CliError && error.code === 'no-results',
+      });
+      options.onFinish(run, saved);
+      missing.delete(run.number);
     },
   };
 }

@@ -8,15 +8,16 @@ import {
   type RunRecord,
   type RunView,
 } from '@skep/contract';
+import { yamlOptions } from '@skep/contract/yaml-options';
+import type { RunListener } from '@skep/experiments/node';
 import { type Clock, HostError } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
-import type { Context } from '../../../basics/context.ts';
+import * as yaml from 'yaml';
 import { obstacleNotes } from '../../../api/refusals.ts';
+import type { Context } from '../../../basics/context.ts';
 import { exitCodes } from '../../../basics/exit-codes.ts';
 import { CliError, isTransient } from '../../../basics/failure.ts';
 import { until } from '../../../basics/timing.ts';
-import type { RunListener } from '../../interface/run-options.ts';
-import { withoutSetup } from '../../../operations/scenario/setup.ts';
 
 export interface RemoteStudyComponents {
   /** Must keep working after the first Ctrl-C. */
@@ -89,7 +90,7 @@ export class RemoteStudy {
         note(`Study ${study} may still be running. To cancel it, send DELETE /v1/studies/${study}.`);
       throw error;
     }
-    // An interrupted run may have left logs.
+    // An interrupted run keeps its data.
     for (const run of isCancelled ? this.#seen.values() : []) {
       if (run.state !== 'cancelled' || run.attempts === 0) continue;
       if ((await this.#call((api) => api.getRun({ params: { run: run.id } }))).record)
@@ -165,4 +166,11 @@ export class RemoteStudy {
         }),
     );
   }
+}
+
+/** The text of a scenario for a control API, which refuses `setup`. */
+export function withoutSetup(scenario: string): string {
+  // An object would sort the numeric steps of `vary`, and so change the numbers of the runs.
+  const fields: Map<string, unknown> = yaml.parse(scenario, { ...yamlOptions, mapAsMap: true });
+  return fields.delete('setup') ? yaml.stringify(fields) : scenario;
 }

@@ -1,0 +1,32 @@
+/** The files in the state directory that say where a running control API is. */
+
+import { join } from 'node:path';
+import { isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
+import * as z from 'zod';
+import { readOrEmpty, readRecord } from '../basics/private-files.ts';
+
+export interface DaemonRecord {
+  readonly url: string;
+  readonly token: string;
+  readonly process: ProcessIdentity;
+}
+
+export const Address = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
+
+export const addressFile = (directory: string): string => join(directory, 'control-api.json');
+
+export const tokenFile = (directory: string): string => join(directory, 'admin-token');
+
+/** Returns undefined if the daemon is not running. */
+export function readDaemonRecord(directory: string): DaemonRecord | undefined {
+  return readRunningApi(addressFile(directory), tokenFile(directory));
+}
+
+/** Reads the two files that describe a control API. Returns undefined if their process is not running. */
+export function readRunningApi(addressPath: string, tokenPath: string): DaemonRecord | undefined {
+  const address = readRecord(addressPath, Address);
+  const token = readOrEmpty(tokenPath).trim();
+  if (address === undefined || token === '') return undefined;
+  const { url, ...identity } = address;
+  return isAlive(identity) ? { url, token, process: identity } : undefined;
+}

@@ -1,0 +1,94 @@
+/** Decides from the arguments of `skep hunt` what to hunt in, where, and for how long. */
+
+import { join } from 'node:path';
+import { planStudy, type StudyPlan } from '@skep/experiments';
+import {
+  type HuntPlan,
+  huntIssues,
+  longFaults,
+  scenarioWith,
+  Targets,
+  type Trial,
+} from '@skep/experiments/hunt';
+import { version } from '@skep/p2p-core/version';
+import { absolutePath } from '../../basics/arguments.ts';
+import type { Context } from '../../basics/context.ts';
+import { usageError } from '../../basics/failure.ts';
+import type { RunnerFlags } from '../../runners/interface/flags.ts';
+import { chosenRunner } from '../../runners/registry.ts';
+import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
+
+export interface HuntFlags extends RunnerFlags {
+  readonly runs?: number;
+  readonly for?: number;
+  readonly seed?: string;
+  readonly jobs?: number;
+  readonly keepGoing?: boolean;
+  readonly out?: string;
+  readonly junit?: string;
+  readonly json?: boolean;
+}
+
+export const DEFAULT_RUNS = 30;
+
+/** All runs use the default seed of `skep run`, so that a finding's file fails again without `--seed`. */
+const RUN_SEED = '1';
+
+export type HuntAssignment = Awaited<ReturnType<typeof assignHunt>>;
+
+/** Reads and checks the scenario. Writes nothing. Rejects with `CliError`. */
+export async function assignHunt(context: Context, file: string, given: HuntFlags) {
+  const flags = { ...given, runner: given.runner ?? (await defaultRunner(context.host, file)) };
+  const runner = chosenRunner('hunt', flags);
+  const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;
+  const { runs = forMs === Infinity ? DEFAULT_RUNS : Infinity } = flags;
+  const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version };
+  const study = await loadStudy(context, file, {
+    ...options,
+    check: (each) => runnerIssues(runner, each, flags),
+  });
+  if (study.hunt === undefined)
+    throw usageError(`${file} has no field hunt. Add one, such as hunt: { nodes: GROUP, recovery: 20s }.`);
+  if (study.runs.length > 1)
+    throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
+  const { text, plan } = study.hunt;
+  // A scenario with only a workload has not been checked for a hunt yet.
+  const [issue] = huntIssues(plan);
+  if (issue !== undefined) throw usageError(`${file}: ${issue.path.join('.')}: ${issue.message}`);
+  const planOf = (trial: Pick<Trial, 'timeline' | 'forMs'>): StudyPlan => {
+    const planned = planStudy(scenarioWith(text, plan, trial), options);
+    const { directory, packs } = study.variants[0]!.plan;
+    Object.assign(planned.variants[0]!.plan, directory && { directory }, packs && { packs });
+    return planned;
+  };
+  requireFaults(
+    plan,
+    (timeline) => runnerIssues(runner, planOf({ timeline }).variants[0]!.plan, flags)[0]?.message,
+  );
+  const isRepeatable = runner.abilities.simulates === true;
+  const search = { seed, runs, forMs, keepsGoing: flags.keepGoing === true, isRepeatable };
+  const path = join(out, `${plan.name}-hunt-${runner.name}`);
+  return { file, flags, runner, study, plan, planOf, search, path };
+}
+
+/** Throws `CliError` before the first run if the nodes or the runner do not allow the hunt's faults. */
+function requireFaults(plan: HuntPlan, refusalOf: (timeline: Trial['timeline']) => string | undefined): void {
+  const targets = new Targets(plan);
+  for (const kind of plan.hunt.faults ?? [undefined]) {
+    const ofKind = new Targets({
+      ...plan,
+      hunt: { ...plan.hunt, loseDisks: undefined, faults: kind && [kind] },
+    });
+    if (longFaults(ofKind, '1').length === 0)
+      throw usageError(
+        `No ${kind ?? 'generated'} fault fits these nodes and this timeline. Change hunt.nodes or hunt.faults.`,
+      );
+  }
+  for (const each of longFaults(targets, '1')) {
+    const refusal = refusalOf([each]);
+    if (refusal !== undefined)
+      throw usageError(
+        `This runner cannot inject a ${each.fault.kind} fault. ${refusal} Or list the other kinds in hunt.faults.`,
+      );
+  }
+}

@@ -1,0 +1,77 @@
+/** Performs the runs that a hunt asks for. */
+
+import { join } from 'node:path';
+import { type HuntPort, Roles, type Trial } from '@skep/experiments/hunt';
+import { BundleWriter, performRun } from '@skep/experiments/node';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import type { RunWorker } from '../../runners/interface/run-options.ts';
+import { hasOtherCode } from '../scenario/program-files.ts';
+import { type HuntBoard, labelOf } from './hunt-board.ts';
+import type { HuntFolder } from './hunt-folder.ts';
+import { isOverload, type Jobs, LoadMeter } from './load.ts';
+import type { HuntAssignment } from './options.ts';
+
+interface TrialParts {
+  readonly workers: readonly RunWorker[];
+  readonly jobs: Jobs;
+  readonly folder: HuntFolder;
+  readonly board: HuntBoard;
+}
+
+/** Returns a function that performs a trial on a free worker. Passed and cancelled runs leave no bundle. */
+export function trialRunner(
+  context: Context,
+  { file, flags, runner, planOf }: HuntAssignment,
+  { workers, jobs, folder, board }: TrialParts,
+): HuntPort['run'] {
+  const idle = [...workers];
+  const running = new Map<Trial, number>();
+  /** The runs that have had another run beside them. */
+  const shared = new WeakSet<Trial>();
+  return async (trial, cancel) => {
+    const signal = AbortSignal.any([context.interrupts.signal, cancel]);
+    const cancellable = { ...context, interrupts: { ...context.interrupts, signal } };
+    const study = planOf(trial);
+    const run = study.runs[0]!;
+    const { plan, scenario } = run.variant;
+    const bundle = new BundleWriter(join(folder.path, labelOf(trial).replace(' ', '-')), scenario);
+    const options = { seed: run.seed, scenario, flags, note: board.note, bundle: bundle.draft };
+    const isBaseline = trial.phase === 'baseline';
+    const meter = new LoadMeter();
+    const jobsAtStart = jobs.count;
+    const roles = new Roles();
+    running.set(trial, 0);
+    if (running.size > 1) for (const other of running.keys()) shared.add(other);
+    const worker = idle.pop()!;
+    const { record, path } = await performRun({
+      study,
+      run,
+      bundle,
+      file: hasOtherCode(study) ? file : undefined,
+      signal,
+      measure: (listener) => worker.run(cancellable, plan, { ...options, listener }),
+      watcher: {
+        onSample: (sample) => roles.add(sample),
+        onProgress({ phase, atMs = 0 }) {
+          running.set(trial, phase === 'starting' ? 0 : atMs);
+          meter.observe(phase);
+          board.show(running);
+        },
+      },
+      tolerates: () => !isBaseline,
+      keeps: ({ verdict, interrupted }) => verdict !== 'passed' && !interrupted,
+    }).finally(() => {
+      running.delete(trial);
+      idle.push(worker);
+    });
+    if (path !== undefined) folder.unused.add(path);
+    else if (record.verdict !== 'passed')
+      throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
+    const { load } = meter;
+    jobs.adapt(load, isBaseline, jobsAtStart);
+    const wasOverloaded = runner.abilities.isLocal === true && isOverload(load);
+    return { ...trial, record, roles, wasOverloaded, wasShared: shared.has(trial), bundle: path };
+  };
+}

@@ -1,0 +1,32 @@
+/** The options of the command line that runners read. */
+
+/** The options that choose a runner and configure it. */
+export interface RunnerFlags {
+  readonly runner?: string;
+  readonly image?: string;
+  readonly context?: string;
+  readonly namespace?: string;
+  /** The path of a file with values for the Helm chart. */
+  readonly values?: string;
+}
+
+/** The options that a suggested command must repeat, or it would act on another namespace. */
+export const placeOptions = (flags: RunnerFlags): string[] =>
+  (['context', 'namespace', 'values'] as const).flatMap((key) =>
+    flags[key] ? [`--${key}`, flags[key]] : [],
+  );
+
+export interface RegionFlags {
+  readonly region?: string;
+  readonly json?: boolean;
+}
+
+export interface AwsFlags extends RegionFlags {
+  readonly profile?: string;
+}
+
+export interface StackFlags extends AwsFlags {
+  readonly stack: string;
+}
+
+export type AppContext = Readonly<Record<string, string>>;

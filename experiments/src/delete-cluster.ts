@@ -1,0 +1,38 @@
+import { type ApiClient, ApiError, type ClusterView } from '@skep/contract';
+import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
+
+export interface DeletionOptions {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly everyMs: number;
+  /** Called after each look at a cluster that still exists. It throws to end the wait. */
+  onWait(cluster: ClusterView): void;
+  /** Called after each failed request. Unless it throws, the request is repeated. */
+  onError(error: unknown, isAccepted: boolean): void;
+}
+
+/** Deletes a cluster and waits until it is gone. A cluster that does not exist counts as deleted. */
+export async function deleteAndWait(
+  api: ApiClient,
+  cluster: string,
+  options: DeletionOptions,
+): Promise<void> {
+  const { clock, signal, everyMs, onWait, onError } = options;
+  const params = { cluster };
+  let isAccepted = false;
+  for (;;) {
+    let view: ClusterView | undefined;
+    try {
+      if (!isAccepted) await api.deleteCluster({ params });
+      isAccepted = true;
+      view = await api.getCluster({ params });
+    } catch (error) {
+      if (error instanceof ApiError && error.status === 404) return;
+      signal.throwIfAborted();
+      onError(error, isAccepted);
+    }
+    if (view !== undefined) onWait(view);
+    await sleep(clock, everyMs, signal);
+  }
+}

@@ -1,0 +1,103 @@
+/** Every run that leaves a bundle passes through here: single runs, studies, hunts and the control API's queue. */
+
+import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import type { Host } from '@skep/p2p-core/host';
+import {
+  type ExperimentComponents,
+  type ExperimentOptions,
+  type ExperimentProgress,
+  runExperiment,
+} from '../experiment.ts';
+import { type GeneratedContentOptions, generatedContent } from '../generated-content.ts';
+import type { Collector } from '../observe/observer.ts';
+import type { PlannedRun, StudyPlan } from '../study/plan.ts';
+import { inconclusiveRecord } from '../study/results.ts';
+import type { BundleWriter, SavedRun } from './bundle-writer.ts';
+
+export interface RunListener extends Required<Collector> {
+  onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
+  onTrace?(entry: object): void;
+}
+
+export interface RunTask {
+  readonly study: StudyPlan;
+  readonly run: PlannedRun;
+  readonly bundle: BundleWriter;
+  /** See `RunRecord.file`. */
+  readonly file?: string;
+  /** If `measure` rejects after this has aborted, the run counts as interrupted. */
+  readonly signal?: AbortSignal;
+  /** Runs the scenario on a runner, and passes its data to the listener. */
+  measure(listener: RunListener): Promise<RunRecord>;
+  /** Receives the data too, for example to show it. */
+  readonly watcher?: Partial<Pick<RunListener, 'onEvent' | 'onSample' | 'onProgress' | 'onTrace'>>;
+  /** Whether this error of `measure` only makes the run inconclusive. By default, no error does. */
+  tolerates?(error: unknown): boolean;
+  /** Whether to save the bundle of this run. By default, every bundle is saved. */
+  keeps?(record: RunRecord): boolean;
+  /** Receives the bundle of a run that did not reach its end, just before `performRun` rejects. */
+  onInterrupted?(path: string, record: RunRecord): void;
+}
+
+const interruption = {
+  interrupted: true,
+  verdict: 'inconclusive',
+  problem: 'The run was interrupted.',
+} as const;
+
+/**
+ * Performs a run and saves its bundle. The result has no path if the bundle is unwanted or could not be written.
+ * Rejects after an interruption or an error that the task does not tolerate, but first saves the data so far.
+ */
+export async function performRun(task: RunTask): Promise<SavedRun> {
+  const { study, run, bundle, file, signal, watcher, keeps = () => true } = task;
+  const save = (record: RunRecord): SavedRun =>
+    keeps(record) ? bundle.finish({ ...record, ...(file && { file }) }) : { record };
+  let partial: RunRecord | undefined;
+  let hasEvents = false;
+  const listener: RunListener = {
+    onProgress() {},
+    ...watcher,
+    onEvent(event) {
+      hasEvents = true;
+      bundle.event(event);
+      watcher?.onEvent?.(event);
+    },
+    onSample(sample) {
+      bundle.sample(sample);
+      watcher?.onSample?.(sample);
+    },
+    onLog: (slot, text) => bundle.log(slot, text),
+    onHistory: (history) => bundle.history(history),
+    onInterrupt(record) {
+      partial = record;
+    },
+  };
+  try {
+    if (bundle.failure !== undefined) return save(inconclusiveRecord(study, run, bundle.failure));
+    return save(await task.measure(listener));
+  } catch (error) {
+    const empty = inconclusiveRecord(study, run, messageOf(error));
+    if (!signal?.aborted && task.tolerates?.(error)) return save(empty);
+    // A simulator that was killed has sent events, but no record.
+    if (partial !== undefined || (signal?.aborted && hasEvents)) {
+      const { path, record } = save({ ...empty, ...partial, ...interruption });
+      if (path !== undefined) task.onInterrupted?.(path, record);
+    }
+    signal?.throwIfAborted();
+    throw error;
+  } finally {
+    bundle.discard();
+  }
+}
+
+/** Runs a scenario on the real machines of a control API. See `runExperiment` and `generatedContent`. */
+export function runOnCluster(
+  plan: ScenarioPlan,
+  { host, api, listener }: Pick<ExperimentComponents, 'api' | 'listener'> & { readonly host: Host },
+  options: ExperimentOptions & GeneratedContentOptions,
+): Promise<RunRecord> {
+  const content = generatedContent({ host, api }, options);
+  return runExperiment(plan, { api, clock: host.clock, compute: host.compute, content, listener }, options);
+}
