@@ -21,10 +21,8 @@ export interface SimUpdate {
   readonly events: RunEvent[];
   readonly samples: RunSample[];
   readonly progress?: SimProgress;
-  /** Present in the last update of a run. */
+  /** Present in the last update of a run. After the message `interrupt`, it has the results so far. */
   readonly record?: RunRecord;
-  /** The answer to the message `interrupt`: the results of the run so far. */
-  readonly partial?: RunRecord;
 }
 
 export interface SimListener {
@@ -64,13 +62,14 @@ export class SimWorker {
     const onErrorText = (text: Buffer) => {
       errors = (errors + text).slice(-KEPT_ERROR_CHARS);
     };
-    const onUpdate = ({ events, samples, progress, record, partial }: SimUpdate) => {
+    const onUpdate = ({ events, samples, progress, record }: SimUpdate) => {
       for (const event of events) listener.onEvent(event);
       for (const sample of samples) listener.onSample(sample);
       if (progress !== undefined) listener.onProgress(progress, progress.virtualMs);
-      if (record !== undefined) resolve(record);
-      if (partial === undefined) return;
-      listener.onInterrupt?.(partial);
+      if (record === undefined) return;
+      // A run that ends just after the signal counts as interrupted too, so the command keeps its exit code.
+      if (!signal.aborted) return resolve(record);
+      listener.onInterrupt?.(record);
       this.close();
     };
     const onClose = () => reject(new Error(describeCrash(child, errors, this.#options.memoryAdvice)));

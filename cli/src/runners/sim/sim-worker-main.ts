@@ -31,7 +31,7 @@ async function simulate({ plan, seed, fleet }: SimRequest, signal: AbortSignal):
     onEvent: (event) => batch.events.push(event),
     onSample: (sample) => batch.samples.push(sample),
     onProgress: (progress) => send({ progress }),
-    onInterrupt: (partial) => send({ partial }),
+    onInterrupt: (partial) => send({ record: partial }),
   });
   send({ record });
 }
