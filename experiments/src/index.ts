@@ -5,13 +5,12 @@ export {
   type ExperimentProgress,
   runExperiment,
 } from './experiment.ts';
-export { instanceWarnings } from './instances.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';
 export { renderReport } from './report/page.ts';
 export { renderFigures } from './report/standalone.ts';
 export { metricsTable } from './report/tables.ts';
-export { analyse, assertionWarnings, overflowWarning } from './statistics/analyse.ts';
+export { analyse, runWarnings } from './statistics/analyse.ts';
 export { estimate, ratio } from './statistics/bootstrap.ts';
 export { describeChanges } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';

@@ -400,3 +400,13 @@ describe('a hunt', () => {
     expect(findings[1]!.alarms).toBeGreaterThan(3);
   });
 });
+
+it('lets a hunt with only a workload expect a recovery from its faults', () => {
+  const text = `name: kv
+cluster: { groups: { store: { count: 3, command: run } } }
+workload: { nodes: store, add: put $SKEP_VALUE, read: list }
+expect: { metrics: [{ metric: store.up, atLeast: 1, within: 9s, from: lastFault }] }`;
+  expect(() => studyOf(text)).toThrow('There is no fault');
+  const { hunt } = planStudy(text, { seed: '1', runner: 'process', version: '', isHunt: true });
+  expect(hunt!.plan.hunt.nodes).toBe('store');
+});

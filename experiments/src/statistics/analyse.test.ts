@@ -162,3 +162,10 @@ test('a healing counts as unfinished only if the run waited for it', () => {
   expect(healingOf(true)).toMatchObject({ n: 2, unfinished: 1 });
   expect(healingOf(false)).toBeUndefined();
 });
+
+test('a study shows the similar warnings of its runs once', () => {
+  const runs = one.map((run, at) => (at < 3 ? { ...run, warnings: [`db-${at} lacked v${at}a.`] } : run));
+  expect(analyse(madeUpStudy({ runs })).warnings).toEqual([
+    '3 of 10 runs had a warning like this: db-0 lacked v0a.',
+  ]);
+});

@@ -60,12 +60,10 @@ export function analyse(results: StudyResults): StudySummary {
     warnings: [
       ...causeWarnings(results),
       ...gapsOf(results),
-      ...instanceWarnings(results.variants.flatMap(conclusiveRuns)),
-      ...overflowWarning(results.variants.flatMap(conclusiveRuns)),
+      ...runWarnings(results.variants.flatMap(conclusiveRuns)),
       ...unfinishedWarning(results),
       ...lossWarning(results),
       ...unrecordedWarnings(results, measure ?? []),
-      ...assertionWarnings(results.variants.flatMap(({ runs }) => runs)),
       ...fewRunsWarning(variants, keyMetrics),
     ],
   };
@@ -202,15 +200,35 @@ function unrecordedWarnings({ variants }: StudyResults, wanted: readonly string[
     .map((name) => `No peer recorded ${name}. Check its name in measure.`);
 }
 
+/** The doubts about these runs that do not change their verdicts. Single runs, studies and hunts show them. */
+export function runWarnings(runs: readonly RunRecord[]): string[] {
+  return [
+    ...instanceWarnings(runs),
+    ...overflowWarning(runs),
+    ...assertionWarnings(runs),
+    ...recordedWarnings(runs),
+  ];
+}
+
+/** Warnings that differ only in their nodes, values and times appear once. */
+function recordedWarnings(runs: readonly RunRecord[]): string[] {
+  const all = runs.flatMap(({ warnings = [] }) => warnings);
+  if (runs.length === 1) return all;
+  const alike = Map.groupBy(all, (warning) => warning.replace(/\S*\d\S*/g, ''));
+  return [...alike.values()].map(
+    (each) => `${each.length} of ${runs.length} runs had a warning like this: ${each[0]}`,
+  );
+}
+
 /** Lists the `sometimes` and `reachable` assertions that held in none of the runs. */
-export function assertionWarnings(runs: readonly RunRecord[]): string[] {
+function assertionWarnings(runs: readonly RunRecord[]): string[] {
   const all = runs.flatMap(({ assertions = [] }) => assertions);
   return [...Map.groupBy(all, ({ message }) => message)]
     .filter(([, seen]) => !seen.some(({ hasHeld }) => hasHeld))
     .map(([message, [first]]) => `The assertion “${message}” (${first!.place}) never held.`);
 }
 
-export function overflowWarning(runs: readonly RunRecord[]): string[] {
+function overflowWarning(runs: readonly RunRecord[]): string[] {
   const [first, ...others] = new Set(runs.flatMap(({ overflowed = [] }) => overflowed));
   if (first === undefined) return [];
   const nodes = others.length === 0 ? first : `${first} and ${others.length} more`;

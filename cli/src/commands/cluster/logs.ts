@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { MAX_LOG_BYTES } from '@skep/contract';
 import { LogFollower } from '@skep/experiments/logs';
-import { resolveNodes } from '@skep/experiments/selectors';
+import { isNamed, resolveNodes } from '@skep/experiments/selectors';
 import { sleep } from '@skep/p2p-core/timing';
 import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../basics/arguments.ts';
@@ -40,11 +40,11 @@ export function logsCommand(perform: Perform): Command {
         const { output, host, interrupts } = context;
         const { api, cluster } = await connectToCluster(context, flags);
         const { swarm, draw } = await readSwarm(context, { api, cluster }, name === 'leader');
-        const slots =
-          name && resolveNodes(name, swarm, draw, 'logs').map((each) => nodeNamed(swarm, each).slot);
+        // Refuses a name that matches no node. Nodes that join later may match it too.
+        if (name) for (const each of resolveNodes(name, swarm, draw, 'logs')) nodeNamed(swarm, each);
         const follower = new LogFollower({ api, clock: host.clock }, cluster);
-        for (let all = swarm.nodes; ; all = await api.listNodes({ params: { cluster } })) {
-          const nodes = all.filter(({ slot }) => !slots || slots.includes(slot));
+        for (let view = swarm; ; view = { ...swarm, ...(await api.getCluster({ params: { cluster } })) }) {
+          const nodes = view.nodes.filter(({ slot }) => !name || isNamed(name, slot, view));
           const logs = await Promise.all(
             nodes.map(async ({ slot, generation }) => {
               const lines = await follower

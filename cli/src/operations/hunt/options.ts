@@ -2,14 +2,7 @@
 
 import { join } from 'node:path';
 import { planStudy, type StudyPlan } from '@skep/experiments';
-import {
-  type HuntPlan,
-  huntIssues,
-  longFaults,
-  scenarioWith,
-  Targets,
-  type Trial,
-} from '@skep/experiments/hunt';
+import { type HuntPlan, longFaults, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
 import { version } from '@skep/p2p-core/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
@@ -38,13 +31,17 @@ export type HuntAssignment = Awaited<ReturnType<typeof assignHunt>>;
 
 /** Reads and checks the scenario. Writes nothing. Rejects with `CliError`. */
 export async function assignHunt(context: Context, file: string, given: HuntFlags) {
-  const flags = { ...given, runner: given.runner ?? (await defaultRunner(context.host, file)) };
+  const flags = {
+    ...given,
+    runner: given.runner ?? (await defaultRunner(context.host, file, { isHunt: true })),
+  };
   const runner = chosenRunner('hunt', flags);
   const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;
   const { runs = forMs === Infinity ? DEFAULT_RUNS : Infinity } = flags;
   const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version };
   const study = await loadStudy(context, file, {
     ...options,
+    isHunt: true,
     check: (each) => runnerIssues(runner, each, flags),
   });
   if (study.hunt === undefined)
@@ -52,9 +49,6 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   if (study.runs.length > 1)
     throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
   const { text, plan } = study.hunt;
-  // A scenario with only a workload has not been checked for a hunt yet.
-  const [issue] = huntIssues(plan);
-  if (issue !== undefined) throw usageError(`${file}: ${issue.path.join('.')}: ${issue.message}`);
   const planOf = (trial: Pick<Trial, 'timeline' | 'forMs'>): StudyPlan => {
     const planned = planStudy(scenarioWith(text, plan, trial), options);
     const { directory, packs } = study.variants[0]!.plan;

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { cutsPower, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { assertionWarnings, shellCommand } from '@skep/experiments';
+import { runWarnings, shellCommand } from '@skep/experiments';
 import {
   type Finding,
   faultsIn,
@@ -137,7 +137,7 @@ export class HuntReport {
     // A hunt that has ended at its first run has tried nothing.
     if (results.length === 1 && problems.length > 0) blocks.pop();
     for (const { lines } of blocks) for (const line of ['', ...lines]) output.line(printable(line));
-    const warnings = assertionWarnings(results.map(({ record }) => record));
+    const warnings = runWarnings(results.map(({ record }) => record));
     for (const warning of warnings) output.line(printable(`  ! ${warning}`));
     output.result({
       verdict,

@@ -57,7 +57,9 @@ export async function runKeeping(
     const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
     isKept = record.verdict !== 'passed' && nodes.length > 0;
     const blamed = record.expectations.flatMap(({ violation }) => violation?.slot ?? []);
-    const slot = [...blamed, ...nodes.map((node) => node.slot)].find(runsProgram);
+    // A program that fails at its start leaves no violation, because the timeline never began.
+    const failed = nodes.filter(({ program }) => program?.state === 'failed').map((node) => node.slot);
+    const slot = [...blamed, ...failed, ...nodes.map((node) => node.slot)].find(runsProgram);
     if (isKept)
       onKept([
         `The cluster ${cluster} is still running.`,

@@ -9,14 +9,7 @@ import {
   type RunRecord,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import {
-  assertionWarnings,
-  coverageOf,
-  describeChanges,
-  describeFirstFailure,
-  instanceWarnings,
-  overflowWarning,
-} from '@skep/experiments';
+import { coverageOf, describeChanges, describeFirstFailure, runWarnings } from '@skep/experiments';
 import { formatBytes, formatDuration, printable, wrapParts } from '../../basics/terminal/format.ts';
 import { Footnotes } from './footnotes.ts';
 
@@ -36,11 +29,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...healingLines(record),
     ...checkLines(record),
     ...(cause === undefined ? [] : [`  cause         ${cause}`]),
-    ...[
-      ...instanceWarnings([record]),
-      ...overflowWarning([record]),
-      ...assertionWarnings([record]).map(printable),
-    ].map((warning) => `  ! ${warning}`),
+    ...runWarnings([record]).map((warning) => `  ! ${printable(warning)}`),
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
     ...(problem === undefined ? [] : [`  ${problem}`]),
     verdict,

@@ -70,9 +70,15 @@ export async function loadStudy(context: Context, path: string, options: FileOpt
 }
 
 /** The runner for a scenario if the user names none: the simulator, or processes if it has programs. */
-export async function defaultRunner(host: Host, path: string): Promise<string> {
+export async function defaultRunner(
+  host: Host,
+  path: string,
+  options: Pick<FileOptions, 'isHunt'> = {},
+): Promise<string> {
   // A later step reports the mistakes of the file.
-  const study = await planFile(host, path, { seed: '1', runner: 'sim', repeats: 1 }).catch(() => undefined);
+  const study = await planFile(host, path, { ...options, seed: '1', runner: 'sim', repeats: 1 }).catch(
+    () => undefined,
+  );
   return study && hasPrograms(study.variants[0]!.plan.cluster) ? 'process' : 'sim';
 }
 
