@@ -190,7 +190,9 @@ test('lists every skipped file in a warning', async () => {
   const { info, warnings } = await createMetainfo(disk.host(), '/d/set');
   expect(info).toMatchObject({ files: [{ path: 'set/a', length: 5 }], links: [] });
   expect(warnings).toEqual([
-    expect.stringMatching(/^Symbolic links .* were left out: set\/absolute, set\/dangling, set\/loop, set\/out\.$/),
+    expect.stringMatching(
+      /^Symbolic links .* were left out: set\/absolute, set\/dangling, set\/loop, set\/out\.$/,
+    ),
     expect.stringMatching(/^Files .* without read permission were left out: set\/locked, set\/secret\.$/),
     expect.stringMatching(/^Sockets.* were left out: set\/s1, set\/s2\.$/),
   ]);
