@@ -4,6 +4,7 @@ export { type ContentPort, describeContent, type ExperimentContent } from './con
 export {
   type ExperimentProgress,
   runExperiment,
+  SLOW_CLUSTER_MS,
 } from './experiment.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';
@@ -29,6 +30,7 @@ export {
   planStudy,
   type StudyOptions,
   type StudyPlan,
+  studyWarnings,
 } from './study/plan.ts';
 export {
   inconclusiveRecord,

@@ -250,6 +250,7 @@ describe('the control API', () => {
       rows('order/', 'dynamodb:Query'),
       { action: 's3:GetObject', resource: `${bucket}/studies/jobs/a.json` },
       { action: 's3:PutObject', resource: `${bucket}/studies/results/a/study.json` },
+      { action: 's3:DeleteObject', resource: `${bucket}/studies/jobs/a.json` },
       { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'studies/jobs/' } },
       {
         action: 'secretsmanager:GetSecretValue',
@@ -271,7 +272,7 @@ describe('the control API', () => {
   it.each([
     ['invoke reap', invoke('Reap')],
     ['invoke build', invoke('Build')],
-    ['delete results', { action: 's3:DeleteObject', resource: `${bucket}/studies/jobs/a.json` }],
+    ['delete other files', { action: 's3:DeleteObject', resource: `${bucket}/run/bundle.json` }],
     ['list other files', { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'demo/' } }],
     ['read other files', { action: 's3:GetObject', resource: `${bucket}/run/bundle.json` }],
     ['set another name in its zone', setName('other.bees.internal', 'A')],

@@ -4,6 +4,7 @@ import { mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import {
+  DeleteObjectsCommand,
   GetObjectCommand,
   PutObjectCommand,
   paginateListObjectsV2,
@@ -38,6 +39,17 @@ export function s3Archive(Bucket: string, directory: string, settings: S3ClientC
       const { size } = await stat(path);
       const Body = size > MAX_BUFFERED_BYTES ? createReadStream(path) : await readFile(path);
       await client.send(new PutObjectCommand({ Bucket, Key: PREFIX + file, Body, ContentLength: size }));
+    },
+    async remove(prefix) {
+      for await (const { Contents = [] } of paginateListObjectsV2(
+        { client },
+        { Bucket, Prefix: PREFIX + prefix },
+      )) {
+        if (Contents.length === 0) continue;
+        const Delete = { Objects: Contents.map(({ Key }) => ({ Key })) };
+        const { Errors: [error] = [] } = await client.send(new DeleteObjectsCommand({ Bucket, Delete }));
+        if (error !== undefined) throw new Error(`Cannot delete ${error.Key}: ${error.Message}`);
+      }
     },
     async restore(folder) {
       for await (const page of paginateListObjectsV2({ client }, { Bucket, Prefix: `${PREFIX}${folder}/` })) {

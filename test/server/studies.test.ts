@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -10,6 +10,7 @@ import { type ApiClient, createApiClient, studyEndpoints } from '@skep/contract'
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { currentBuild } from '../../tools/current-build.ts';
+import { expectSeparateRuns, SEPARATE_RUNS } from './separate-runs.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 
@@ -135,7 +136,71 @@ it('gives up on a run after three interruptions', async () => {
   await expectGone([]);
 });
 
+const idle = (time: string) =>
+  `name: idle\ncluster: { groups: { app: { command: sleep 999 } } }\nfor: ${time}\n`;
+const ended = (run: string) => api.getRun({ params: { run }, query: { wait: '3m' } });
+
+it('keeps the names, values and faults of parallel runs apart', async () => {
+  await api.createStudy({ body: { id: 'build-8', scenario: SEPARATE_RUNS, jobs: 2 } });
+  const runs = await Promise.all(['build-8-1', 'build-8-2'].map(ended));
+  const histories = runs.map(async ({ id }) => (await api.getRunHistory({ params: { run: id } })).text());
+  expectSeparateRuns(
+    runs.map(({ record }) => record!),
+    await Promise.all(histories),
+  );
+});
+
+it('lets a run with one job be alone, and lets no later run overtake it', async () => {
+  const ids = [];
+  for (const jobs of [3, 3, 1, 3])
+    ids.push((await api.createRun({ body: { scenario: idle('1s'), jobs } })).id);
+  const runs = await Promise.all(ids.map(ended));
+  expect(runs.map(({ record }) => record!.wasShared)).toEqual([true, true, false, false]);
+});
+
+it('repeats all parallel runs after kill -9, and leaves no process after a cancel', async () => {
+  const params = { study: 'pair' };
+  await api.createStudy({ body: { id: 'pair', scenario: idle('4m'), repeats: 3, jobs: 2 } });
+  const processesIn = async (attempts: number) => {
+    for (const run of ['pair-1', 'pair-2']) await reaches(run, { attempts, progress: { phase: 'running' } });
+    return [...(await processesOf('pair-1')), ...(await processesOf('pair-2'))];
+  };
+  const first = await processesIn(1);
+  await stop('SIGKILL');
+  await start();
+  const second = await processesIn(2);
+  expect((await api.getStudy({ params, query: { wait: '100ms' } })).runs).toMatchObject({
+    running: 2,
+    queued: 1,
+  });
+  await expect(api.removeStudy({ params })).rejects.toMatchObject({ status: 409 });
+  await api.cancelStudy({ params });
+  expect((await api.getStudy({ params, query: { wait: '3m' } })).state).toBe('cancelled');
+  await expectGone([...first, ...second]);
+});
+
+it('keeps results after a repeated cancel, and frees the id when it removes them', async () => {
+  const params = { study: 'pair' };
+  const folder = join(directory, 'studies/results/pair');
+  await api.cancelStudy({ params });
+  expect([existsSync(folder), (await show('pair-1')).record?.interrupted]).toEqual([true, true]);
+  await api.removeStudy({ params });
+  expect(existsSync(folder)).toBe(false);
+  await expect(show('pair-1')).rejects.toMatchObject({ status: 404 });
+  await api.createStudy({ body: { id: 'pair', scenario: SCENARIO, runner: 'sim', repeats: 4, jobs: 2 } });
+  expect(await api.getStudy({ params, query: { wait: '3m' } })).toMatchObject({ verdict: 'passed' });
+});
+
+it('warns that a scenario with hunt gets no faults', async () => {
+  const scenario = `${SCENARIO}hunt: { nodes: peer, recovery: 10s }`;
+  const { id, study } = await api.createRun({ body: { scenario, runner: 'sim' } });
+  const warnings = [expect.stringContaining('adds no faults')];
+  expect(await ended(id)).toMatchObject({ verdict: 'passed', warnings, record: { warnings } });
+  expect(await api.getStudy({ params: { study } })).toMatchObject({ warnings });
+});
+
 it.each([
+  [{ scenario: SCENARIO, jobs: 2 }, /disturb each other/],
   [{ scenario: `${SCENARIO}colour: red` }, /scenario:5: .*colour/],
   [{ scenario: `${SCENARIO}runners: [sim]` }, /only on sim/],
   [{ scenario: '#'.repeat(1_100_000) }, /longer than/],

@@ -38,6 +38,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
       'time until `skep hunt` finds the known failures of the examples, and how often they fail again',
     options: '[EXAMPLE...] [--seeds N] [--minutes N]',
   },
+  jobs: {
+    description:
+      "a study on Kubernetes with one job and with several, and the control API's load (needs root and Docker)",
+    options: '[--jobs N] [--seconds N]',
+  },
   network: {
     description: 'rates, delay, loss and NAT of kernel shaping, measured from inside the nodes',
     options: '[--image IMAGE]',

@@ -3,7 +3,7 @@ import { absolutePath } from '../basics/arguments.ts';
 import { usageError } from '../basics/failure.ts';
 import { awsRunner } from './aws/runner.ts';
 import { DEFAULT_IMAGE, dockerRunner } from './docker/runner.ts';
-import type { RunnerFlags } from './interface/flags.ts';
+import type { RunnerFlags, StackFlags } from './interface/flags.ts';
 import type { Runner } from './interface/runner.ts';
 import { kubernetesRunner } from './kubernetes/runner.ts';
 import { processRunner } from './process/runner.ts';
@@ -19,9 +19,7 @@ type RunnerFor<U extends Use> = Runner & Required<Pick<Runner, (typeof neededPar
 
 /** The runners that a command offers. */
 export function runnersFor<U extends Use>(use: U): RunnerFor<U>[] {
-  const able = runners.filter((runner): runner is RunnerFor<U> => neededParts[use] in runner);
-  // A hunt has no limit on its costs.
-  return use === 'hunt' ? able.filter(({ billing }) => billing === undefined) : able;
+  return runners.filter((runner): runner is RunnerFor<U> => neededParts[use] in runner);
 }
 
 /** Adds --runner, --image and the options for Kubernetes. */
@@ -49,6 +47,15 @@ export function withKubernetesOptions(
 
 export const hasKubernetesFlags = ({ context, namespace, values }: RunnerFlags): boolean =>
   (context ?? namespace ?? values) !== undefined;
+
+/** Throws `CliError` if the runner would ignore an option for AWS. */
+export function refuseStackFlags(
+  { stack, region, profile }: Partial<StackFlags>,
+  { abilities }: Runner,
+): void {
+  if ((stack ?? region ?? profile) !== undefined && !abilities.usesStack)
+    throw usageError('--stack, --region and --profile require --runner aws.');
+}
 
 /** Returns the runner from --runner, or the default. Throws `CliError` if it would ignore an option. */
 export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerFor<U> {

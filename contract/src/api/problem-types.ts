@@ -18,6 +18,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'files-not-possible': [409, 'This file operation is not possible here'],
   'clusters-not-possible': [409, 'Clusters are not possible here'],
   'runs-not-possible': [409, 'Runs are not possible here'],
+  'study-running': [409, 'The study has not ended'],
   'study-exists': [409, 'The study exists'],
   'no-results': [409, 'There are no results'],
   'old-term': [409, 'The term is outdated'],

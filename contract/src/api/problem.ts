@@ -20,6 +20,7 @@ export const ProblemCode = z.enum([
   'clusters-not-possible',
   'runs-not-possible',
   'study-exists',
+  'study-running',
   'no-results',
   'old-term',
   'wrong-generation',

@@ -4,7 +4,7 @@ import { cutsPower } from '../faults/fault.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { hasGroupWith, hasPrograms, sizedGroups } from './groups.ts';
+import { hasGroupWith, hasOnlyPrograms, hasPrograms, sizedGroups } from './groups.ts';
 import { isTrafficMetric } from './node-figures.ts';
 
 export interface Abilities {
@@ -14,6 +14,8 @@ export interface Abilities {
   readonly simulates?: boolean;
   /** Whether the machines are real, and share the cores of the user's computer. */
   readonly isLocal?: boolean;
+  /** Whether the machines share other computers, whose load Skep cannot see. */
+  readonly hidesLoad?: boolean;
   /** Whether the command line accepts --image. */
   readonly usesImage?: boolean;
   /** Whether the command line accepts --context, --namespace and --values. */
@@ -82,6 +84,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     kernelNeedsRights: true,
     usesImage: true,
     usesChart: true,
+    hidesLoad: true,
     // An autoscaler may have to add a Kubernetes node, which must then pull the image.
     startMs: 1_200_000,
   },
@@ -95,6 +98,13 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     maxStrategyLength: 11_000,
   },
 };
+
+/** Says why a study must have one job. Programs are often run only for a verdict, but the other runs measure times. */
+export function jobsRefusal(runner: string, variants: readonly { plan: ScenarioPlan }[]): string | undefined {
+  if (!runnerAbilities[runner]?.isLocal || variants.every(({ plan }) => hasOnlyPrograms(plan.cluster)))
+    return undefined;
+  return `BitTorrent runs on ${runner} would disturb each other's timing.`;
+}
 
 type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts'>;
 

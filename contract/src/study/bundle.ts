@@ -215,6 +215,8 @@ export const RunRecord = z
     problem: z.string().optional(),
     /** Set if the run was stopped before its end. A study repeats such a run, and its statistics ignore it. */
     interrupted: z.boolean().optional(),
+    /** Whether its command or its control API had other runs beside it. Absent in the simulator, where that has no effect. */
+    wasShared: z.boolean().optional(),
     /** Why the downloads of a failed run did not finish in time, if Skep can tell. */
     cause: z.string().optional(),
     expectations: z.array(ExpectationOutcome),

@@ -41,14 +41,14 @@ export function decideLaunched(
 }
 
 /**
- * Records the first error of a launch that may have succeeded, and each new refusal. Other errors only update
- * the reason. The launch is retried with the same token.
+ * Records the first error of a launch that may have succeeded, and each new one with a `cause`. Other errors only
+ * update the reason. The launch is retried with the same token.
  */
 export function decideLaunchError(
   state: ClusterState,
   effect: EffectRow,
   reason: string,
-  isRefused = false,
+  cause?: { isRefused: true } | { lacksRoom: true },
 ): Decided<undefined> {
   const { slot, generation, attempt } = effect;
   const machine = state.machines.get(machineKey(slot, generation));
@@ -56,7 +56,7 @@ export function decideLaunchError(
   const isNew = machine.state === 'failed' && machine.reason !== reason;
   if (machine.state !== 'launching' && !isNew) return nothing;
   const changes = [put.machine({ ...machine, state: 'failed', reason })];
-  if (isNew && !isRefused) return { answer: undefined, changes };
+  if (isNew && cause === undefined) return { answer: undefined, changes };
   return {
     answer: undefined,
     changes,
@@ -65,7 +65,7 @@ export function decideLaunchError(
         kind: 'node-launch-failed',
         slot,
         generation,
-        data: { attempt, reason, ...placed(machine.placement), ...(isRefused && { isRefused }) },
+        data: { attempt, reason, ...placed(machine.placement), ...cause },
       },
     ],
   };
@@ -98,10 +98,13 @@ export function decideGivenUp(
   reason: string,
   backOffMs: number,
   now: number,
+  lacksRoom = false,
 ): Decided<undefined> {
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine?.attempt !== attempt || machine.tokenSha256 !== undefined) return nothing;
-  return isWanted(state, machine) ? decideNextAttempt(state, machine, reason, backOffMs, now) : nothing;
+  return isWanted(state, machine)
+    ? decideNextAttempt(state, machine, reason, backOffMs, now, lacksRoom)
+    : nothing;
 }
 
 /** Whether the slot still needs a machine of this generation. */
@@ -117,6 +120,7 @@ export function decideNextAttempt(
   reason: string,
   backOffMs: number,
   now: number,
+  lacksRoom = false,
 ): Decided<undefined> {
   const { slot, generation, attempt } = machine;
   const redeployment = state.redeployments.get(machineKey(slot, generation));
@@ -146,6 +150,7 @@ export function decideNextAttempt(
         data: {
           attempt,
           reason,
+          ...(lacksRoom && { lacksRoom }),
           ...placed(failed),
           ...(placement === undefined ? {} : { next: describePlacement(placement) }),
         },

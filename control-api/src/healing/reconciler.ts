@@ -196,12 +196,13 @@ export class Reconciler {
         // when `round` is a whole number.
         const round = effect.attempt / (code === 'no-capacity' ? placementCount(record.about.spec) : 1);
         const delayMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
-        await this.#giveUp(record, effect, reason, delayMs);
+        const lacksRoom = code === 'no-capacity' && Number.isInteger(round);
+        await this.#transact(record, (state, now) =>
+          decideGivenUp(state, effect, reason, delayMs, now, lacksRoom),
+        );
         return;
       }
-      await clusters.transact(record, (state) =>
-        decideLaunchError(state, effect, reason, code === 'refused'),
-      );
+      await clusters.transact(record, (state) => decideLaunchError(state, effect, reason, causeOf(code)));
       throw error;
     }
   }
@@ -306,12 +307,8 @@ export class Reconciler {
   }
 
   /** Starts the next attempt, unless this one has joined or been superseded. */
-  #giveUp(
-    record: ClusterRecord,
-    attempt: Attempt,
-    reason: string,
-    delayMs = this.#attemptBackOffMs(attempt.attempt),
-  ): Promise<void> {
+  #giveUp(record: ClusterRecord, attempt: Attempt, reason: string): Promise<void> {
+    const delayMs = this.#attemptBackOffMs(attempt.attempt);
     return this.#transact(record, (state, now) => decideGivenUp(state, attempt, reason, delayMs, now));
   }
 
@@ -366,4 +363,9 @@ function isWanted(record: ClusterRecord, machine: MachineRef): boolean {
   const row = record.machines.get(machineKey(machine.slot, machine.generation));
   const present = row?.attempt === machine.attempt && !row.gone;
   return present || record.effects.has(effectKey({ ...machine, kind: 'stop' }));
+}
+
+function causeOf(code: LaunchError['code'] | undefined) {
+  if (code === 'refused') return { isRefused: true } as const;
+  return code === 'no-room' || code === 'no-free-address' ? ({ lacksRoom: true } as const) : undefined;
 }

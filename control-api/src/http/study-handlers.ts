@@ -1,5 +1,6 @@
 /** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
+import { times } from '@skep/contract/scenario/units';
 import type { Studies } from '../ports/studies.ts';
 import type { Handlers } from './handler-types.ts';
 import { ProblemError } from './problems.ts';
@@ -14,7 +15,11 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
   return {
     createStudy: async ({ body }) => studies().createStudy(body),
     listStudies: async ({ query }) => pageOf(port?.studies() ?? [], query),
-    getStudy: async ({ params }) => studies().study(params.study),
+    async getStudy({ params, query, request }) {
+      if (query.wait) await studies().awaitEnd(params, times.parse(query.wait), request.signal);
+      return studies().study(params.study);
+    },
+    removeStudy: async ({ params }) => void (await studies().removeStudy(params.study)),
     cancelStudy: async ({ params }) => studies().cancelStudy(params.study),
     getStudyAnswer: async ({ params, isAdmin }) => ({
       ...(await studies().answer(params.study)),
@@ -28,7 +33,10 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
     listScenarios: async () => port?.scenarios() ?? [],
     createRun: async ({ body }) => studies().createRun(body),
     listRuns: async ({ query }) => pageOf(port?.runs(query.study) ?? [], query),
-    getRun: async ({ params }) => studies().run(params.run),
+    async getRun({ params, query, request }) {
+      if (query.wait) await studies().awaitEnd(params, times.parse(query.wait), request.signal);
+      return studies().run(params.run);
+    },
     cancelRun: async ({ params }) => studies().cancelRun(params.run),
     listRunEvents: async ({ params, query }) => studies().events(params.run, query),
     listRunSamples: async ({ params, query }) => studies().samples(params.run, query),

@@ -89,6 +89,8 @@ export type LaunchErrorCode =
   | 'not-launched'
   /** Like `not-launched`, but a retry is unlikely to succeed until a person acts, for example on a quota. */
   | 'refused'
+  /** Like `not-launched`. The machine waits until others end, or until an autoscaler adds room. */
+  | 'no-room'
   /** The placement has no capacity, so this launch creates nothing. A new attempt may succeed elsewhere. */
   | 'no-capacity'
   | 'no-free-address';

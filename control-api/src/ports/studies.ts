@@ -18,7 +18,7 @@ import type {
 export interface Studies {
   /** Loads the studies and continues the unfinished ones. */
   start(): Promise<void>;
-  /** Interrupts the current run. The next start repeats it. */
+  /** Interrupts the current runs. The next start repeats them. */
   stop(): Promise<void>;
   createStudy(request: NewStudy): Promise<StudyView>;
   createRun(request: NewRun): Promise<RunView>;
@@ -31,6 +31,9 @@ export interface Studies {
   scenarios(): Promise<ScenarioView[]>;
   run(id: string): Promise<RunView>;
   cancelStudy(id: string): Promise<StudyView>;
+  removeStudy(id: string): Promise<void>;
+  /** Resolves when the study or the run has ended, or after `waitMs`, or when `signal` aborts. */
+  awaitEnd(target: { study: string } | { run: string }, waitMs: number, signal: AbortSignal): Promise<void>;
   cancelRun(id: string): Promise<RunView>;
   studyFile(id: string, file: 'report' | 'table'): Promise<string>;
   runReport(id: string): Promise<string>;

@@ -199,6 +199,8 @@ describe('a hunt', () => {
   interface Options extends Partial<HuntOptions> {
     readonly jobs?: number;
     readonly hunt?: string;
+    /** The number of runs that the budget allows. */
+    readonly affordable?: number;
     /** More fields of a run's result. */
     readonly facts?: (trial: Trial) => Partial<TrialResult>;
   }
@@ -206,11 +208,14 @@ describe('a hunt', () => {
   /** `subject` returns the failure of a run, if any. */
   async function hunted(
     subject: (trial: Trial) => ExpectationOutcome | false,
-    { jobs = 1, hunt: settings, facts, ...options }: Options = {},
+    { jobs = 1, hunt: settings, affordable = Infinity, facts, ...options }: Options = {},
   ) {
     const study = studyOf(programs(settings));
     const trials: Trial[] = [];
+    let started = 0;
+    const canAfford = () => started < affordable;
     const run = async (trial: Trial) => {
+      started += 1;
       const more = facts?.(trial);
       const failure = subject(trial);
       const record: RunRecord = {
@@ -218,17 +223,25 @@ describe('a hunt', () => {
         verdict: failure ? 'failed' : 'passed',
         expectations: failure ? [failure] : [],
         durationMs: 30_000,
+        wasShared: jobs > 1 && !options.isRepeatable && trial.phase !== 'alone',
       };
       return { ...trial, record, ...more };
     };
     const hunt = new Hunt(
       study.hunt!.plan,
-      { run, jobs: () => jobs, now: () => 0, onResult: (result) => trials.push(result), onFinding() {} },
+      {
+        run,
+        canAfford,
+        jobs: () => jobs,
+        now: () => 0,
+        onResult: (result) => trials.push(result),
+        onFinding() {},
+      },
       { seed: '1', runs: 40, forMs: Infinity, keepsGoing: false, isRepeatable: false, ...options },
     );
     await hunt.run();
     const words = hunt.findings.map(({ run }) => timelineInWords(run.timeline, hunt.targets));
-    return { ...hunt, trials, words };
+    return { ...hunt, trials, words, started };
   }
 
   it('stops after the first run if that fails', async () => {
@@ -330,11 +343,43 @@ describe('a hunt', () => {
       const { findings, dismissed } = await hunted(
         (trial) =>
           trial.phase !== 'baseline' && (trial.phase === 'alone' ? failsAlone : has(trial, 'crash')) && lost,
-        { jobs: 3, runs: 3, facts: ({ phase }) => ({ wasOverloaded: true, wasShared: phase !== 'alone' }) },
+        { jobs: 3, runs: 3, facts: () => ({ wasOverloaded: true }) },
       );
       expect([findings.length, dismissed.length]).toEqual(failsAlone ? [1, 0] : [0, 1]);
     },
   );
+
+  it.each([
+    ['a metric', lost, [0, 1]],
+    ['a crash', crashOf('store-1'), [1, 0]],
+  ])(
+    'under an unknown load, asks %s to fail alone only if it depends on time',
+    async (_, failure, counts) => {
+      const { findings, dismissed } = await hunted(
+        (trial) => trial.phase !== 'alone' && has(trial, 'crash') && failure,
+        { jobs: 3, runs: 3, hidesLoad: true },
+      );
+      expect([findings.length, dismissed.length]).toEqual(counts);
+    },
+  );
+
+  it.each([3, 5, 8, 12])(
+    'starts only the %i runs that it can afford, and keeps its finding',
+    async (affordable) => {
+      const hunt = await hunted((trial) => has(trial, 'crash') && lost, { jobs: 3, affordable });
+      expect([hunt.started, hunt.isBudgetSpent, hunt.findings.length]).toEqual([affordable, true, 1]);
+    },
+  );
+
+  it('can limit shrinking by runs', async () => {
+    const shrinks = async (shrinkRuns?: number) => {
+      const { trials } = await hunted((trial) => has(trial, 'pause', 1, 8_000) && lost, { shrinkRuns });
+      return trials.filter(({ phase }) => phase === 'shrink').length;
+    };
+    // The last smaller timeline still gets its two proofs.
+    expect(await shrinks(1)).toBeLessThanOrEqual(3);
+    expect(await shrinks()).toBeGreaterThan(3);
+  });
 
   it('does not shrink one failure into another', async () => {
     const { findings } = await hunted(

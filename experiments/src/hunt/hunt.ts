@@ -22,8 +22,6 @@ export interface TrialResult extends Trial {
   readonly bundle?: string | undefined;
   readonly roles?: Roles;
   readonly wasOverloaded?: boolean;
-  /** True if other runs shared the computer with it. */
-  readonly wasShared?: boolean;
 }
 
 export interface Finding {
@@ -50,6 +48,8 @@ export interface HuntPort {
   run(trial: Trial, signal: AbortSignal): Promise<TrialResult>;
   /** The number of trials that may run at the same time now. */
   jobs(): number;
+  /** Whether this trial fits into the hunt's budget, beside those that are running. @default true */
+  canAfford?(trial: Trial): boolean;
   onResult(result: TrialResult): void;
   /** Called for a new finding, and after each change of it. */
   onFinding(finding: Finding): void;
@@ -67,7 +67,13 @@ export interface HuntOptions {
   readonly keepsGoing: boolean;
   /** True if a run with the same seed always has the same result. */
   readonly isRepeatable: boolean;
+  /** True if runs share computers whose load is unknown. */
+  readonly hidesLoad?: boolean | undefined;
+  /** Limits shrinking by its number of runs instead of its time, for machines that need minutes to start. */
+  readonly shrinkRuns?: number | undefined;
 }
+
+class BudgetSpent extends Error {}
 
 /** Shrinking tries no new timeline after this time. */
 const MAX_SHRINK_MS = 3 * 60_000;
@@ -87,9 +93,11 @@ export class Hunt {
   readonly findings: Finding[] = [];
   /** The runs of the search, without those that examine a failure. */
   readonly results: TrialResult[] = [];
-  /** The failed runs that were overloaded, and whose timeline did not fail when it ran alone. */
+  /** The failed runs that others may have slowed down, and whose timeline did not fail when it ran alone. */
   readonly dismissed: TrialResult[] = [];
   targets: Targets;
+  /** True if the hunt ended because it could not afford its next run. */
+  isBudgetSpent = false;
   readonly #port: HuntPort;
   readonly #options: HuntOptions;
   readonly #counts = new Map<Trial['phase'], number>();
@@ -102,14 +110,24 @@ export class Hunt {
 
   /** If this rejects, the fields keep what it has found so far. */
   async run(): Promise<void> {
+    try {
+      await this.#hunt();
+    } catch (error) {
+      if (!(error instanceof BudgetSpent)) throw error;
+      this.isBudgetSpent = true;
+    }
+  }
+
+  async #hunt(): Promise<void> {
     const endMs = this.#port.now() + this.#options.forMs;
+    const goesOn = () => this.#port.now() < endMs;
     const first: Trial = { phase: 'baseline', number: 1, timeline: baselineTimeline(this.targets) };
     const baseline = (await this.#each([first], () => true))!;
     this.results.push(baseline);
     if (baseline.record.verdict !== 'passed') return;
     this.targets = new Targets(this.targets.plan, baseline.record.startupMs, baseline.roles?.metrics);
     for (;;) {
-      const alarm = await this.#each(this.#search(), (result) => this.#isAlarm(result), { endMs });
+      const alarm = await this.#each(this.#search(), (result) => this.#isAlarm(result), { goesOn });
       if (alarm === undefined) return;
       if (await this.#comesFromOverload(alarm)) this.dismissed.push(alarm);
       else await this.#investigate(alarm);
@@ -145,7 +163,10 @@ export class Hunt {
 
   /** Other runs can starve a correct program. Its failure then counts only if it also happens alone. */
   async #comesFromOverload(failed: TrialResult): Promise<boolean> {
-    if (!failed.wasOverloaded || !failed.wasShared) return false;
+    const mayHaveStarved = this.#options.hidesLoad
+      ? this.#firstSymptom(failed)?.dependsOnTime
+      : failed.wasOverloaded;
+    if (!mayHaveStarved || !failed.record.wasShared) return false;
     const isFailure = ({ record }: TrialResult) => record.verdict === 'failed';
     return (await this.#each(this.#copies('alone', failed, PROOFS), isFailure, { jobs: 1 })) === undefined;
   }
@@ -188,7 +209,10 @@ export class Hunt {
 
   /** Returns the failing runs, from the smallest to the first. */
   async #shrink(finding: Finding, alarm: TrialResult): Promise<TrialResult[]> {
-    const endMs = this.#port.now() + MAX_SHRINK_MS;
+    const { shrinkRuns } = this.#options;
+    const spent = () => (shrinkRuns === undefined ? this.#port.now() : (this.#counts.get('shrink') ?? 0));
+    const end = spent() + (shrinkRuns ?? MAX_SHRINK_MS);
+    const goesOn = () => spent() < end;
     const failing = [alarm];
     const tried = new Set<string>();
     const fails = (result: TrialResult) => this.#shows(result, finding.symptom) !== undefined;
@@ -200,7 +224,7 @@ export class Hunt {
         tried.add(steps.find(({ timeline }) => timeline === result.timeline)!.id);
         return fails(result);
       };
-      const smaller = await this.#each(this.#numbered('shrink', steps), take, { endMs });
+      const smaller = await this.#each(this.#numbered('shrink', steps), take, { goesOn });
       if (smaller === undefined) return failing;
       const proofs = this.#copies('shrink', smaller, this.#options.isRepeatable ? 0 : PROOFS);
       if ((await this.#each(proofs, (result) => !fails(result))) !== undefined) continue;
@@ -243,22 +267,27 @@ export class Hunt {
 
   /**
    * Runs several trials at a time, until `take` returns true for a result. Returns that result, and cancels the other
-   * trials. No trial starts after `endMs`. Repeatable results are taken in the order of their trials, so that the outcome
+   * trials. Trials start only while `goesOn`. Repeatable results are taken in the order of their trials, so that the outcome
    * does not depend on the number of jobs. Others are taken as they come.
    */
   async #each(
     trials: Iterable<Trial>,
     take: (result: TrialResult) => unknown,
-    { endMs = Infinity, jobs = Infinity } = {},
+    { goesOn = (): boolean => true, jobs = Infinity } = {},
   ): Promise<TrialResult | undefined> {
     const cancel = new AbortController();
     const waiting = trials[Symbol.iterator]();
     const running = new Map<Trial, Promise<[Trial, PromiseSettledResult<TrialResult>]>>();
+    /** The next trial, while it waits for the others to leave some of their budget unused. */
+    let unaffordable: Trial | undefined;
     try {
       for (;;) {
-        while (running.size < Math.min(jobs, this.#port.jobs()) && this.#port.now() < endMs) {
-          const { value: trial } = waiting.next();
+        while (running.size < Math.min(jobs, this.#port.jobs()) && goesOn()) {
+          const trial: Trial | undefined = unaffordable ?? waiting.next().value;
           if (trial === undefined) break;
+          unaffordable = this.#port.canAfford?.(trial) === false ? trial : undefined;
+          if (unaffordable && running.size === 0) throw new BudgetSpent();
+          if (unaffordable) break;
           const outcome = Promise.allSettled([this.#port.run(trial, cancel.signal)]);
           running.set(
             trial,

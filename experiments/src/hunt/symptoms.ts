@@ -17,6 +17,14 @@ export interface Symptom {
   /** A clause without a full stop. */
   readonly text: string;
   readonly atMs: number | undefined;
+  /** Whether a correct program could fail in this way only because it runs too slowly. */
+  readonly dependsOnTime: boolean;
+}
+
+function dependsOnTime({ expectation, reason }: ExpectationOutcome): boolean {
+  if (reason?.kind === 'program') return reason.cause === 'not-ready';
+  if (reason?.kind === 'workload' && reason.problem === 'lost') return false;
+  return !['assertions', 'invariants', 'integrity', 'linearizable', 'ordered'].includes(expectation);
 }
 
 function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
@@ -56,7 +64,12 @@ export function symptomsOf({ verdict, expectations, violations }: RunRecord, tar
       const { atMs, slot = '' } = outcome.violation ?? {};
       const isOutside = outcome.expectation === 'programs' && !targets.nodes.includes(slot);
       const { key, text } = describe(outcome);
-      return { key, text: isOutside ? `${text}. This is a client, which got no faults itself` : text, atMs };
+      return {
+        key,
+        text: isOutside ? `${text}. This is a client, which got no faults itself` : text,
+        atMs,
+        dependsOnTime: dependsOnTime(outcome),
+      };
     })
     .sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
 }

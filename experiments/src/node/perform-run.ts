@@ -11,7 +11,7 @@ import {
 } from '../experiment.ts';
 import { type GeneratedContentOptions, generatedContent } from '../generated-content.ts';
 import type { Collector } from '../observe/observer.ts';
-import type { PlannedRun, StudyPlan } from '../study/plan.ts';
+import { type PlannedRun, type StudyPlan, studyWarnings } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import type { BundleWriter, SavedRun } from './bundle-writer.ts';
 
@@ -32,6 +32,8 @@ export interface RunTask {
   measure(listener: RunListener): Promise<RunRecord>;
   /** Receives the data too, for example to show it. */
   readonly watcher?: Partial<Pick<RunListener, 'onEvent' | 'onSample' | 'onProgress' | 'onTrace'>>;
+  /** Whether the caller has had other runs beside this one. @default false */
+  isShared?(): boolean;
   /** Whether this error of `measure` only makes the run inconclusive. By default, no error does. */
   tolerates?(error: unknown): boolean;
   /** Whether to save the bundle of this run. By default, every bundle is saved. */
@@ -51,9 +53,11 @@ const interruption = {
  * Rejects after an interruption or an error that the task does not tolerate, but first saves the data so far.
  */
 export async function performRun(task: RunTask): Promise<SavedRun> {
-  const { study, run, bundle, file, signal, watcher, keeps = () => true } = task;
-  const save = (record: RunRecord): SavedRun =>
-    keeps(record) ? bundle.finish({ ...record, ...(file && { file }) }) : { record };
+  const { study, run, bundle, signal, watcher, keeps = () => true } = task;
+  const save = (measured: RunRecord): SavedRun => {
+    const record = completed(measured, task);
+    return keeps(record) ? bundle.finish(record) : { record };
+  };
   let partial: RunRecord | undefined;
   let hasEvents = false;
   const listener: RunListener = {
@@ -90,6 +94,18 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
   } finally {
     bundle.discard();
   }
+}
+
+/** Adds the facts that the runner does not know. A record from a control API already has some of them. */
+function completed(record: RunRecord, { study, file, isShared }: RunTask): RunRecord {
+  const warnings = [...new Set([...(record.warnings ?? []), ...(studyWarnings(study) ?? [])])];
+  const { wasShared = isShared?.() ?? false } = record;
+  return {
+    ...record,
+    ...(file && { file }),
+    ...(warnings.length > 0 && { warnings }),
+    ...(record.runner !== 'sim' && { wasShared }),
+  };
 }
 
 /** Runs a scenario on the real machines of a control API. See `runExperiment` and `generatedContent`. */

@@ -1,21 +1,31 @@
 /**
- * Performs the runs of a control API one at a time, so that they cannot disturb each other. The queue saves
+ * Performs the runs of a control API in the order of their arrival, as many at a time as each of them allows. It saves
  * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
  * crash, it therefore knows every cluster that it must delete.
  */
+import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ApiClient, BUNDLE_LOGS, hasEnded, type RunRecord, type RunView } from '@skep/contract';
+import {
+  type ApiClient,
+  BUNDLE_LOGS,
+  hasEnded,
+  type RunRecord,
+  type RunView,
+  StudyRefusal,
+} from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/p2p-core/host';
 import { SerialQueue, sleep } from '@skep/p2p-core/timing';
 import type { ExperimentProgress } from '../experiment.ts';
+import type { Shortage } from '../observe/audit.ts';
 import { analyse } from '../statistics/analyse.ts';
 import type { PlannedRun } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { Subject } from '../subject.ts';
+import { ParallelRuns } from './parallel-runs.ts';
 import { performRun, type RunListener, runOnCluster } from './perform-run.ts';
-import { SimWorker } from './sim-worker.ts';
+import { type SimRequest, SimWorker } from './sim-worker.ts';
 import type { StudyFolder } from './study-folder.ts';
 import type { Job, StudyStore } from './study-store.ts';
 
@@ -48,9 +58,16 @@ interface Turn {
   progress?: ExperimentProgress;
   /** The path of the bundle that the run left when it was cancelled. */
   cancelledBundle?: string;
+  /** Set if the run has had to wait for room at its start. */
+  awaitsRoom?: boolean;
+  /** See `RunView.postponed`. */
+  postponed?: string;
+  /** Set when the study can get no more results from this run. */
+  isMeasured?: boolean;
+  finished?: Promise<void>;
 }
 
-type Outcome = Pick<RunRecord, 'verdict' | 'problem'>;
+type Outcome = Pick<RunRecord, 'verdict' | 'problem' | 'warnings'>;
 
 export class RunQueue {
   /** By id, oldest first. Add jobs only inside `change`. */
@@ -58,74 +75,147 @@ export class RunQueue {
   readonly #parts: RunQueueComponents;
   readonly #options: RunQueueOptions;
   readonly #stop = new AbortController();
-  readonly #simulator: SimWorker | undefined;
-  #changed = Promise.withResolvers<void>();
+  readonly #idleSimulators: SimWorker[] = [];
   readonly #changes = new SerialQueue();
-  #working: Promise<void> | undefined;
-  #turn: Turn | undefined;
+  /** Keeps an older report from replacing a newer one in the archive. */
+  readonly #publications = new SerialQueue();
+  /** Called after each change. */
+  readonly #watchers = new Set<() => void>();
+  readonly #turns = new ParallelRuns<Turn>();
+  #recovered: Promise<void> | undefined;
+  /** How many runs fit side by side, as far as the queue knows. It forgets that when it is idle. */
+  #room = Infinity;
 
   constructor(components: RunQueueComponents, options: RunQueueOptions) {
     this.#parts = components;
     this.#options = options;
-    const { simWorker: program } = options;
-    if (program)
-      this.#simulator = new SimWorker({ program, memoryAdvice: 'use fewer nodes', lowPriority: true });
+    setMaxListeners(0, this.#stop.signal);
   }
 
   async start(): Promise<void> {
     for (const job of await this.#parts.store.load(this.#options.onError)) this.jobs.set(job.id, job);
-    this.#working = this.#work().catch((error) => {
-      if (!this.#stop.signal.aborted) throw error;
-    });
+    this.#recovered = this.#untilStop(this.#recover());
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    this.#changed.resolve();
-    await this.#working;
-    this.#simulator?.close();
+    await Promise.all([this.#recovered, ...this.#turns.all.map(({ finished }) => finished)]);
+    this.#closeSimulators();
   }
 
   /** Applies changes to the jobs one at a time, so that an older state never overwrites a newer one. */
   change<T>(apply: () => Promise<T>): Promise<T> {
-    return this.#changes.run(apply).finally(() => this.#changed.resolve());
+    return this.#changes.run(apply).finally(() => {
+      for (const watcher of this.#watchers) watcher();
+    });
+  }
+
+  /** Resolves when all these runs have ended, or after `waitMs`, or when `signal` aborts or the queue stops. */
+  async awaitEnd(runs: readonly RunView[], waitMs: number, signal: AbortSignal): Promise<void> {
+    const ended = new AbortController();
+    const check = () => runs.every(hasEnded) && ended.abort();
+    check();
+    this.#watchers.add(check);
+    const anyEnd = AbortSignal.any([ended.signal, signal, this.#stop.signal]);
+    await sleep(this.#parts.host.clock, waitMs, anyEnd).catch(() => undefined);
+    this.#watchers.delete(check);
+  }
+
+  /** Removes a job with its results. Rejects with `StudyRefusal` if it has not ended. */
+  async remove(job: Job): Promise<void> {
+    if (!job.runs.every(hasEnded))
+      throw new StudyRefusal(
+        'study-running',
+        `Study ${job.id} has not ended. Wait for its end, or cancel it first.`,
+      );
+    await Promise.all(this.#turns.all.map((turn) => turn.job === job && turn.finished));
+    await this.change(async () => {
+      if (this.jobs.get(job.id) !== job) return;
+      await this.#parts.store.remove(job);
+      this.jobs.delete(job.id);
+    });
   }
 
   /** Stops the runs even if it then rejects because the store failed: machines cost money. */
   cancel(job: Job, runs: readonly RunView[]): Promise<void> {
-    return this.change(() => {
+    return this.change(async () => {
+      if (this.jobs.get(job.id) !== job) return;
       for (const run of runs.filter((each) => !hasEnded(each))) {
         run.state = run.state === 'queued' ? 'cancelled' : 'cancelling';
-        if (this.#turn?.run === run) this.#turn.cancel.abort();
+        this.#turnOf(run)?.cancel.abort();
       }
       return this.#parts.store.save(job);
     });
   }
 
   progressOf(run: RunView): ExperimentProgress | undefined {
-    return this.#turn?.run === run && !hasEnded(run) ? this.#turn.progress : undefined;
+    return hasEnded(run) ? undefined : this.#turnOf(run)?.progress;
   }
 
-  async #work(): Promise<void> {
-    while (!this.#stop.signal.aborted) {
-      this.#changed = Promise.withResolvers();
-      const job = [...this.jobs.values()].find(({ runs }) => !runs.every(hasEnded));
-      this.#turn = job && {
-        job,
-        run: job.runs.find((run) => !hasEnded(run))!,
-        cancel: new AbortController(),
-      };
-      // An idle simulator would keep the memory of its last run.
-      if (job?.runner !== 'sim') this.#simulator?.close();
-      await (this.#turn === undefined ? this.#changed.promise : this.#take(this.#turn));
+  #turnOf(run: RunView): Turn | undefined {
+    return this.#turns.all.find((turn) => turn.run === run);
+  }
+
+  #openRuns(): Pick<Turn, 'job' | 'run'>[] {
+    return [...this.jobs.values()].flatMap((job) =>
+      job.runs.filter((run) => !hasEnded(run)).map((run) => ({ job, run })),
+    );
+  }
+
+  /** The clusters of all interrupted runs go first, because they cost money and take up room. */
+  async #recover(): Promise<void> {
+    await Promise.all(this.#openRuns().map((each) => this.#removeCluster(each)));
+    this.#watchers.add(() => this.#startRuns());
+    this.#startRuns();
+  }
+
+  /** No run overtakes another. Otherwise one that must be alone could wait for ever. */
+  #startRuns(): void {
+    if (this.#stop.signal.aborted) return;
+    const open = this.#openRuns();
+    if (open.length === 0) this.#room = Infinity;
+    for (const next of open) {
+      if (this.#turnOf(next.run)) continue;
+      const others = this.#turns.all;
+      const limit = Math.min(this.#room, ...[next, ...others].map(({ job }) => job.request.jobs ?? 1));
+      if (others.length >= limit || others.some((each) => each.postponed || isAwaitingRoom(each))) break;
+      const turn: Turn = { ...next, cancel: new AbortController() };
+      this.#turns.add(turn);
+      turn.finished = this.#untilStop(this.#take(turn)).finally(() => {
+        this.#turns.delete(turn);
+        this.#startRuns();
+      });
     }
+    // An idle simulator would keep the memory of its last run.
+    if (open[0]?.job.runner !== 'sim') this.#closeSimulators();
+  }
+
+  /**
+   * A run that does not fit beside others gives its machines back. One starting run may wait instead, so that an autoscaler
+   * sees the demand. A second one must not, because the two could wait for each other.
+   */
+  #onShortage(turn: Turn, { reason, isFinal }: Shortage): void {
+    const others = this.#turns.all.filter((each) => each !== turn && !each.postponed);
+    if (!isFinal && !hasStarted(turn) && !others.some(isAwaitingRoom)) turn.awaitsRoom = true;
+    else this.#postpone(turn, reason);
+  }
+
+  /** Does nothing for a run that has always been alone, because it would never get more room. */
+  #postpone(turn: Turn, reason: string): void {
+    const peak = this.#turns.peakDuring(turn);
+    if (peak === 1 || turn.cancel.signal.aborted) return;
+    const fitting = this.#turns.all.filter((each) => each !== turn && !each.postponed && hasStarted(each));
+    this.#room = Math.min(this.#room, Math.max(fitting.length, Math.floor(peak / 2)));
+    turn.postponed = reason;
+    turn.cancel.abort();
   }
 
   async #take(turn: Turn): Promise<void> {
     const { job, run } = turn;
-    await this.#removeCluster(turn);
-    const { verdict, problem } = await this.#produceResults(turn).catch((error): Outcome => {
+    const { attempts } = run;
+    const { verdict, problem, warnings } = await this.#produceResults(turn).catch((error): Outcome => {
       this.#stop.signal.throwIfAborted();
+      turn.isMeasured = !turn.postponed;
       job.verdict = 'inconclusive';
       return { verdict: 'inconclusive', problem: `The run could not be completed: ${messageOf(error)}` };
     });
@@ -133,13 +223,15 @@ export class RunQueue {
     // The cluster goes first, because machines cost money while the archive is unavailable.
     if (turn.cancelledBundle !== undefined) await this.#archive(run, turn.cancelledBundle);
     await this.#insist(`save run ${run.id}`, () =>
-      this.#update(turn, () =>
-        isCancelled(run) ? { state: 'cancelled' } : { state: 'finished', verdict, problem },
-      ),
+      this.#update(turn, () => {
+        if (isCancelled(run)) return { state: 'cancelled' };
+        if (turn.postponed) return { state: 'queued', attempts, postponed: turn.postponed };
+        return { state: 'finished', verdict, problem, warnings };
+      }),
     );
   }
 
-  /** Rejects if the run is cancelled, or if its results cannot be saved. */
+  /** Rejects if the run is cancelled or postponed, or if its results cannot be saved. */
   async #produceResults(turn: Turn): Promise<Outcome> {
     const { job, run } = turn;
     const { store } = this.#parts;
@@ -147,10 +239,14 @@ export class RunQueue {
     const planned = folder.study.runs[run.number - 1]!;
     // The bundle already exists if the control API stopped just after the run.
     const record = folder.recordOf(planned) ?? (await this.#attempt(turn, folder, planned));
-    // Publishing a large study takes longer than simulating a run, and it blocks the control API.
-    const isLast = job.runs.every((other) => other === run || hasEnded(other));
-    if (isLast || job.runner !== 'sim') job.verdict = analyse(folder.publish()).verdict;
-    await this.#archive(run, folder.bundleOf(planned), folder.path);
+    turn.isMeasured = true;
+    const isLast = job.runs.every((each) => hasEnded(each) || this.#turnOf(each)?.isMeasured);
+    // Publishing a large study blocks the control API. It would disturb other runs, and takes longer than simulating one.
+    const mayBlock = job.runner !== 'sim' && this.#turns.all.length === 1;
+    await this.#publications.run(() => {
+      if (isLast || mayBlock) job.verdict = analyse(folder.publish()).verdict;
+      return this.#archive(run, folder.bundleOf(planned), folder.path);
+    });
     return record;
   }
 
@@ -181,13 +277,16 @@ export class RunQueue {
           ? this.#measure(turn, planned, listener, signal)
           : inconclusiveRecord(study, planned, problem),
       watcher: {
-        onProgress({ phase, atMs = 0, nodes = 0, serving = 0, downloads = [], obstacle }) {
+        onProgress: ({ phase, atMs = 0, nodes = 0, serving = 0, downloads = [], obstacle }) => {
+          const wasAwaitingRoom = isAwaitingRoom(turn);
           if (phase) turn.progress = { phase, atMs, nodes, serving, downloads, obstacle };
+          if (wasAwaitingRoom && hasStarted(turn)) this.#startRuns();
         },
       },
+      isShared: () => this.#turns.peakDuring(turn) > 1,
       // A crash of the simulator makes the run inconclusive, as in `skep run`.
       tolerates: () => job.runner === 'sim',
-      // If only the control API stops, it repeats the run at its next start.
+      // A run that was postponed, or whose control API stopped, is repeated.
       keeps: ({ interrupted }) => !interrupted || isCancelled(run),
       onInterrupted(bundle) {
         turn.cancelledBundle = bundle;
@@ -197,24 +296,46 @@ export class RunQueue {
     return record;
   }
 
-  #measure(
-    { job, run: { cluster, seed } }: Turn,
-    { variant: { plan } }: PlannedRun,
+  async #measure(
+    turn: Turn,
+    { variant: { plan }, seed }: PlannedRun,
     listener: RunListener,
     signal: AbortSignal,
   ): Promise<RunRecord> {
-    if (job.runner === 'sim') {
-      if (this.#simulator === undefined) throw new Error('This control API has no simulator.');
-      return this.#simulator.run({ plan, seed }, listener, signal);
-    }
+    const { job, run } = turn;
+    if (job.runner === 'sim') return this.#simulate({ plan, seed }, listener, signal);
     const { host, api } = this.#parts;
     const { runner, version, directory, slowMachines } = this.#options;
-    const scratch = join(directory, 'content');
-    return runOnCluster(
+    const { cluster } = run;
+    const scratch = join(directory, 'content', cluster);
+    const onShortage = (shortage: Shortage) => this.#onShortage(turn, shortage);
+    const record = await runOnCluster(
       { ...plan, packs: job.request.packs },
       { host, api, listener },
-      { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal },
-    );
+      { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal, onShortage },
+    ).finally(() => host.files.remove(scratch));
+    if (isAwaitingRoom(turn)) this.#postpone(turn, record.problem!);
+    if (turn.postponed) signal.throwIfAborted();
+    return record;
+  }
+
+  #simulate(request: SimRequest, listener: RunListener, signal: AbortSignal): Promise<RunRecord> {
+    const { simWorker: program } = this.#options;
+    if (!program) throw new Error('This control API has no simulator.');
+    const options = { program, memoryAdvice: 'use fewer nodes or jobs', lowPriority: true };
+    const simulator = this.#idleSimulators.pop() ?? new SimWorker(options);
+    return simulator.run(request, listener, signal).finally(() => this.#idleSimulators.push(simulator));
+  }
+
+  #closeSimulators(): void {
+    for (const simulator of this.#idleSimulators.splice(0)) simulator.close();
+  }
+
+  /** Ignores the error with which `work` ends when the queue stops. */
+  #untilStop(work: Promise<void>): Promise<void> {
+    return work.catch((error) => {
+      if (!this.#stop.signal.aborted) throw error;
+    });
   }
 
   /** Clients see the new fields only after they are saved. */
@@ -226,7 +347,7 @@ export class RunQueue {
     });
   }
 
-  async #removeCluster({ job, run: { cluster, attempts } }: Turn): Promise<void> {
+  async #removeCluster({ job, run: { cluster, attempts } }: Pick<Turn, 'job' | 'run'>): Promise<void> {
     if (attempts === 0 || job.runner === 'sim') return;
     const { host, api } = this.#parts;
     const subject = new Subject({ api, clock: host.clock, signal: this.#stop.signal }, cluster);
@@ -247,4 +368,6 @@ export class RunQueue {
   }
 }
 
+const hasStarted = ({ progress }: Turn) => progress !== undefined && progress.phase !== 'starting';
+const isAwaitingRoom = (turn: Turn) => turn.awaitsRoom === true && !hasStarted(turn);
 const isCancelled = ({ state }: RunView) => state === 'cancelling' || state === 'cancelled';

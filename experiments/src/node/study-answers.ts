@@ -15,22 +15,23 @@ interface Entry {
 
 export class StudyAnswers {
   readonly #store: StudyStore;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new WeakMap<Job, Entry>();
 
   constructor(store: StudyStore) {
     this.#store = store;
   }
 
   /** Rejects if the store fails. */
-  of({ id, runs }: Job): Promise<StudyAnswer> {
+  of(job: Job): Promise<StudyAnswer> {
+    const { id, runs } = job;
     const numbers = runs.filter(({ state }) => state === 'finished').map(({ number }) => number);
     const isOver = runs.every(hasEnded);
-    const known = this.#entries.get(id);
+    const known = this.#entries.get(job);
     if (known?.finished === numbers.length && known.isOver === isOver) return known.answer;
     const records = known?.records ?? new Map();
     const answer = this.#compute(id, numbers, records, isOver);
-    answer.catch(() => this.#entries.delete(id));
-    this.#entries.set(id, {
+    answer.catch(() => this.#entries.delete(job));
+    this.#entries.set(job, {
       finished: numbers.length,
       isOver,
       answer,

@@ -7,6 +7,7 @@ import {
   bundleFiles,
   bundleLog,
   hasEnded,
+  jobsRefusal,
   type NewRun,
   type NewStudy,
   type Page,
@@ -26,7 +27,7 @@ import {
 import { HISTORY_FILE } from '@skep/contract/study/history';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
-import { planStudy, type StudyPlan } from '../study/plan.ts';
+import { planStudy, type StudyPlan, studyWarnings } from '../study/plan.ts';
 import { describeMistake, ScenarioError } from '../study/scenario-source.ts';
 import { RunQueue, type RunQueueComponents, type RunQueueOptions } from './run-queue.ts';
 import { readScenarios } from './scenario-list.ts';
@@ -36,6 +37,7 @@ import { type Archive, type Job, readPage, StudyStore } from './study-store.ts';
 const MAX_RUNS_PER_STUDY = 1_000;
 const MAX_OPEN_STUDIES = 100;
 const MAX_ISSUES = 20;
+const MAX_WAIT_MS = 3_600_000;
 
 export interface StudyServiceOptions extends RunQueueOptions {
   /** The directory of the example scenarios. */
@@ -127,6 +129,16 @@ export class StudyService {
     return this.#viewOf(job);
   }
 
+  async removeStudy(id: string): Promise<void> {
+    await this.#queue.remove(this.#job(id));
+    this.#published.delete(id);
+  }
+
+  awaitEnd(target: { study: string } | { run: string }, waitMs: number, signal: AbortSignal): Promise<void> {
+    const runs = 'run' in target ? [this.#run(target.run)] : this.#job(target.study).runs;
+    return this.#queue.awaitEnd(runs, Math.min(waitMs, MAX_WAIT_MS), signal);
+  }
+
   async cancelRun(id: string): Promise<RunView> {
     const run = this.#run(id);
     await this.#queue.cancel(this.#job(run.study), [run]);
@@ -134,10 +146,10 @@ export class StudyService {
   }
 
   async studyFile(id: string, file: 'report' | 'table'): Promise<string> {
-    const { runner, state, runs } = this.study(id);
+    const { state, runs } = this.study(id);
     const folder = await this.#store.folder(id);
-    // The queue publishes a simulated study only after its last run.
-    if (runner === 'sim' && state !== 'finished' && runs.finished > (this.#published.get(id) ?? 0)) {
+    // The queue may publish a study only after its last run.
+    if (state !== 'finished' && runs.finished > (this.#published.get(id) ?? 0)) {
       folder.publish();
       this.#published.set(id, runs.finished);
     }
@@ -173,11 +185,21 @@ export class StudyService {
   }
 
   #viewOf(job: Job): StudyView {
-    const { id, name, question, runner, createdAtMs, verdict } = job;
+    const { id, name, question, runner, createdAtMs, verdict, warnings } = job;
     const runs = { queued: 0, running: 0, cancelling: 0, finished: 0, cancelled: 0 };
     for (const { state } of job.runs) runs[state] += 1;
     const state = stateOf(runs);
-    return { id, name, question, runner, createdAtMs, state, runs, ...(state === 'finished' && { verdict }) };
+    return {
+      id,
+      name,
+      question,
+      runner,
+      createdAtMs,
+      state,
+      runs,
+      warnings,
+      ...(state === 'finished' && { verdict }),
+    };
   }
 
   #plan({ scenario, seed, vary, repeats, only, runner = this.#options.runner }: NewStudy): StudyPlan {
@@ -217,6 +239,8 @@ export class StudyService {
   }
 
   #accept(request: NewStudy, plan: StudyPlan): Promise<Job> {
+    const refusal = (request.jobs ?? 1) > 1 && jobsRefusal(plan.manifest.runner, plan.variants);
+    if (refusal) throw new StudyRefusal('bad-request', `${refusal} Remove \`jobs\`.`);
     const { jobs } = this.#queue;
     const { id = toHex(this.#host.random.bytes(6)) } = request;
     return this.#queue.change(async () => {
@@ -234,7 +258,8 @@ export class StudyService {
       const createdAtMs = this.#host.clock.wallTime();
       const { name, question = name } = plan.variants[0]!.plan;
       const { runner } = plan.manifest;
-      const job = { id, name, question, runner, createdAtMs, request, runs: queuedRuns(id, plan, request) };
+      const runs = queuedRuns(id, plan, request);
+      const job = { id, name, question, runner, createdAtMs, request, runs, warnings: studyWarnings(plan) };
       await this.#store.create(job, plan);
       jobs.set(id, job);
       return job;
@@ -248,7 +273,7 @@ export class StudyService {
   }
 
   #run(id: string): RunView {
-    const run = this.#queue.jobs.get(id.split('-')[0]!)?.runs.find((each) => each.id === id);
+    const run = this.#queue.jobs.get(id.replace(/-\d+$/, ''))?.runs.find((each) => each.id === id);
     if (run === undefined) throw new StudyRefusal('not-found', `There is no run ${id}. See /v1/runs.`);
     return run;
   }

@@ -16,6 +16,8 @@ export interface Archive {
   upload(file: string): Promise<void>;
   /** Downloads the folder's files that are missing on disk. */
   restore(folder: string): Promise<void>;
+  /** Deletes all files whose paths begin with `prefix`. */
+  remove(prefix: string): Promise<void>;
 }
 
 const Job = StudyView.omit({ state: true }).extend({ request: NewStudy, runs: z.array(RunView) });
@@ -66,6 +68,15 @@ export class StudyStore {
   async save(job: Job): Promise<void> {
     replaceFile(join(this.#directory, fileOf(job)), jsonText(job));
     await this.#archive?.upload(fileOf(job));
+  }
+
+  /** The job goes last. So the caller can try again after a failure, and a new study never finds old results. */
+  async remove(job: Job): Promise<void> {
+    for (const path of [`results/${job.id}/`, fileOf(job)]) {
+      await this.#archive?.remove(path);
+      remove(join(this.#directory, path));
+    }
+    this.#folders.delete(job.id);
   }
 
   /** Copies the files of a folder to the archive, without its subfolders. */

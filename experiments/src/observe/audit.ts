@@ -47,7 +47,22 @@ interface Excuse {
   readonly untilMs: number;
 }
 
+/** A node did not get a machine. */
+export interface Shortage {
+  readonly reason: string;
+  /** True if waiting cannot help, because the runner has refused. */
+  readonly isFinal: boolean;
+}
+
+/** A full quota looks like any other refusal, so each refusal counts. */
+export function shortageIn({ kind, data, slot }: JournalEvent): Shortage | undefined {
+  if (kind !== 'node-launch-failed' || !(data.isRefused || data.lacksRoom)) return undefined;
+  return { reason: `${slot} cannot start. ${data.reason}`, isFinal: data.isRefused === true };
+}
+
 export class Audit {
+  /** The latest shortage after the start. If it is not final, the run may still pass, but a failure says nothing. */
+  shortage: Shortage | undefined;
   readonly #plan: ScenarioPlan;
   readonly #slots = new Map<string, Watched>();
   /** The peers that the scenario told to leave. */
@@ -88,7 +103,9 @@ export class Audit {
   }
 
   /** Flags the events of the journal that show a problem. */
-  takeEvent({ kind, data, slot }: JournalEvent): void {
+  takeEvent(event: JournalEvent, atMs: number): void {
+    const { kind, data, slot } = event;
+    if (atMs > 0) this.shortage = shortageIn(event) ?? this.shortage;
     if (kind === 'events-lost') this.flag(`${slot} lost ${data.count} events before it could report them.`);
     // A peer can leave or die before a poll shows the failure.
     if (kind === 'strategy-failed') this.flag(`A strategy failed on ${slot}. ${data.message}`);

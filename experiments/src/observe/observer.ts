@@ -185,7 +185,7 @@ export class Observer {
       const timeMs = runTimeOf((runsProgram(event.slot ?? '') && happenedAtMs) || atMs);
       this.#store((collector) => collector.onEvent({ atMs: timeMs, ...event, source: 'cluster' }));
       const happenedMs = runTimeOf(happenedAtMs ?? atMs);
-      this.audit.takeEvent(event);
+      this.audit.takeEvent(event, happenedMs);
       this.faults.takeEvent(event, happenedMs);
       this.programs.takeEvent(event, happenedMs);
       if (event.kind === 'delay-overflowed') this.overflowed.add(event.slot!);

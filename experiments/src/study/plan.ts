@@ -78,10 +78,17 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
   const plan = huntPlanOf(written);
   if (plan === undefined) return study;
   if (written.hunt === undefined) return { ...study, hunt: { text, plan, isWritten: false } };
-  return {
-    ...planAsWritten(scenarioWith(text, plan, { timeline: baselineTimeline(new Targets(plan)) }), options),
-    hunt: { text, plan, isWritten: true },
-  };
+  const baseline = planAsWritten(
+    scenarioWith(text, plan, { timeline: baselineTimeline(new Targets(plan)) }),
+    options,
+  );
+  // A study's folder and a control API plan the study again from the manifest, and must see `hunt` too.
+  return { ...baseline, manifest: study.manifest, hunt: { text, plan, isWritten: true } };
+}
+
+/** The warnings that hold for every run of the study, if there are any. */
+export function studyWarnings({ hunt }: StudyPlan): string[] | undefined {
+  return hunt?.isWritten ? ['This adds no faults to the scenario. Use `skep hunt` for that.'] : undefined;
 }
 
 function planAsWritten(text: string, options: StudyOptions, added: readonly Setting[] = []): StudyPlan {

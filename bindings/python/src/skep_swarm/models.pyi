@@ -1533,6 +1533,8 @@ class RunRecord(TypedDict):
     versions: RunRecordVersions
     verdict: Literal['passed', 'failed', 'inconclusive']
     problem: NotRequired[str]
+    interrupted: NotRequired[bool]
+    wasShared: NotRequired[bool]
     cause: NotRequired[str]
     expectations: list[RunRecordExpectation]
     startupMs: NotRequired[float]

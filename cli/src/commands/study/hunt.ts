@@ -3,8 +3,14 @@ import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { DEFAULT_RUNS, type HuntFlags } from '../../operations/hunt/options.ts';
+import {
+  DEFAULT_HOURS_PER_NODE,
+  DEFAULT_RUNS,
+  type HuntFlags,
+  PAID_SHRINK_RUNS,
+} from '../../operations/hunt/options.ts';
 import { runHunt } from '../../operations/hunt/run-hunt.ts';
+import { withOptionalStack } from '../../runners/aws/flags.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 import { parseSeed } from './run.ts';
 
@@ -15,11 +21,12 @@ A scenario with a workload needs no such line.
 The hunt runs it without faults, and then with series of short faults, long faults and random timelines. It shrinks
 a failing timeline, repeats it, and writes it to a scenario file beside yours. \`skep new program\` writes an example.
 --runs and --for limit only the search. Shrinking takes up to about 5 more minutes, and then the reruns follow.
+On AWS, shrinking takes about ${PAID_SHRINK_RUNS} runs instead, and --instance-hours limits all runs together.
 
 Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is broken or a run could not be completed.`;
 
 export function huntCommand(perform: Perform): Command {
-  return withRunnerOptions(new Command('hunt'), 'hunt')
+  return withOptionalStack(withRunnerOptions(new Command('hunt'), 'hunt'))
     .description('Search for the faults that break a scenario, and shrink them to a short timeline')
     .argument('<scenario>', 'YAML file with a workload or the field hunt', absolutePath)
     .option(
@@ -31,8 +38,13 @@ export function huntCommand(perform: Perform): Command {
     .option('--seed <n>', 'random seed of the timelines (default: 1)', parseSeed)
     .option(
       '--jobs <n>',
-      'runs at a time (default: as many as this computer can take)',
+      'runs at a time (default: as many as this computer can take, or 1 on Kubernetes and AWS)',
       parseInteger(1, 1_024),
+    )
+    .option(
+      '--instance-hours <n>',
+      `on AWS, start no run that could exceed this total (default: ${DEFAULT_HOURS_PER_NODE} for each node)`,
+      parseInteger(1, 1_000_000),
     )
     .option('--keep-going', 'look for other failures after the first')
     .option('--out <dir>', 'folder for the bundles of failing runs (default: runs)', absolutePath)

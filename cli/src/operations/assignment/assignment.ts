@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import {
   bundleFiles,
   bundleName,
-  hasOnlyPrograms,
+  jobsRefusal,
   type StudyManifest,
   studyFiles,
   type VaryParameters,
@@ -24,7 +24,7 @@ import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { placeOptions, type RunnerFlags, type StackFlags } from '../../runners/interface/flags.ts';
 import type { RunEstimate, Runner } from '../../runners/interface/runner.ts';
-import { chosenRunner } from '../../runners/registry.ts';
+import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
 import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
@@ -92,8 +92,9 @@ export async function assign(context: Context, source: string, given: RunFlags):
 
   const picked = study.runs.filter(({ variant }) => isPicked(variant.name));
   const isSingle = study.runs.length === 1 && !isStudy && shard === undefined;
-  const arePrograms = study.variants.every(({ plan }) => hasOnlyPrograms(plan.cluster));
-  requireCompatible(flags, runner, isSingle, arePrograms);
+  requireCompatible(flags, runner, isSingle);
+  const refusal = (flags.jobs ?? 1) > 1 && jobsRefusal(runner.name, study.variants);
+  if (refusal) throw usageError(`${refusal} Remove --jobs.`);
   const estimates = new Map<PlannedVariant, RunEstimate>();
   for (const variant of study.variants.filter(({ name }) => isPicked(name))) {
     estimates.set(variant, runner.runs.estimate(runSizeOf(variant.plan)));
@@ -142,14 +143,11 @@ function originalOfBundle(path: string): string | undefined {
 }
 
 function requireCompatible(
-  { trace, keep, fresh, shard, jobs = 1, stack, region, profile, ...flags }: RunFlags,
+  { trace, keep, fresh, shard, ...flags }: RunFlags,
   runner: Runner,
   isSingle: boolean,
-  arePrograms: boolean,
 ): void {
-  if ((stack ?? region ?? profile) !== undefined && !runner.abilities.usesStack) {
-    throw usageError('--stack, --region and --profile require --runner aws.');
-  }
+  refuseStackFlags(flags, runner);
   if (fresh && shard !== undefined && shard.count > 1)
     throw usageError(
       '--fresh cannot be used with --shard, because the parts share one folder. Use another --out.',
@@ -170,11 +168,6 @@ function requireCompatible(
     throw usageError(
       `--keep needs a single run. Run the study first, then use ${runCommandFor('BUNDLE', flags)} --keep.`,
     );
-  // Programs are often run only for a verdict. The other runs measure times.
-  const maySharePrograms = runner.name === 'process' && arePrograms;
-  if (jobs > 1 && !runner.abilities.simulates && !maySharePrograms) {
-    throw usageError(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
-  }
 }
 
 /** One job per core, as far as the memory allows. Slurm does not always hide the cores of other jobs. */

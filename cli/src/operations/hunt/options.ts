@@ -1,17 +1,19 @@
 /** Decides from the arguments of `skep hunt` what to hunt in, where, and for how long. */
 
 import { join } from 'node:path';
-import { planStudy, type StudyPlan } from '@skep/experiments';
+import { planStudy, runSizeOf, type StudyPlan } from '@skep/experiments';
 import { type HuntPlan, longFaults, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
 import { version } from '@skep/p2p-core/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
-import type { RunnerFlags } from '../../runners/interface/flags.ts';
-import { chosenRunner } from '../../runners/registry.ts';
+import type { RunnerFlags, StackFlags } from '../../runners/interface/flags.ts';
+import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
 import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
+import { maxHoursOf } from './budget.ts';
 
-export interface HuntFlags extends RunnerFlags {
+export interface HuntFlags extends RunnerFlags, Partial<StackFlags> {
+  readonly instanceHours?: number;
   readonly runs?: number;
   readonly for?: number;
   readonly seed?: string;
@@ -23,6 +25,9 @@ export interface HuntFlags extends RunnerFlags {
 }
 
 export const DEFAULT_RUNS = 30;
+/** Enough for about 100 runs of six minutes. */
+export const DEFAULT_HOURS_PER_NODE = 10;
+export const PAID_SHRINK_RUNS = 20;
 
 /** All runs use the default seed of `skep run`, so that a finding's file fails again without `--seed`. */
 const RUN_SEED = '1';
@@ -36,6 +41,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
     runner: given.runner ?? (await defaultRunner(context.host, file, { isHunt: true })),
   };
   const runner = chosenRunner('hunt', flags);
+  refuseStackFlags(flags, runner);
   const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;
   const { runs = forMs === Infinity ? DEFAULT_RUNS : Infinity } = flags;
   const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version };
@@ -60,9 +66,31 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
     (timeline) => runnerIssues(runner, planOf({ timeline }).variants[0]!.plan, flags)[0]?.message,
   );
   const isRepeatable = runner.abilities.simulates === true;
-  const search = { seed, runs, forMs, keepsGoing: flags.keepGoing === true, isRepeatable };
+  const { hidesLoad } = runner.abilities;
+  const shrinkRuns = runner.billing && PAID_SHRINK_RUNS;
+  const search = {
+    seed,
+    runs,
+    forMs,
+    keepsGoing: flags.keepGoing === true,
+    isRepeatable,
+    hidesLoad,
+    shrinkRuns,
+  };
   const path = join(out, `${plan.name}-hunt-${runner.name}`);
-  return { file, flags, runner, study, plan, planOf, search, path };
+  if (flags.instanceHours !== undefined && runner.billing === undefined)
+    throw usageError('--instance-hours requires --runner aws.');
+  const limitHours = runner.billing && limitHoursOf(study, flags);
+  return { file, flags, runner, study, plan, planOf, search, path, limitHours };
+}
+
+function limitHoursOf({ variants }: StudyPlan, flags: HuntFlags): number {
+  const { plan } = variants[0]!;
+  const { instanceHours = DEFAULT_HOURS_PER_NODE * runSizeOf(plan).nodes } = flags;
+  if (instanceHours >= maxHoursOf(plan)) return instanceHours;
+  throw usageError(
+    `One run may take ${maxHoursOf(plan).toFixed(1)} instance-hours. Raise --instance-hours, or lower the scenario's limit.`,
+  );
 }
 
 /** Throws `CliError` before the first run if the nodes or the runner do not allow the hunt's faults. */

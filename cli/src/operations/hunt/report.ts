@@ -102,7 +102,7 @@ export class HuntReport {
       ...broken.slice(0, 1).map((result) => ({ result, text: this.#whyBroken(result) })),
       ...dismissed.map((result) => ({
         result,
-        text: `Run ${result.number} is inconclusive. It failed on an overloaded computer, but not when it ran alone.`,
+        text: `Run ${result.number} is inconclusive. It failed ${result.wasOverloaded ? 'on an overloaded computer' : 'beside other runs'}, but not when it ran alone.`,
       })),
       ...unfinished.slice(0, 1).map((result) => ({
         result,
@@ -138,6 +138,8 @@ export class HuntReport {
     if (results.length === 1 && problems.length > 0) blocks.pop();
     for (const { lines } of blocks) for (const line of ['', ...lines]) output.line(printable(line));
     const warnings = runWarnings(results.map(({ record }) => record));
+    if (this.#hunt.isBudgetSpent)
+      warnings.push('The hunt ended early, because its next run could have exceeded --instance-hours.');
     for (const warning of warnings) output.line(printable(`  ! ${warning}`));
     output.result({
       verdict,

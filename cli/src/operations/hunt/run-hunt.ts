@@ -2,15 +2,18 @@
 
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { Hunt, type HuntPort } from '@skep/experiments/hunt';
+import { messageOf } from '@skep/contract/unknown-values';
+import { runSizeOf } from '@skep/experiments';
+import { Hunt, type HuntPort, type Trial } from '@skep/experiments/hunt';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { packFiles } from '../scenario/program-files.ts';
 import { runSetup } from '../scenario/setup.ts';
+import { Budget, HOUR_MS } from './budget.ts';
 import { createHuntBoard } from './hunt-board.ts';
 import { HuntFolder } from './hunt-folder.ts';
 import { Jobs } from './load.ts';
-import { assignHunt, type HuntFlags } from './options.ts';
+import { assignHunt, type HuntAssignment, type HuntFlags } from './options.ts';
 import { HuntReport } from './report.ts';
 import { trialRunner } from './trials.ts';
 
@@ -18,15 +21,19 @@ import { trialRunner } from './trials.ts';
 export async function runHunt(context: Context, file: string, given: HuntFlags): Promise<number> {
   const { host, output, interrupts } = context;
   const assignment = await assignHunt(context, file, given);
-  const { flags, runner, study, plan } = assignment;
+  const { flags, runner, study, plan, limitHours } = assignment;
+  if (limitHours !== undefined) output.note(await describeLimit(context, assignment, limitHours));
   const text = readFileSync(file, 'utf8');
   await runSetup(context, file, plan.setup);
   await packFiles(file, study.variants, runner.name);
 
   const folder = new HuntFolder(assignment.path);
   const jobs = new Jobs(runner.abilities, flags.jobs);
+  const budget = new Budget(host.clock, limitHours);
+  const planOf = (trial: Trial) => assignment.planOf(trial).variants[0]!.plan;
   const port: HuntPort = {
-    run: (trial, cancel) => runTrial(trial, cancel),
+    run: (trial, cancel) => budget.spend(planOf(trial), () => runTrial(trial, cancel)),
+    canAfford: (trial) => budget.allows(planOf(trial)),
     now: () => host.clock.now(),
     jobs: () => jobs.count,
     onResult(result) {
@@ -50,7 +57,20 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
     await Promise.all(workers.map((worker) => worker.close()));
     folder.tidy();
     board.settle();
+    if (limitHours !== undefined)
+      output.note(`The runs took up to ${budget.usedHours.toFixed(1)} of ${limitHours} instance-hours.`);
     if (hunt.results.length > 0) report.print(output, isComplete);
   }
   return report.verdict === 'passed' ? exitCodes.ok : exitCodes[report.verdict];
+}
+
+async function describeLimit(context: Context, { runner, study, flags }: HuntAssignment, hours: number) {
+  const size = runSizeOf(study.variants[0]!.plan);
+  const runMs = runner.runs.estimate(size).timeMs;
+  const runs = (hours * HOUR_MS) / size.nodes / runMs;
+  const price = await runner.billing!.price(context, size, runMs, flags).then(
+    (dollars) => `That would cost about $${(runs * dollars).toFixed(2)}.`,
+    (error) => `Their price is unknown. ${messageOf(error)}`,
+  );
+  return `This hunt uses at most ${hours} instance-hours. ${price} --instance-hours sets another limit.`;
 }

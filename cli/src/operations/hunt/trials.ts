@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { type HuntPort, Roles, type Trial } from '@skep/experiments/hunt';
-import { BundleWriter, performRun } from '@skep/experiments/node';
+import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -28,8 +28,7 @@ export function trialRunner(
 ): HuntPort['run'] {
   const idle = [...workers];
   const running = new Map<Trial, number>();
-  /** The runs that have had another run beside them. */
-  const shared = new WeakSet<Trial>();
+  const parallel = new ParallelRuns<Trial>();
   return async (trial, cancel) => {
     const signal = AbortSignal.any([context.interrupts.signal, cancel]);
     const cancellable = { ...context, interrupts: { ...context.interrupts, signal } };
@@ -43,7 +42,7 @@ export function trialRunner(
     const jobsAtStart = jobs.count;
     const roles = new Roles();
     running.set(trial, 0);
-    if (running.size > 1) for (const other of running.keys()) shared.add(other);
+    parallel.add(trial);
     const worker = idle.pop()!;
     const { record, path } = await performRun({
       study,
@@ -51,7 +50,9 @@ export function trialRunner(
       bundle,
       file: hasOtherCode(study) ? file : undefined,
       signal,
-      measure: (listener) => worker.run(cancellable, plan, { ...options, listener }),
+      measure: (listener) =>
+        worker.run(cancellable, plan, { ...options, listener, isAlone: trial.phase === 'alone' }),
+      isShared: () => parallel.peakDuring(trial) > 1,
       watcher: {
         onSample: (sample) => roles.add(sample),
         onProgress({ phase, atMs = 0 }) {
@@ -64,6 +65,7 @@ export function trialRunner(
       keeps: ({ verdict, interrupted }) => verdict !== 'passed' && !interrupted,
     }).finally(() => {
       running.delete(trial);
+      parallel.delete(trial);
       idle.push(worker);
     });
     if (path !== undefined) folder.unused.add(path);
@@ -72,6 +74,6 @@ export function trialRunner(
     const { load } = meter;
     jobs.adapt(load, isBaseline, jobsAtStart);
     const wasOverloaded = runner.abilities.isLocal === true && isOverload(load);
-    return { ...trial, record, roles, wasOverloaded, wasShared: shared.has(trial), bundle: path };
+    return { ...trial, record, roles, wasOverloaded, bundle: path };
   };
 }

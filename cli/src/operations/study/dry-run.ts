@@ -36,7 +36,7 @@ async function planOf(context: Context, assignment: Assignment) {
       const size = runSizeOf(variant.plan);
       const estimate = estimates.get(variant)!;
       const price = async (timeMs: number) =>
-        (await runner.billing?.price(context, size, timeMs, flags).catch((error) => {
+        (await runner.billing?.price(context, size, timeMs, { ...flags, jobs }).catch((error) => {
           if (flags.dryRun || !(error instanceof CliError)) throw error;
           priceProblem = `unknown. ${error.message}`;
         })) ?? 0;
@@ -52,9 +52,12 @@ async function planOf(context: Context, assignment: Assignment) {
   type Figure = keyof (typeof variants)[number]['perRun'];
   const total = (key: Figure) => variants.reduce((sum, each) => sum + each.runs * each.perRun[key], 0);
   const largest = (key: Figure) => Math.max(0, ...variants.map(({ perRun }) => perRun[key]));
+  const nodesByRun = variants.flatMap(({ runs, nodes }) => Array<number>(runs).fill(nodes));
+  const largestRuns = nodesByRun.sort((one, other) => other - one).slice(0, jobs);
   const cost = {
+    nodesAtOnce: largestRuns.reduce((sum, nodes) => sum + nodes, 0),
     timeMs: Math.round(Math.max(total('timeMs') / jobs, largest('timeMs'))),
-    memoryBytes: Math.round(largest('memoryBytes') * jobs),
+    memoryBytes: Math.round(largest('memoryBytes') * (runner.runs.runStudy ? 1 : jobs)),
     resultBytes: Math.round(total('resultBytes')),
     scratchBytes: Math.round(largest('scratchBytes') * jobs),
     dollars: total('dollars'),
@@ -74,6 +77,7 @@ async function planOf(context: Context, assignment: Assignment) {
     `${study.name}  ${countOf(todo.length, 'run')} on ${runner.name}, ${jobs} at a time`,
     ...(reused > 0 ? [`  ${folder?.path} already has ${countOf(reused, 'more run')}.`] : []),
     ...formatTable(['VARIANT', 'RUNS', 'NODES', 'TIME PER RUN', 'MEMORY'], rows).map((line) => `  ${line}`),
+    ...(runner.abilities.simulates ? [] : [`  nodes         up to ${cost.nodesAtOnce} at a time`]),
     `  time          about ${formatDuration(cost.timeMs)}`,
     `  memory        about ${formatBytes(cost.memoryBytes)} on this computer`,
     `  disk          about ${formatBytes(cost.resultBytes)} of results${scratch}`,

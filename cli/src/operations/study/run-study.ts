@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { countOf } from '@skep/contract/words';
 import type { PlannedRun } from '@skep/experiments';
-import { performRun, type SavedRun, StudyFolder } from '@skep/experiments/node';
+import { ParallelRuns, performRun, type SavedRun, StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -55,8 +55,10 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
   });
   const options: StudyRunOptions = {
     flags,
+    jobs,
     note: (text) => terminal.print(text),
     onStart: (run) => board.update(run),
+    onQueued: (run) => board.postpone(run),
     onProgress: (run, progress) => board.update(run, progress),
     onFinish: (run, { record, path }) => {
       if (record.interrupted && path)
@@ -94,13 +96,14 @@ async function runOnWorkers(
   setMaxListeners(0, signal);
   const queue = runs.values();
   const errors: unknown[] = [];
+  const parallel = new ParallelRuns<PlannedRun>();
   const work = async (worker: RunWorker) => {
     try {
       for (const run of queue) {
         signal.throwIfAborted();
         if (errors.length > 0) return;
         options.onStart(run);
-        options.onFinish(run, await runOnWorker(context, folder, run, options, worker));
+        options.onFinish(run, await runOnWorker(context, folder, run, options, { worker, parallel }));
       }
     } catch (error) {
       errors.push(error);
@@ -117,8 +120,9 @@ function runOnWorker(
   folder: StudyFolder,
   run: PlannedRun,
   { flags, note, onProgress, onFinish }: StudyRunOptions,
-  worker: RunWorker,
+  { worker, parallel }: { worker: RunWorker; parallel: ParallelRuns<PlannedRun> },
 ): Promise<SavedRun> {
+  parallel.add(run);
   const { plan, scenario } = run.variant;
   const bundle = folder.begin(run);
   return performRun({
@@ -131,5 +135,6 @@ function runOnWorker(
     watcher: { onProgress: (progress) => onProgress(run, progress) },
     tolerates: () => true,
     onInterrupted: (path, record) => onFinish(run, { path, record }),
-  });
+    isShared: () => parallel.peakDuring(run) > 1,
+  }).finally(() => parallel.delete(run));
 }

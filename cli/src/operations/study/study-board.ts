@@ -53,6 +53,11 @@ export class StudyBoard {
     this.#show();
   }
 
+  /** Marks the run as waiting again. */
+  postpone(run: PlannedRun): void {
+    if (this.#running.delete(run)) this.#tallies.get(run.variant)!.waiting += 1;
+  }
+
   finish(run: PlannedRun, { verdict, problem }: RunRecord): void {
     const startedAtMs = this.#start(run);
     const tookMs = this.#options.now() - startedAtMs;

@@ -84,8 +84,8 @@ export class AwsSession {
     return this.#connection.api;
   }
 
-  /** Rejects with `CliError` if the account's plan or its vCPU quota does not allow the instances of a run. */
-  async requireRoom(plans: readonly ScenarioPlan[]): Promise<void> {
+  /** Rejects with `CliError` if the account's plan or its vCPU quota does not allow the instances of `jobs` runs. */
+  async requireRoom(plans: readonly ScenarioPlan[], jobs: number): Promise<void> {
     const { flags, ownStack } = this.#options;
     const deployment = await resolveDeployment(this.#context, { stack: ownStack, ...flags });
     const { NodeInstanceType, Spot, OnDemandFallback } = await deployment.account.outputs(deployment.stack);
@@ -97,11 +97,21 @@ export class AwsSession {
       const count = cluster.bootstrap + cluster.index + peers;
       return { size: { nodes, zones }, placement: cluster.placement, count };
     });
-    // One run follows the other, so only the largest run of each list of instance types matters.
+    // Only the largest runs of each list of instance types matter.
     runs.sort((a, b) => b.count - a.count);
     const context = { spot: Spot, onDemandFallback: OnDemandFallback };
-    for (const [largest] of Map.groupBy(runs, ({ placement }) => placement?.instanceTypes?.join()).values())
-      await requireAccount(this.#context, deployment, { ...largest!, context }, instanceChecks);
+    if (jobs > 1)
+      this.#options.note(`Checking the quota for ${jobs} runs at a time. Fewer --jobs need less.`);
+    for (const alike of Map.groupBy(runs, ({ placement }) => placement?.instanceTypes?.join()).values()) {
+      const { size, placement } = alike[0]!;
+      const nodes = alike.slice(0, jobs).flatMap((run) => run.size.nodes);
+      await requireAccount(
+        this.#context,
+        deployment,
+        { size: { ...size, nodes }, placement, context },
+        instanceChecks,
+      );
+    }
   }
 
   /** Finds or creates the deployment, and connects to its control API. Rejects with `CliError`. */

@@ -10,9 +10,9 @@ export interface RunnerFlags {
   readonly values?: string;
 }
 
-/** The options that a suggested command must repeat, or it would act on another namespace. */
-export const placeOptions = (flags: RunnerFlags): string[] =>
-  (['context', 'namespace', 'values'] as const).flatMap((key) =>
+/** The options that a suggested command must repeat, or it would act on another namespace or stack. */
+export const placeOptions = (flags: RunnerFlags & Partial<StackFlags>): string[] =>
+  (['context', 'namespace', 'values', 'stack', 'region', 'profile'] as const).flatMap((key) =>
     flags[key] ? [`--${key}`, flags[key]] : [],
   );
 

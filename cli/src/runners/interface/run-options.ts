@@ -17,11 +17,17 @@ export interface RunOptions extends RunnerOptions {
   readonly listener: RunListener;
   /** The folder in which the bundle is being written. */
   readonly bundle?: string;
+  /** Whether a control API must keep all other runs away from this run of a worker, also those of other users. */
+  readonly isAlone?: boolean;
 }
 
 /** The options for a runner that takes a whole study. */
 export interface StudyRunOptions extends RunnerOptions {
+  /** Max runs at a time. */
+  readonly jobs: number;
   onStart(run: PlannedRun): void;
+  /** Called for a run that had started, and must wait again. */
+  onQueued(run: PlannedRun): void;
   onProgress(run: PlannedRun, progress: Partial<ExperimentProgress>): void;
   /** Throws `CliError` if the run could not be saved. */
   onFinish(run: PlannedRun, saved: SavedRun): void;

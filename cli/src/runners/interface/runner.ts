@@ -66,8 +66,13 @@ export interface NodeSoftware {
 
 /** The part of a runner whose runs cost money. */
 export interface Billing {
-  /** US dollars for a run that takes `timeMs`. */
-  price(context: Context, size: RunSize, timeMs: number, flags: RegionFlags): Promise<number>;
+  /** US dollars for a run that takes `timeMs`, if `jobs` runs share the deployment. */
+  price(
+    context: Context,
+    size: RunSize,
+    timeMs: number,
+    flags: RegionFlags & { jobs?: number },
+  ): Promise<number>;
   /** The simulator's preset with which `skep run` rehearses each variant first. */
   readonly fleet: SimRequest['fleet'];
 }

@@ -34,7 +34,7 @@ export const kubernetesRunner: Runner = {
       return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
     },
   },
-  runs: remoteRuns('Kubernetes', KUBERNETES_OVERHEAD_MS, sessionOf),
+  runs: remoteRuns(KUBERNETES_OVERHEAD_MS, sessionOf),
   async demo(context, options) {
     const session = await sessionOf(context, options);
     return {
@@ -63,8 +63,10 @@ async function sessionOf(context: Context, { flags, note }: RunnerOptions) {
 }
 
 function clusterNeeds(flags: RunnerFlags): Requirement[] {
-  const kubectl = shellCommand(['kubectl', ...placeOptions({ ...flags, values: undefined })]);
-  const doctor = shellCommand(['skep', 'doctor', 'kubernetes', '--image', 'IMAGE', ...placeOptions(flags)]);
+  const { context, namespace, values } = flags;
+  const kubectl = shellCommand(['kubectl', ...placeOptions({ context, namespace })]);
+  const place = placeOptions({ context, namespace, values });
+  const doctor = shellCommand(['skep', 'doctor', 'kubernetes', '--image', 'IMAGE', ...place]);
   const beAdmin = `${kubectl} create rolebinding skep-user --clusterrole admin --user USER`;
   const createNamespace = `${kubectl} create namespace ${shellCommand([flags.namespace ?? 'NAMESPACE'])}`;
   return [

@@ -134,7 +134,7 @@ describe('a launch', () => {
     const { fake, launcher, request } = await createWorld();
     fake.statusOf = () => unschedulable;
     await expect(launcher.launch(request)).rejects.toMatchObject({
-      code: 'not-launched',
+      code: 'no-room',
       message: expect.stringMatching(/0\/2 nodes are available.*autoscaler/),
     });
     fake.statusOf = () => running;

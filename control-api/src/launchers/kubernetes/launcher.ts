@@ -226,7 +226,7 @@ export class KubernetesLauncher implements Launcher {
         const { scheduleTimeoutSeconds: seconds } = this.#options;
         const reason = whyUnschedulable(pod);
         if (reason && clock.wallTime() - Date.parse(pod.metadata.creationTimestamp!) < seconds * 1_000)
-          throw new LaunchError('not-launched', `${reason} Skep waits up to ${seconds} s for an autoscaler.`);
+          throw new LaunchError('no-room', `${reason} Skep waits up to ${seconds} s for an autoscaler.`);
         throw new LaunchError('refused', obstacle);
       }
       if (node === undefined) unscheduledAtMs = clock.now();

@@ -7,12 +7,12 @@ import { costOf } from './cost.ts';
 import { deploymentSize } from './deployment-size.ts';
 import { priceTable } from './price-table.ts';
 
-/** US dollars for the deployment, the run's nodes and their traffic. Throws `CliError` without a price. */
+/** US dollars for a run's nodes, their traffic and their share of the deployment. Throws `CliError` without a price. */
 export function priceOfRun(
   context: Context,
   { plan, peers, contentBytes }: RunSize,
   timeMs: number,
-  flags: RegionFlags,
+  { jobs = 1, ...flags }: RegionFlags & { jobs?: number },
 ): number {
   const spec = { ...plan.cluster, name: plan.name, ephemeral: false, peers };
   const region = priceRegion(context, flags);
@@ -21,5 +21,7 @@ export function priceOfRun(
   const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes });
   // The deployment has already paid its one-time costs, such as the image build.
   const paid = costOf(priceTable, { ...size, hours: 0, contentBytes: 0 });
-  return costOf(priceTable, size).untilEnd - paid.untilEnd;
+  const deployment =
+    costOf(priceTable, { ...size, nodes: [], contentBytes: 0 }).perHour * (timeMs / 3_600_000);
+  return costOf(priceTable, size).untilEnd - paid.untilEnd - deployment * (1 - 1 / jobs);
 }

@@ -21,8 +21,8 @@ import { RemoteStudy, type RunFollower } from './remote-study.ts';
 /** The connection to the control API. `end` also follows a failed `start`. */
 export interface RemoteSession {
   readonly api: ApiClient;
-  /** Rejects with `CliError` if there is no room for the nodes of one of the plans. Needs no `start`. */
-  requireRoom?(plans: readonly ScenarioPlan[]): Promise<void>;
+  /** Rejects with `CliError` if there is no room for the nodes of any `jobs` of the plans. Needs no `start`. */
+  requireRoom?(plans: readonly ScenarioPlan[], jobs: number): Promise<void>;
   start(): Promise<void>;
   end(hurry: AbortSignal): Promise<void>;
 }
@@ -36,36 +36,59 @@ export async function runRemotely(
   plan: ScenarioPlan,
   options: RunOptions,
 ): Promise<RunRecord> {
-  const { scenario, seed, listener } = options;
-  await session.requireRoom?.([plan]);
+  await session.requireRoom?.([plan], 1);
   return withSession(context, session, options, async (open) => {
-    const remote = open(newId());
-    let record: RunRecord | undefined;
     await sendPacks(context.host, session.api, plan.packs, context.interrupts.signal);
-    await remote.create({ scenario, seed, repeats: 1, packs: plan.packs });
-    await remote.follow({
-      onProgress: ({ progress = {} }) => listener.onProgress(progress),
-      onFinish: async (run) => {
-        record = await remote.download(run, listener);
-        // After Ctrl-C, `follow` rejects even if the run has just finished.
-        if (context.interrupts.signal.aborted) listener.onInterrupt(record);
-      },
-    });
-    if (record !== undefined) return record;
-    throw new CliError('cancelled', exitCodes.inconclusive, 'Another client cancelled the run.');
+    return runOnce(context, open(newId()), plan, options);
   });
 }
 
-/** A worker that keeps one session open for all its runs. */
-export async function remoteWorker({ interrupts }: Context, session: RemoteSession): Promise<RunWorker> {
-  const close = () => session.end(interrupts.hurry);
-  await session.start().catch((error) => close().then(() => Promise.reject(error)));
-  const open = async () => {};
-  return {
-    run: (context, plan, options) =>
-      runRemotely(context, { api: session.api, start: open, end: open }, plan, options),
-    close,
+async function runOnce(
+  { interrupts }: Context,
+  remote: RemoteStudy,
+  { packs }: ScenarioPlan,
+  { scenario, seed, listener, jobs }: RunOptions & { readonly jobs?: number },
+): Promise<RunRecord> {
+  let record: RunRecord | undefined;
+  await remote.create({ scenario, seed, repeats: 1, packs, jobs });
+  await remote.follow({
+    onProgress: ({ progress = {} }) => listener.onProgress(progress),
+    onFinish: async (run) => {
+      record = await remote.download(run, listener);
+      // After Ctrl-C, `follow` rejects even if the run has just finished.
+      if (interrupts.signal.aborted) listener.onInterrupt(record);
+    },
+  });
+  if (record !== undefined) return record;
+  throw new CliError('cancelled', exitCodes.inconclusive, 'Another client cancelled the run.');
+}
+
+/** Workers for a hunt. They share one session and one set of files, and leave no results in the control API. */
+export async function remoteWorkers(
+  { host, interrupts }: Context,
+  session: RemoteSession,
+  count: number,
+): Promise<RunWorker[]> {
+  let closed: Promise<void> | undefined;
+  const close = () => {
+    closed ??= session.end(interrupts.hurry);
+    return closed;
   };
+  await session.start().catch((error) => close().then(() => Promise.reject(error)));
+  let prepared: Promise<void> | undefined;
+  const prepare = async (plan: ScenarioPlan) => {
+    await session.requireRoom?.(Array(count).fill(plan), count);
+    await sendPacks(host, session.api, plan.packs, interrupts.signal);
+  };
+  const run: RunWorker['run'] = async (context, plan, options) => {
+    prepared ??= prepare(plan);
+    await prepared;
+    const parts = { api: session.api, clock: host.clock, interrupts: context.interrupts, note: options.note };
+    const remote = new RemoteStudy({ ...parts, isQuiet: true }, newId());
+    const jobs = options.isAlone ? 1 : count;
+    return runOnce(context, remote, plan, { ...options, jobs }).finally(() => remote.discard());
+  };
+  return Array(count).fill({ run, close });
 }
 
 /** See `Runs.runStudy`. First collects the runs that an earlier command sent but did not download. */
@@ -77,10 +100,15 @@ export async function runStudyRemotely(
   options: StudyRunOptions,
 ): Promise<void> {
   const { scenario, seed, vary, repeats } = folder.study.manifest;
+  const { jobs } = options;
   const pending = join(folder.path, PENDING_FILE);
   const missing = new Map(runs.map((run) => [run.number, run]));
   // A study that was already sent may be running, and its nodes would count twice.
-  if (!existsSync(pending)) await session.requireRoom?.(runs.map(({ variant }) => variant.plan));
+  if (!existsSync(pending))
+    await session.requireRoom?.(
+      runs.map(({ variant }) => variant.plan),
+      jobs,
+    );
   return withSession(context, session, options, async (open) => {
     const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
     if (earlier && (await earlier.exists()))
@@ -91,7 +119,7 @@ export async function runStudyRemotely(
       const id = newId();
       const remote = open(id);
       writeFileSync(pending, id, { flush: true });
-      await remote.create({ scenario, seed, vary, repeats, packs, only: [...missing.keys()] });
+      await remote.create({ scenario, seed, vary, repeats, packs, jobs, only: [...missing.keys()] });
       await remote.follow(collector(remote, folder, missing, options));
     }
   });
@@ -106,9 +134,11 @@ function collector(
 ): RunFollower {
   return {
     onEnd: () => rmSync(join(folder.path, PENDING_FILE), { force: true }),
-    onProgress({ number, progress = {} }) {
+    onProgress({ number, state, progress = {} }) {
       const run = missing.get(number);
-      if (run !== undefined) options.onProgress(run, progress);
+      if (run === undefined) return;
+      if (state === 'queued') options.onQueued(run);
+      else options.onProgress(run, progress);
     },
     async onFinish(view) {
       const run = missing.get(view.number);

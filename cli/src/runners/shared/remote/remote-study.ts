@@ -17,6 +17,7 @@ import { obstacleNotes } from '../../../api/refusals.ts';
 import type { Context } from '../../../basics/context.ts';
 import { exitCodes } from '../../../basics/exit-codes.ts';
 import { CliError, isTransient } from '../../../basics/failure.ts';
+import { printable } from '../../../basics/terminal/format.ts';
 import { until } from '../../../basics/timing.ts';
 
 export interface RemoteStudyComponents {
@@ -25,6 +26,8 @@ export interface RemoteStudyComponents {
   readonly clock: Clock;
   readonly interrupts: Pick<Context['interrupts'], 'signal' | 'hurry'>;
   readonly note: (text: string) => void;
+  /** Notes only problems. */
+  readonly isQuiet?: boolean;
 }
 
 export interface RunFollower {
@@ -67,11 +70,17 @@ export class RemoteStudy {
     await this.#call((api) => api.createStudy({ body }));
   }
 
+  /** Removes the study from the control API if it has ended. Never rejects, because this only frees disk space. */
+  async discard(): Promise<void> {
+    await this.#parts.api.removeStudy({ params: { study: this.#id } }).catch(() => undefined);
+  }
+
   /** Resolves when all runs have ended. Ctrl-C cancels them, and then rejects with `Interrupted`. */
   async follow(follower: RunFollower): Promise<void> {
-    const { clock, interrupts, note } = this.#parts;
+    const { clock, interrupts, note, isQuiet } = this.#parts;
     const study = this.#id;
-    note(`The control API has this as study ${study}. Ctrl-C cancels it; a lost connection does not.`);
+    if (!isQuiet)
+      note(`The control API has this as study ${study}. Ctrl-C cancels it; a lost connection does not.`);
     let isCancelled = false;
     try {
       while (!(await this.#update(follower))) {
@@ -83,7 +92,8 @@ export class RemoteStudy {
         if (interrupts.signal.reason.signalName === 'SIGHUP') throw interrupts.signal.reason;
         await this.#call((api) => api.cancelStudy({ params: { study } }));
         isCancelled = true;
-        note('Cancelled. The control API is deleting the machines. Press Ctrl-C again to stop waiting.');
+        if (!isQuiet)
+          note('Cancelled. The control API is deleting the machines. Press Ctrl-C again to stop waiting.');
       }
     } catch (error) {
       if (!isCancelled)
@@ -137,8 +147,14 @@ export class RemoteStudy {
           `The control API restarted, so run ${run.number} began again (attempt ${run.attempts}).`,
         );
       }
+      if (run.postponed && run.postponed !== before?.postponed) {
+        const reason = printable(run.postponed);
+        this.#parts.note(
+          `A run did not fit beside the others, and will start again with fewer jobs. ${reason}`,
+        );
+      }
       this.#showObstacle(run.progress?.obstacle);
-      if (run.state === 'running') follower.onProgress(run);
+      if (run.state === 'running' || (run.state === 'queued' && run.postponed)) follower.onProgress(run);
       if (run.state === 'finished' && before?.state !== 'finished') await follower.onFinish(run);
     }
     return [...this.#seen.values()].every(hasEnded);

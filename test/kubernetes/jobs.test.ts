@@ -1,0 +1,79 @@
+/** Runs side by side in one namespace, with and without enough room. */
+import { globSync, readFileSync } from 'node:fs';
+import type { RunRecord } from '@skep/contract';
+import { expect, it } from 'vitest';
+import { expectSeparateRuns, SEPARATE_RUNS } from '../server/separate-runs.ts';
+import { openLab } from './lab.ts';
+
+type Lab = Awaited<ReturnType<typeof openLab>>;
+
+const idle = (count: number, rest: string) =>
+  `name: idle\ncluster: { groups: { app: { count: ${count}, command: sleep 999 } } }\n${rest}`;
+
+async function runStudy(lab: Lab, scenario: string, ...args: string[]) {
+  const file = lab.write('jobs.yaml', scenario);
+  const { code, stdout, stderr } = await lab.skep('run', file, ...lab.flags, '--out', lab.at('out'), ...args);
+  const read = (name: string) =>
+    globSync(lab.at(`out/**/${name}`))
+      .sort()
+      .map((path) => readFileSync(path, 'utf8'));
+  const records = read('run.json').map((text): RunRecord => JSON.parse(text));
+  await lab.expectNothingLeft();
+  return { code, said: stderr + stdout, records, read };
+}
+
+/** The control API has a pod too. */
+const allowNodes = (lab: Lab, nodes: number) =>
+  lab.kubectl('create', 'quota', 'room', `--hard=pods=${nodes + 1}`);
+
+it('keeps the names, values and faults of parallel runs apart', async () => {
+  const { records, read } = await runStudy(await openLab('', 'privileged'), SEPARATE_RUNS, '--jobs', '2');
+  expectSeparateRuns(records, read('history.ndjson'));
+});
+
+it('gets all verdicts from four jobs in a quota for two runs', async () => {
+  const lab = await openLab();
+  await allowNodes(lab, 4);
+  const { said, records } = await runStudy(lab, idle(2, 'for: 8s\nrepeats: 4'), '--jobs', '4');
+  expect(
+    records.map(({ verdict }) => verdict),
+    said,
+  ).toEqual(Array(4).fill('passed'));
+  expect(said).toContain('did not fit beside the others');
+});
+
+it('repeats a run that lacks room only later, and gives no verdict to one that never fits', async () => {
+  const lab = await openLab();
+  await allowNodes(lab, 4);
+  const growing = `for: 15s
+timeline: [{ at: 8s, join: { group: app, count: 1 } }]
+vary: { timeline.0.join.count: [1, 3] }`;
+  const { code, said, records } = await runStudy(lab, idle(2, growing), '--jobs', '2');
+  expect(records, said).toMatchObject([
+    { verdict: 'passed' },
+    { verdict: 'inconclusive', wasShared: false, problem: expect.stringContaining('quota') },
+  ]);
+  expect(code).toBe(9);
+});
+
+it('does not let two runs wait for each other when the Kubernetes nodes are full', async () => {
+  const lab = await openLab();
+  // Only this test asks for this resource, so the nodes stay free for other tests.
+  const seats = `skep.test/${lab.name}`;
+  const status = JSON.stringify({ status: { capacity: { [seats]: 3 }, allocatable: { [seats]: 3 } } });
+  await lab.kubectl('patch', 'node', 'node1', '--subresource=status', '--patch', status);
+  const values = lab.write('values.yaml', `nodes: { resources: { limits: { ${seats}: 1 } } }`);
+  const { said, records } = await runStudy(
+    lab,
+    idle(3, 'for: 2s\nrepeats: 3'),
+    '--jobs',
+    '3',
+    '--values',
+    values,
+  );
+  expect(
+    records.map(({ verdict }) => verdict),
+    said,
+  ).toEqual(Array(3).fill('passed'));
+  expect(said).toContain('did not fit beside the others');
+});
