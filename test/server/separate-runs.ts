@@ -25,12 +25,10 @@ export const SEPARATE_RUNS = JSON.stringify({
     groups: { store: { count: 2, command: ['node', '-e', server], ready: { tcp: 7000 } } },
   },
   workload: { nodes: 'store', add: get('$SKEP_VALUE'), read: get(''), rate: 4, recovery: '5s' },
-  vary: {
-    network: [
-      { name: 'cut', set: { timeline: [cut, check] } },
-      { name: 'whole', set: { timeline: [check] } },
-    ],
-  },
+  vary: [
+    { name: 'cut', set: { timeline: [cut, check] } },
+    { name: 'whole', set: { timeline: [check] } },
+  ],
 });
 
 /** `records` are in the order of the variants. An add can time out only in a partition. */

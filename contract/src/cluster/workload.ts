@@ -18,7 +18,12 @@ export const workloadFields = {
   read: ShellCommand.describe(
     'Prints all values, in any format. It must exit with 0 only if it has succeeded.',
   ),
-  rate: z.number().min(0.1).max(1_000).default(15).describe('Adds per second, for the whole group.'),
+  rate: z
+    .number()
+    .min(0.1)
+    .max(1_000)
+    .default(15)
+    .describe('Adds per second, for the whole group. At most 50 for each node.'),
 };
 
 export const WorkloadState = z

@@ -59,6 +59,8 @@ export async function runContainer(
   // The container outlives a client that was killed.
   remove();
   interrupts.signal.throwIfAborted();
+  if (code === exitCodes.inconclusive)
+    output.note('If a program was not found, add its Debian package: `skep container --install PACKAGE …`.');
   return code ?? exitCodes.failed;
 }
 
