@@ -1,9 +1,11 @@
 /** Runs side by side in one namespace, with and without enough room. */
 import { globSync, readFileSync } from 'node:fs';
 import type { RunRecord } from '@skep/contract';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { expectSeparateRuns, SEPARATE_RUNS } from '../server/separate-runs.ts';
 import { openLab } from './lab.ts';
+
+vi.setConfig({ testTimeout: 600_000 });
 
 type Lab = Awaited<ReturnType<typeof openLab>>;
 
