@@ -1,4 +1,5 @@
 /** `npm run docs`: rewrites the generated sections of docs/reference. Text outside the markers is kept. */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -22,6 +23,7 @@ import {
 } from '@skep/contract';
 import { problemType } from '@skep/contract/api/problem-types';
 import { ownProblems } from '@skep/contract/openapi/problems';
+import { tagOf, tags } from '@skep/contract/openapi/tags';
 import type { Command } from 'commander';
 import * as z from 'zod';
 import { EXIT_CODE_HELP } from '../cli/src/basics/exit-codes.ts';
@@ -79,7 +81,8 @@ function endpointItem(name: EndpointName): string {
   const { method, path, access, summary, query, body, status }: Endpoint = endpoints[name];
   const facts = [`Access: ${access}.`];
   if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
-  if (body?.meta()?.id) facts.push(`Body: ${code(body.meta()?.id)}.`);
+  const bodyName = typeof body === 'string' ? body : body?.meta()?.id;
+  if (bodyName) facts.push(`Body: ${code(bodyName)}.`);
   if (status !== 200) facts.push(`Status: ${status}.`);
   const errors = ownProblems[name].map((problem) => `${code(problem)} (${problemType(problem).status})`);
   if (errors.length > 0) facts.push(`Errors: ${errors.toSorted().join(', ')}.`);
@@ -237,13 +240,18 @@ function constraints({ type, enum: choices, minimum, maximum, default: fallback 
   return facts;
 }
 
+function endpointSection({ name, description }: (typeof tags)[number]): string {
+  const tagged = (Object.keys(endpoints) as EndpointName[]).filter((each) => tagOf(each) === name);
+  return `### ${name}\n\n${description}\n\n${tagged.map(endpointItem).join('\n')}`;
+}
+
 /** Returns the up-to-date text of each reference page, by path. */
 export async function renderReference(): Promise<Map<string, string>> {
   const program = await createProgram(async () => undefined, []);
   const sections: Record<string, string> = {
     commands: commandSections(program),
     'exit-status': codeBlock(EXIT_CODE_HELP),
-    endpoints: (Object.keys(endpoints) as EndpointName[]).map(endpointItem).join('\n'),
+    endpoints: tags.map(endpointSection).join('\n\n'),
     'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
     'sampled-metrics': metricList(sampledMetrics),
     'run-metrics': metricList(runMetrics),

@@ -56,6 +56,7 @@ export * from './scenario/conditions.ts';
 export * from './scenario/file-form.ts';
 export * from './scenario/issues.ts';
 export * from './scenario/quantities.ts';
+export * from './scenario/resolve-selectors.ts';
 export * from './scenario/scenario.ts';
 export * from './scenario/selectors.ts';
 export * from './scenario/support.ts';

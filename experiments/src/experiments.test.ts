@@ -1,12 +1,18 @@
 /** Tests the parts of experiments that do no I/O. */
 
-import { ClusterSpec, type ClusterView, type NodeView, type ScenarioPlan } from '@skep/contract';
+import {
+  ClusterSpec,
+  type ClusterView,
+  type Draw,
+  type NodeView,
+  resolveFault,
+  type ScenarioPlan,
+} from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { minimumDistributionMs, slotRates } from './bound.ts';
 import { DownloadTracker, timeQuantile } from './downloads.ts';
 import { FaultLog } from './observe/fault-log.ts';
 import { HealingWatch } from './observe/healing-watch.ts';
-import { type Draw, needsLeader, resolveFault } from './selectors.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './verdicts/expectations.ts';
 
 const infoHash = 'a'.repeat(40);
@@ -141,13 +147,6 @@ describe('choosing nodes', () => {
 
   it('refuses to choose more nodes than there are', () => {
     expect(() => chosen({ some: 3, of: 'leech' })).toThrow('has only 2');
-  });
-
-  it('needs a leader if any selector names it', () => {
-    expect(needsLeader({ kind: 'partition', nodes: 'peer', from: ['leader'], way: 'both', forMs: 1 })).toBe(
-      true,
-    );
-    expect(needsLeader({ kind: 'crash', nodes: 'bootstrap-1' })).toBe(false);
   });
 });
 

@@ -170,9 +170,9 @@ export function restart(): void {
   if (current.peek() === before) show(new Run());
 }
 
-/** Sends the dashboard's calls to the simulated control API. */
+/** Sends the dashboard's calls to the simulated control API. It uploads no packs, so each body is JSON. */
 export const simulatedFetch: Fetch = (path, { method, body, signal }) =>
-  current.peek()!.fetch({ method, path, body }, signal);
+  current.peek()!.fetch({ method, path, body: body as string | undefined }, signal);
 
 /** Shows the run of the URL, now and after each change to the URL. */
 export function followUrl(): void {

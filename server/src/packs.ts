@@ -1,12 +1,14 @@
 /** Keeps the packs of the groups' files on disk. On AWS, the bucket has a copy for the next control API. */
-import { createHash } from 'node:crypto';
+
+import { randomUUID } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
-import { mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { PackStore } from '@skep/control-api';
 import type { Archive } from '@skep/experiments/node';
 import { KeyedQueue } from '@skep/p2p-core/timing';
+import { readEntries, sha256Of, withinLimit } from './pack-entries.ts';
 
 /** Leaves a command time to send its other packs, and to create the cluster that needs them. */
 const UNUSED_MS = 3_600_000;
@@ -25,16 +27,24 @@ export function packsIn(directory: string, archive?: Archive): PackStore {
     });
   return {
     has,
-    add: (id, path) =>
-      queue.run(id, async () => {
-        const hash = createHash('sha256');
-        for await (const chunk of createReadStream(path)) hash.update(chunk);
-        if (hash.digest('hex') !== id) return false;
-        await mkdir(folderOf(id), { recursive: true });
-        await rename(path, pathOf(id));
-        await archive?.upload(`packs/${id}/files.tgz`);
-        return true;
-      }),
+    async add(pack) {
+      // The id is known only at the end. If the control API dies before that, `prune` deletes this folder.
+      const temporary = randomUUID();
+      await mkdir(folderOf(temporary), { recursive: true });
+      try {
+        await writeFile(pathOf(temporary), withinLimit(pack));
+        const id = await sha256Of(createReadStream(pathOf(temporary)));
+        const entries = await readEntries(pathOf(temporary), id);
+        await queue.run(id, async () => {
+          await mkdir(folderOf(id), { recursive: true });
+          await rename(pathOf(temporary), pathOf(id));
+          await archive?.upload(`packs/${id}/files.tgz`);
+        });
+        return entries;
+      } finally {
+        await rm(folderOf(temporary), { recursive: true, force: true });
+      }
+    },
     read: async (id) =>
       (await has(id)) ? (Readable.toWeb(createReadStream(pathOf(id))) as ReadableStream) : undefined,
     async prune(needed) {

@@ -32,7 +32,7 @@ const MAX_SLOTS = 200;
 const pack = { id: parameterExamples.pack, sha256: parameterExamples.pack };
 const packs: PackStore = {
   has: async (id) => id === pack.id,
-  add: async (id) => id === pack.id,
+  add: async () => ({ 'app.py': pack }),
   read: async () => new Response(examples.getPack.response).body!,
   prune: async () => undefined,
 };

@@ -1,6 +1,6 @@
 /** Runs studies through the real program, with real agents as processes. */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -231,4 +231,26 @@ it('lets viewers only read, and refuses all other tokens', async () => {
     expect(await statusFor(tokenOf('viewer')), url).toBe(method === 'GET' ? found : 403);
     expect(await statusFor('other'), url).toBe(401);
   }
+});
+
+it('runs a program from one ordinary archive, and refuses a study without it', async () => {
+  const app = { files: ['./app.sh', 'lib/'], command: 'sh app.sh', ready: { log: 'hello' } };
+  const metrics = [{ metric: 'app.hello', atLeast: 1, within: '20s' }];
+  const scenario = JSON.stringify({
+    name: 'own',
+    cluster: { groups: { app } },
+    for: '1s',
+    expect: { metrics },
+  });
+  const cwd = mkdtempSync(join(directory, 'program-'));
+  writeFileSync(join(cwd, 'app.sh'), 'echo hello; cat lib/metrics; sleep 600');
+  const body = execSync(`mkdir lib; echo '{"metrics": {"hello": 1}}' > lib/metrics; tar czf - .`, { cwd });
+  const packs = await api.storePack({ body });
+
+  await expect(api.createStudy({ body: { scenario } })).rejects.toThrow('no pack with app.sh, lib');
+  const unknown = { ...packs, lib: { ...packs.lib!, id: '0'.repeat(64) } };
+  await expect(api.createStudy({ body: { scenario, packs: unknown } })).rejects.toThrow('does not have lib');
+  const { id } = await api.createRun({ body: { scenario, packs } });
+  await reaches(id, { state: 'finished' });
+  expect(await show(id)).toMatchObject({ verdict: 'passed' });
 });

@@ -5,7 +5,8 @@ import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { Problem } from './problem.ts';
 
-type Input<T> = T extends z.ZodType ? z.input<T> : never;
+/** A body with a media type instead of a schema is sent as bytes. */
+type Input<T> = T extends z.ZodType ? z.input<T> : Uint8Array<ArrayBuffer>;
 
 type Part<E, K extends 'params' | 'query' | 'body'> = E extends { readonly [P in K]: infer S }
   ? Record<string, never> extends Input<S>
@@ -37,7 +38,7 @@ export type Fetch = (
   init: {
     method: string;
     headers: Record<string, string>;
-    body?: string;
+    body?: string | Uint8Array<ArrayBuffer>;
     timeoutMs?: number;
     signal?: AbortSignal;
   },
@@ -92,11 +93,13 @@ async function call(
 ): Promise<unknown> {
   const headers: Record<string, string> = {};
   if (options.token !== undefined) headers.authorization = `Bearer ${options.token}`;
-  if (input.body !== undefined) headers['content-type'] = 'application/json';
+  const isPack = input.body instanceof Uint8Array;
+  const body = isPack ? (input.body as Uint8Array<ArrayBuffer>) : JSON.stringify(input.body);
+  if (input.body !== undefined) headers['content-type'] = isPack ? 'application/gzip' : 'application/json';
   const response = await options.fetch(options.baseUrl + pathOf(endpoint.path, input), {
     method: endpoint.method,
     headers,
-    ...(input.body === undefined ? {} : { body: JSON.stringify(input.body) }),
+    ...(input.body === undefined ? {} : { body }),
     ...(input.timeoutMs === undefined ? {} : { timeoutMs: input.timeoutMs }),
     ...(input.signal === undefined ? {} : { signal: input.signal }),
   });

@@ -19,7 +19,10 @@ export interface Endpoint {
   readonly summary: string;
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
-  readonly body?: z.ZodType;
+  /** The schema of a JSON body, or the media type of a body that the handler reads as a stream. */
+  readonly body?: z.ZodType | 'application/gzip';
+  /** The same body with the field names and units of scenario files. The control API accepts both forms. */
+  readonly bodyWithUnits?: z.ZodType;
   readonly status: 200 | 201 | 202 | 204;
   /** The schema of a JSON response, or the media type of any other response. */
   readonly response:

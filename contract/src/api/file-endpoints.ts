@@ -2,9 +2,11 @@
  * The endpoints that bring files into a cluster and out of it, and those of the seedbox. The seedbox is the
  * single node of `skep ui`, which owns the user's own downloads.
  */
+
 import * as z from 'zod';
 import { TorrentSettings, TorrentView } from '../cluster/cluster.ts';
 import { ClusterName, InfoHash, Sha256 } from '../cluster/identity.ts';
+import { Packs } from '../cluster/programs.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
 import { TorrentHolding } from '../cluster/torrent-holding.ts';
 import { endpoint } from './endpoint.ts';
@@ -165,12 +167,21 @@ export const fileEndpoints = {
     response: z.object({ lengthBytes: z.number() }),
   }),
   storePack: endpoint({
-    ...replace,
-    path: '/v1/packs/{pack}',
+    method: 'POST',
+    path: '/v1/packs',
+    access: 'admin',
     summary:
-      'Keeps an upload as a pack: a .tar.gz file of `files`, named by its SHA-256. Without one, only checks.',
+      'Stores a pack, which is a .tar.gz file of a group’s `files`. Pass the response as `packs` to a run, a study or a cluster. A retry is safe.',
+    body: 'application/gzip',
+    status: 201,
+    response: Packs,
+  }),
+  hasPack: endpoint({
+    ...read,
+    path: '/v1/packs/{pack}',
+    access: 'admin',
+    summary: 'Says whether the pack with this SHA-256 is stored, so that you can skip its upload.',
     params: z.object({ pack: Sha256 }),
-    body: z.strictObject({ upload: UploadId.optional() }),
     response: z.object({ isStored: z.boolean() }),
   }),
   importTorrent: endpoint({

@@ -13,6 +13,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'cluster-exists': [409, 'The cluster exists'],
   'cluster-deleting': [409, 'The cluster is being deleted'],
   'fault-not-possible': [409, 'This fault is not possible here'],
+  'role-vacant': [409, 'No node has this role now'],
   'torrent-exists': [409, 'The torrent exists'],
   'no-index': [409, 'The cluster has no index'],
   'files-not-possible': [409, 'This file operation is not possible here'],

@@ -16,6 +16,7 @@ export const ProblemCode = z.enum([
   'no-index',
   'index-unavailable',
   'fault-not-possible',
+  'role-vacant',
   'files-not-possible',
   'clusters-not-possible',
   'runs-not-possible',

@@ -47,7 +47,7 @@ export const ClusterSpec = z
       .default(3)
       .describe(
         'Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run ' +
-          'programs, a file without this field gets none.',
+          'programs, the default is 0.',
       ),
     index: z
       .int()
@@ -82,7 +82,7 @@ export const ClusterSpec = z
     sources: Sources.optional().describe(
       'The text of each strategy file, by its path. The `skep` command fills this in.',
     ),
-    packs: Packs.optional().describe('The pack of each entry of `files`. The `skep` command fills this in.'),
+    packs: Packs.optional().describe('The pack of each entry of `files`, as `POST /v1/packs` returns it.'),
     directory: z
       .string()
       .max(4_096)

@@ -381,7 +381,18 @@ export function filesOf({ groups = {} }: Pick<Grouping, 'groups'>): string[] {
 
 /** The ids of the packs that a peer needs. Undefined if its group has no `files`. */
 export function packsOf(spec: Grouping & { readonly packs?: Packs | undefined }, slot: string) {
-  return memberOf(spec, slot)?.files?.map((path) => spec.packs![path]!.id);
+  const ids = memberOf(spec, slot)?.files?.map((path) => spec.packs![path]!.id);
+  return ids && [...new Set(ids)];
+}
+
+/** Explains which entries of `files` have no pack. Undefined if all have one. */
+export function missingFiles(spec: Pick<Grouping, 'groups'>, packs: Packs = {}): string | undefined {
+  const missing = filesOf(spec).filter((path) => !Object.hasOwn(packs, path));
+  if (missing.length === 0) return undefined;
+  return (
+    `The request has no pack with ${missing.join(', ')}. Name each entry of \`files\` in \`tar czf\`, ` +
+    'send the result to POST /v1/packs, and pass the response as `packs`.'
+  );
 }
 
 export function describeMissingImage(image: string): string {

@@ -66,10 +66,18 @@ const Readiness = z
   )
   .refine(({ withinMs: _, ...signs }) => Object.keys(signs).length > 0, 'set tcp, http, log or command');
 
+/** Gives each path one spelling, so that `./lib/` in a pack matches `lib` in `files`. */
+export function plainPath(path: string): string {
+  return path
+    .split('/')
+    .filter((part) => part !== '' && part !== '.')
+    .join('/');
+}
+
 const FilePath = Text.regex(
   /^(?!\/|\.\/*$|(.*\/)?\.\.(\/|$))/,
   'Name a file or a folder inside the folder of this file, such as app.py or lib.',
-);
+).overwrite(plainPath);
 
 const Pack = z.strictObject({
   id: Sha256.describe('The SHA-256 of the pack, which is a .tar.gz file.'),

@@ -17,6 +17,14 @@ describe('the OpenAPI document', () => {
     expect(document.openapi).toBe('3.1.0');
   });
 
+  it('gives every operation a tag, and lists experiments and clusters first', () => {
+    const tags = document.tags.map(({ name }: { name: string }) => name);
+    expect(tags.slice(0, 2)).toEqual(['Experiments', 'Clusters']);
+    expect(new Set(entries.flatMap(([, endpoint]) => operationOf(endpoint).tags))).toEqual(new Set(tags));
+    expect(operationOf(endpoints.storePack).tags).toEqual(['Experiments']);
+    expect(operationOf(endpoints.getPack).tags).toEqual(['Agents']);
+  });
+
   it('resolves every reference', () => {
     const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/components\/(\w+)\/([^"]+)"/g)];
     expect(references.length).toBeGreaterThan(20);
@@ -66,7 +74,8 @@ describe('the OpenAPI document', () => {
       expect(example, name).toBeDefined();
       expect(z.parse(fields[name], example)).toEqual(example);
     }
-    endpoint.body?.parse(requestBody.content['application/json'].example);
+    if (typeof endpoint.body === 'object')
+      endpoint.body.parse(requestBody.content['application/json'].example);
     const { response } = endpoint;
     const { content } = responses[endpoint.status];
     if (response === 'none') expect(content).toBeUndefined();

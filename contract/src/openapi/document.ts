@@ -2,6 +2,7 @@
  * Generates the control API's OpenAPI 3.1 document from the endpoint table. index.ts omits this file, so that
  * agents and the dashboard do not load the errors and examples.
  */
+
 import * as z from 'zod';
 import type { Access, Endpoint } from '../api/endpoint.ts';
 import { type EndpointName, endpoints } from '../api/endpoints.ts';
@@ -9,6 +10,7 @@ import { ProblemCode } from '../api/problem.ts';
 import { problemType } from '../api/problem-types.ts';
 import { examples, parameterExamples } from './examples.ts';
 import { exampleDetails, problemsOf } from './problems.ts';
+import { tagOf, tags } from './tags.ts';
 
 type Schemas = { [id: string]: Json };
 type Json = string | number | boolean | null | undefined | Json[] | { [key: string]: Json };
@@ -46,6 +48,7 @@ export function openApiDocument(version: string): { [key: string]: Json } {
       description: 'Deploys clusters of peer-to-peer nodes, breaks them and measures them.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
+    tags: tags.map(({ name, description }) => ({ name, description })),
     paths,
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
@@ -67,18 +70,21 @@ function operationOf(name: EndpointName, inputs: Schemas): Json {
   ]);
   return {
     operationId: name,
+    tags: [tagOf(name)],
     summary: endpoint.summary,
     description: `Access: ${accessTexts[access]}`,
     security: access === 'anyone' || access === 'joiner' ? [] : [{ token: [] }],
     ...(parameters.length > 0 && { parameters }),
-    ...(body && {
-      requestBody: {
-        required: true,
-        content: { 'application/json': { schema: schemaOf(body, inputs), example: example.body } },
-      },
-    }),
+    ...(body && { requestBody: { required: true, content: requestOf(endpoint, inputs, example.body) } }),
     responses: { [endpoint.status]: responseOf(endpoint, example.response), ...Object.fromEntries(errors) },
   };
+}
+
+function requestOf({ body, bodyWithUnits }: Endpoint, inputs: Schemas, example: Json): Json {
+  if (typeof body === 'string') return { [body]: { schema: { type: 'string', format: 'binary' }, example } };
+  const plain = schemaOf(body!, inputs);
+  const schema = bodyWithUnits ? { anyOf: [schemaOf(bodyWithUnits, inputs), plain] } : plain;
+  return { 'application/json': { schema, example } };
 }
 
 function responseOf({ status, response }: Endpoint, example: Json): Json {

@@ -1,4 +1,4 @@
-/** Selectors name nodes in scenarios, on the command line and in Python. */
+/** Selectors name nodes in scenarios, in the REST API, on the command line and in Python. */
 
 import * as z from 'zod';
 import {
@@ -12,6 +12,7 @@ import {
 import { Role, SLOT_PATTERN, SlotName } from '../cluster/identity.ts';
 import { clusterKindOf, type NodeKind, nodeKinds } from '../cluster/kinds.ts';
 import { prefixOf, roleOf } from '../cluster/slot-names.ts';
+import { MAX_REMOTES } from '../faults/conditions.ts';
 import { CONTROL_API_NODE, Fault } from '../faults/fault.ts';
 
 const SOME_HINT = 'Write a number of nodes, or a share such as 30%.';
@@ -49,7 +50,7 @@ export function countOfShare(amount: number | string, total: number): number {
 
 /** Selects nodes. It is resolved at the time of the action, because the leader can change. */
 export const NodeSelector = z
-  .union([...NodeChoice.options, z.array(NodeChoice).min(1).max(1_000)], {
+  .union([...NodeChoice.options, z.array(NodeChoice).min(1).max(MAX_REMOTES)], {
     error:
       'Name a node or a group, or write { some: 3, of: GROUP }, { some: 30%, of: GROUP }, { highest: GROUP.METRIC }, { lowest: GROUP.METRIC } or a list of these.',
   })
@@ -133,6 +134,12 @@ export const FaultPlans = z.discriminatedUnion(
     return z.strictObject(Object.fromEntries(shape));
   }) as unknown as [z.ZodObject],
 ) as unknown as z.ZodDiscriminatedUnion<[z.ZodObject<Record<never, never>>]> & z.ZodType<FaultPlan>;
+
+/** A fault as the control API takes it. */
+export const NewFault = FaultPlans.meta({ id: 'NewFault' }) as z.ZodType as z.ZodType<
+  FaultPlan,
+  WithSelectors<z.input<typeof Fault>>
+>;
 
 export function choicesOf(selector: NodeSelector): readonly NodeChoice[] {
   return Array.isArray(selector) ? selector : [selector];

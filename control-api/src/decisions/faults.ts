@@ -13,6 +13,7 @@ import {
   isProgramFault,
   MAX_FAULTS,
   namesControlApi,
+  nodeHint,
   nodesHitIn,
 } from '@skep/contract';
 import { isKept, moveSlots } from './addresses.ts';
@@ -163,7 +164,8 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
   const others = 'from' in fault ? fault.from : 'with' in fault ? fault.with : undefined;
   const named: readonly FaultNode[] = [...fault.nodes, ...(others ?? [])];
   const unknown = named.find((node) => node !== CONTROL_API_NODE && !slots.has(node));
-  if (unknown !== undefined) return refuse('node-not-found', `${about.name} has no slot ${unknown}`);
+  if (unknown !== undefined)
+    return refuse('node-not-found', `${about.name} has no slot ${unknown}: ${nodeHint(about.spec)}.`);
   const active = [...state.faults.values()].filter((row) => row.state === 'active').length;
   if (active >= MAX_FAULTS) {
     return impossible(

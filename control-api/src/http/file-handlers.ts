@@ -24,7 +24,7 @@ export function createFileHandlers(
   components: HandlerComponents,
   find: (name: string) => ClusterRecord,
   masterSecret: Uint8Array,
-): Pick<Handlers, Exclude<keyof typeof fileEndpoints, 'storePack'>> {
+): Pick<Handlers, Exclude<keyof typeof fileEndpoints, 'storePack' | 'hasPack'>> {
   const { host, clusters, liveness } = components;
   const seedbox = () =>
     components.seedbox ?? refuse('This control API has no seedbox. Start one with `skep ui`.');

@@ -8,7 +8,7 @@ it('gives a node the packs of its own cluster only, and refuses a cluster whose 
     {},
     {
       has: async (id) => id !== absent,
-      add: async () => true,
+      add: async () => ({}),
       read: async (id) => new Response(id).body!,
       prune: async () => undefined,
     },

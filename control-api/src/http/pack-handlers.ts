@@ -1,6 +1,8 @@
-/** The handlers that take the files of groups from the `skep` command, and give them to the nodes. */
-import { type ClusterSpec, filesOf, hasEnded } from '@skep/contract';
+/** The handlers that take the files of groups from users, and give them to the nodes. */
+
+import { hasEnded, type Packs } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { PackStore } from '../ports/packs.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import { NO_STORAGE } from './file-handlers.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
@@ -8,29 +10,29 @@ import { ProblemError } from './problems.ts';
 
 const idsOf = ({ about }: ClusterRecord) => Object.values(about.spec.packs ?? {}).map(({ id }) => id);
 
-/** Rejects with ProblemError if the nodes of a new cluster could not get their files. */
-export async function requirePacks({ packs }: HandlerComponents, spec: ClusterSpec): Promise<void> {
-  for (const path of filesOf(spec)) {
-    const id = spec.packs?.[path]?.id;
-    if (id === undefined || !(await packs?.has(id)))
-      throw badRequest(
-        `The control API does not have ${path}. Use \`skep run\` or \`skep up\`, which send it.`,
-      );
+/** Rejects with ProblemError if a request names a pack that is not stored. */
+export async function requirePacks(store: PackStore | undefined, packs: Packs = {}): Promise<void> {
+  for (const [path, { id }] of Object.entries(packs)) {
+    if (!(await store?.has(id)))
+      throw badRequest(`The control API does not have ${path}. Send its pack to POST /v1/packs.`);
   }
 }
 
 export function createPackHandlers(
-  { packs, uploads, clusters, studies }: HandlerComponents,
+  { packs, clusters, studies }: HandlerComponents,
   find: (name: string) => ClusterRecord,
-): Pick<Handlers, 'storePack' | 'getPack'> {
+): Pick<Handlers, 'storePack' | 'hasPack' | 'getPack'> {
   return {
-    async storePack({ params: { pack }, body: { upload } }) {
-      if (!packs || !uploads) throw new ProblemError({ code: 'files-not-possible', detail: NO_STORAGE });
-      if (upload === undefined) return { isStored: await packs.has(pack) };
+    async storePack({ request }) {
+      if (!packs) throw new ProblemError({ code: 'files-not-possible', detail: NO_STORAGE });
+      if (request.body === null) throw badRequest('The request has no body. Send a .tar.gz file.');
       // A run that waits in the queue has no cluster yet.
       if (studies?.runs().every(hasEnded) ?? true) await packs.prune(new Set(clusters.all().flatMap(idsOf)));
-      if (await uploads.takeFile(upload, (path) => packs.add(pack, path))) return { isStored: true };
-      throw badRequest(`The SHA-256 of upload ${upload} is not ${pack}. Upload the pack again.`);
+      return packs.add(request.body);
+    },
+
+    async hasPack({ params: { pack } }) {
+      return { isStored: (await packs?.has(pack)) ?? false };
     },
 
     async getPack({ params: { cluster, pack } }) {

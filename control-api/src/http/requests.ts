@@ -30,14 +30,23 @@ export async function parseRequest(
   limits: BodyLimits,
 ): Promise<ParsedRequest> {
   const query = Object.fromEntries(new URL(request.url).searchParams);
+  const { body, bodyWithUnits } = endpoint;
   return {
     params: endpoint.params && checked('path', endpoint.params, params),
     query: endpoint.query && checked('query', endpoint.query, query),
-    body: endpoint.body && parseBody(endpoint.body, await readBody(request, limits), limits),
+    body:
+      typeof body === 'object'
+        ? parseBody(body, bodyWithUnits, await readBody(request, limits), limits)
+        : undefined,
   };
 }
 
-function parseBody(schema: z.ZodType, bytes: Uint8Array, { isUntrusted }: BodyLimits): unknown {
+function parseBody(
+  schema: z.ZodType,
+  withUnits: z.ZodType | undefined,
+  bytes: Uint8Array,
+  { isUntrusted }: BodyLimits,
+): unknown {
   const invalid = () =>
     new ProblemError({ code: 'bad-request', detail: 'The body is invalid. See /docs for its schema.' });
   const value = jsonOf(new TextDecoder().decode(bytes));
@@ -47,11 +56,22 @@ function parseBody(schema: z.ZodType, bytes: Uint8Array, { isUntrusted }: BodyLi
     const isTooLongToExplain = isUntrusted && bytes.length > MAX_EXPLAINED_BYTES;
     // Unlike `safeParse`, `validate` stops at the first error.
     if (isTooLongToExplain && !z.validate(schema, value)) throw invalid();
-    return checked('body', schema, value);
+    return checked('body', withUnits ? closestForm(schema, withUnits, value) : schema, value);
   } catch (error) {
     // Zod throws for some values, such as an object whose `length` is deeply nested or cannot become a number.
     throw error instanceof TypeError || error instanceof RangeError ? invalid() : error;
   }
+}
+
+/** The form in which a body is written. An invalid body thus gets errors with the field names that it uses. */
+function closestForm(plain: z.ZodType, withUnits: z.ZodType, value: unknown): z.ZodType {
+  const { error } = plain.safeParse(value);
+  if (error === undefined) return plain;
+  return countUnknownFields(error) < countUnknownFields(withUnits.safeParse(value).error) ? plain : withUnits;
+}
+
+function countUnknownFields(error: z.ZodError | undefined): number {
+  return error?.issues.flatMap((issue) => (issue.code === 'unrecognized_keys' ? issue.keys : [])).length ?? 0;
 }
 
 function checked(part: string, schema: z.ZodType, value: unknown): unknown {

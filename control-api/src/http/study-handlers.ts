@@ -1,11 +1,17 @@
 /** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
+
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
 import { times } from '@skep/contract/scenario/units';
+import type { PackStore } from '../ports/packs.ts';
 import type { Studies } from '../ports/studies.ts';
 import type { Handlers } from './handler-types.ts';
+import { requirePacks } from './pack-handlers.ts';
 import { ProblemError } from './problems.ts';
 
-export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, keyof typeof studyEndpoints> {
+export function createStudyHandlers(
+  port: Studies | undefined,
+  packs: PackStore | undefined,
+): Pick<Handlers, keyof typeof studyEndpoints> {
   const studies = (): Studies => {
     if (port !== undefined) return port;
     const detail =
@@ -13,7 +19,10 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
     throw new ProblemError({ code: 'runs-not-possible', detail });
   };
   return {
-    createStudy: async ({ body }) => studies().createStudy(body),
+    async createStudy({ body }) {
+      await requirePacks(packs, body.packs);
+      return studies().createStudy(body);
+    },
     listStudies: async ({ query }) => pageOf(port?.studies() ?? [], query),
     async getStudy({ params, query, request }) {
       if (query.wait) await studies().awaitEnd(params, times.parse(query.wait), request.signal);
@@ -31,7 +40,10 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
     getStudyTable: async ({ params }) =>
       document('text/csv', await studies().studyFile(params.study, 'table')),
     listScenarios: async () => port?.scenarios() ?? [],
-    createRun: async ({ body }) => studies().createRun(body),
+    async createRun({ body }) {
+      await requirePacks(packs, body.packs);
+      return studies().createRun(body);
+    },
     listRuns: async ({ query }) => pageOf(port?.runs(query.study) ?? [], query),
     async getRun({ params, query, request }) {
       if (query.wait) await studies().awaitEnd(params, times.parse(query.wait), request.signal);

@@ -40,11 +40,6 @@ export class Uploads {
 
   /** Hashes an upload and passes it to `use`, which must copy the content. Then deletes the upload. */
   take<T>(id: string, use: (source: ResolvedSource) => Promise<T>): Promise<T> {
-    return this.takeFile(id, async (path) => use(await resolveContent(this.#host, path)));
-  }
-
-  /** Passes the path of an upload to `use`. Then deletes the upload. */
-  takeFile<T>(id: string, use: (path: string) => Promise<T>): Promise<T> {
     return this.#queue.run(id, async () => {
       const path = await this.#pathOf(id);
       if (path === undefined)
@@ -52,7 +47,7 @@ export class Uploads {
           code: 'not-found',
           detail: `There is no upload ${id}. Upload the file again.`,
         });
-      const result = await use(path);
+      const result = await use(await resolveContent(this.#host, path));
       await this.#host.files.remove(`${this.#directory}/${id}`);
       return result;
     });

@@ -8,6 +8,7 @@ import {
   bundleLog,
   hasEnded,
   jobsRefusal,
+  missingFiles,
   type NewRun,
   type NewStudy,
   type Page,
@@ -287,7 +288,7 @@ export class StudyService {
   }
 }
 
-function queuedRuns(study: string, plan: StudyPlan, { only }: NewStudy): RunView[] {
+function queuedRuns(study: string, plan: StudyPlan, { only, packs }: NewStudy): RunView[] {
   const numbers = only && new Set(only);
   const chosen = plan.runs.filter(({ number }) => numbers?.has(number) ?? true);
   if (chosen.length > MAX_RUNS_PER_STUDY) {
@@ -295,6 +296,10 @@ function queuedRuns(study: string, plan: StudyPlan, { only }: NewStudy): RunView
       'too-large',
       `The study has ${chosen.length} runs. Send at most ${MAX_RUNS_PER_STUDY}.`,
     );
+  }
+  for (const { variant } of chosen) {
+    const missing = missingFiles(variant.plan.cluster, packs);
+    if (missing !== undefined) throw new StudyRefusal('bad-request', missing);
   }
   return chosen.map(({ number, variant, seed }) => {
     const id = `${study}-${number}`;

@@ -5,11 +5,12 @@ import {
   type ClusterView,
   countAttackers,
   hasGroupWith,
+  isRunning,
   type ReputationTally,
   type RunRecord,
 } from '@skep/contract';
 import { type DownloadStart, DownloadTracker, timeQuantile } from '../downloads.ts';
-import { isRunning, torrentPeers } from '../selectors.ts';
+import { torrentPeers } from '../selectors.ts';
 import { BusyShare } from './busy-share.ts';
 import type { Traffic } from './traffic.ts';
 

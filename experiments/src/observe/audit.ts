@@ -9,6 +9,8 @@ import {
   formatMetric,
   isProcessFault,
   isProgramFault,
+  isRunning,
+  isUp,
   type JournalEvent,
   kindOf,
   type NodeView,
@@ -16,7 +18,7 @@ import {
   nodesHitIn,
   type ScenarioPlan,
 } from '@skep/contract';
-import { isProgramBusy, isRunning, isUp } from '../selectors.ts';
+import { isProgramBusy } from '../selectors.ts';
 import type { FaultLog } from './fault-log.ts';
 
 /** Max time for a machine to start or to be killed. */

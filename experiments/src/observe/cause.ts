@@ -1,7 +1,6 @@
 /** Explains why a run's downloads did not meet its expectations. */
-import { type ExpectationOutcome, peerReportIntervalMs } from '@skep/contract';
+import { type ExpectationOutcome, isRunning, peerReportIntervalMs } from '@skep/contract';
 import type { DownloadTracker } from '../downloads.ts';
-import { isRunning } from '../selectors.ts';
 import type { Observer } from './observer.ts';
 
 /** A swarm has stalled if no leech has reported progress for this many report intervals. */

@@ -2,6 +2,7 @@
 import {
   isOwnMetric,
   isProgram,
+  isRunning,
   isTrafficMetric,
   lastMetricsOf,
   type NodeView,
@@ -11,7 +12,6 @@ import {
   type ScenarioPlan,
   strategyLimits,
 } from '@skep/contract';
-import { isRunning } from '../selectors.ts';
 import { type Change, distributionOf, type Reading, summaryOf } from '../verdicts/readings.ts';
 import type { Audit } from './audit.ts';
 import type { FaultLog } from './fault-log.ts';

@@ -3,13 +3,15 @@ import {
   type ClusterView,
   type Condition,
   choicesOf,
+  isNamed,
   isOwnMetric,
+  isRunning,
   isTorrentPeer,
   type NodeView,
   type SampledMetricName,
+  type Swarm,
 } from '@skep/contract';
 import type { DownloadTracker } from '../downloads.ts';
-import { isNamed, isRunning, type Swarm } from '../selectors.ts';
 import { mean } from '../statistics/bootstrap.ts';
 import type { Reading, Sample } from '../verdicts/readings.ts';
 import type { Audit } from './audit.ts';

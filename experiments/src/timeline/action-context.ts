@@ -1,8 +1,7 @@
 /** The parts of a run with which an action works. */
-import type { ExpectationOutcome, Fault, ScenarioPlan } from '@skep/contract';
+import type { Draw, ExpectationOutcome, Fault, ScenarioPlan } from '@skep/contract';
 import type { ContentPort } from '../content.ts';
 import type { Observer } from '../observe/observer.ts';
-import type { Draw } from '../selectors.ts';
 import type { Subject } from '../subject.ts';
 
 /** The parts of a run that actions use. */

@@ -1,19 +1,22 @@
 /** The table of the actions that a timeline entry can perform. */
 
-import type {
-  ActionName,
-  Fault,
-  FaultPlan,
-  JoinPlan,
-  NodeSelector,
-  TimelineEntry,
-  UpgradePlan,
+import {
+  type ActionName,
+  type Fault,
+  type FaultPlan,
+  type JoinPlan,
+  type NodeSelector,
+  resolveFault,
+  resolveNodes,
+  type TimelineEntry,
+  type UpgradePlan,
+  VacantRole,
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 import { seedersOf } from '../content.ts';
 import type { LoggedFault } from '../observe/fault-log.ts';
 import { swarmOf } from '../observe/sampled-metrics.ts';
-import { resolveFault, resolveNodes, torrentPeers, VacantRole } from '../selectors.ts';
+import { torrentPeers } from '../selectors.ts';
 import { InconclusiveRun } from '../subject.ts';
 import type { ActionContext } from './action-context.ts';
 import { churn, depart } from './churn.ts';

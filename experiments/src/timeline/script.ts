@@ -3,13 +3,13 @@ import {
   combinedOutcome,
   type ExpectationOutcome,
   formatTime,
+  resolveNodes,
   type ScriptPlan,
   type SelfTestResult,
   scriptFields,
   scriptTitle,
 } from '@skep/contract';
 import { swarmOf } from '../observe/sampled-metrics.ts';
-import { resolveNodes } from '../selectors.ts';
 import type { ActionContext } from './action-context.ts';
 
 const POLL_MS = 250;

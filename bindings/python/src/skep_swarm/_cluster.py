@@ -127,11 +127,21 @@ class Cluster:
         Select them as in a scenario: `"peer-1"`, `"leader"`, `{"some": "30%", "of": "leech"}` or
         `{"highest": "store.leader"}`.
         """
-        return cast("list[models.Node]", self._run("kill", nodes))
+        flags = options(json=True, api=self.api.url, cluster=self.name)
+        return cast("list[models.Node]", run("kill", *flags, to_json(nodes), token=self.api.token))
 
-    def inject(self, fault: Mapping[str, object]) -> models.FaultView:
-        """Injects a fault, written as in a scenario: `{"kind": "partition", "nodes": "leader", "for": "3s"}`."""
-        return cast(models.FaultView, self._run("fault", fault))
+    def inject(self, fault: Mapping[str, object], *, timeout: float | None = 30) -> models.FaultView:
+        """Injects a fault, written as in a scenario: `{"kind": "partition", "nodes": "leader", "for": "3s"}`.
+
+        Returns it with the chosen nodes. Waits while no node has the selected role, as during an election.
+        """
+        for _ in poll(timeout, f"a node that the fault {to_json(dict(fault))} selects"):
+            try:
+                return cast(models.FaultView, self._request("POST", "/faults", dict(fault)))
+            except SkepError as error:
+                if error.code != "role-vacant":
+                    raise
+        raise AssertionError("unreachable")
 
     def end_fault(self, fault: models.FaultView) -> None:
         """Ends a fault before it expires."""
@@ -234,11 +244,6 @@ class Cluster:
         """Returns a link to the dashboard. The link contains the read-only viewer token."""
         token = self.api.request("GET", "/v1/viewer-token").get("token", "")
         return f"{self.api.url}/#token={token}&cluster={self.name}"
-
-    def _run(self, command: str, argument: object) -> Any:
-        """The `skep` command resolves selectors and units, so that they mean the same everywhere."""
-        flags = options(json=True, api=self.api.url, cluster=self.name)
-        return run(command, *flags, to_json(argument), token=self.api.token)
 
     def _request(self, method: str, path: str, body: object = None, **keywords: Any) -> Any:
         return self.api.request(method, f"/v1/clusters/{self.name}{path}", body, **keywords)

@@ -80,7 +80,7 @@ class Study:
         vary: Mapping[str, Iterable[object]] | None = None,
         repeats: int | None = None,
         seed: int | None = None,
-        runner: Literal["sim", "process", "docker", "kubernetes"] | None = None,
+        runner: Literal["sim", "process", "docker", "kubernetes", "aws"] | None = None,
         out: StrPath | None = None,
         jobs: int | None = None,
         fresh: bool = False,

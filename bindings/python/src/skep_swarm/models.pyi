@@ -905,7 +905,7 @@ class ClusterFile(TypedDict):
     """
     bootstrap: NotRequired[int]
     """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, a file without this field gets none. Default: 3.
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, the default is 0. Default: 3.
     """
     index: NotRequired[int]
     """
@@ -1624,7 +1624,7 @@ class ClusterSpec(TypedDict):
     """
     bootstrap: int
     """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, a file without this field gets none.
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, the default is 0.
     """
     index: int
     """
@@ -1652,7 +1652,7 @@ class ClusterSpec(TypedDict):
     """
     packs: NotRequired[dict[str, ClusterSpecPacks]]
     """
-    The pack of each entry of `files`. The `skep` command fills this in.
+    The pack of each entry of `files`, as `POST /v1/packs` returns it.
     """
     directory: NotRequired[str]
     """

@@ -1,7 +1,6 @@
 /** `skep fault` injects a fault. Its subcommands list and cancel faults. */
 
-import { CONTROL_API_NODE, type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
-import { needsLeader, resolveFault } from '@skep/experiments/selectors';
+import { type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
 import type { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -9,7 +8,7 @@ import { readInputFile } from '../../basics/input-file.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { describeFault, timeLeft } from './live-state.ts';
-import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
+import { awaitingElection, parseInFileForm } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;
 
@@ -40,12 +39,9 @@ export function faultCommand(perform: Perform): Command {
     .addCommand(cancelCommand(perform))
     .action((text: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {
-        const plan = await readFault(context, text);
+        const body = await readFault(context, text);
         const { api, cluster } = await connectToCluster(context, flags);
-        const { swarm, draw } = await readSwarm(context, { api, cluster }, needsLeader(plan));
-        const body = resolveFault(plan, swarm, draw, 'fault');
-        for (const slot of body.nodes) if (slot !== CONTROL_API_NODE) nodeNamed(swarm, slot);
-        const view = await api.injectFault({ params: { cluster }, body });
+        const view = await awaitingElection(context, () => api.injectFault({ params: { cluster }, body }));
         context.output.result(view);
         const end =
           view.state === 'active'

@@ -1,11 +1,10 @@
-import { CONTROL_API_NODE, choicesOf, NodeSelector, wordOf } from '@skep/contract';
-import { isRunning, resolveNodes } from '@skep/experiments/selectors';
+import { CONTROL_API_NODE, choicesOf, isRunning, NodeSelector, wordOf } from '@skep/contract';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { nodeNamed, parseInFileForm, readSwarm } from './selection.ts';
+import { nodeNamed, parseInFileForm, selectNodes } from './selection.ts';
 
 const KILL_HELP = `
 <nodes> is a selector, as in a scenario. Examples:
@@ -32,8 +31,8 @@ export function killCommand(perform: Perform): Command {
             'The control API cannot be killed. Cut it off with a partition: see `skep fault`.',
           );
         const { api, cluster } = await connectToCluster(context, flags);
-        const { swarm, draw } = await readSwarm(context, { api, cluster }, choices.includes('leader'));
-        const named = resolveNodes(selector, swarm, draw, 'kill').map((slot) => nodeNamed(swarm, slot));
+        const { swarm, slots } = await selectNodes(context, { api, cluster }, selector);
+        const named = slots.map((slot) => nodeNamed(swarm, slot));
         const victims = named.filter((node) => isRunning(node) || node.state === 'launching');
         if (victims.length === 0)
           throw new CliError(

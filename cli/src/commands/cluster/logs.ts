@@ -1,14 +1,13 @@
 import { stripVTControlCharacters } from 'node:util';
-import { MAX_LOG_BYTES } from '@skep/contract';
+import { isNamed, MAX_LOG_BYTES } from '@skep/contract';
 import { LogFollower } from '@skep/experiments/logs';
-import { isNamed, resolveNodes } from '@skep/experiments/selectors';
 import { sleep } from '@skep/p2p-core/timing';
 import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { nodeNamed, readSwarm } from './selection.ts';
+import { nodeNamed, selectNodes } from './selection.ts';
 
 interface LogsFlags extends ClusterFlags {
   readonly tail: number;
@@ -39,9 +38,9 @@ export function logsCommand(perform: Perform): Command {
       perform(flags, async (context) => {
         const { output, host, interrupts } = context;
         const { api, cluster } = await connectToCluster(context, flags);
-        const { swarm, draw } = await readSwarm(context, { api, cluster }, name === 'leader');
+        const { swarm, slots } = await selectNodes(context, { api, cluster }, name || []);
         // Refuses a name that matches no node. Nodes that join later may match it too.
-        if (name) for (const each of resolveNodes(name, swarm, draw, 'logs')) nodeNamed(swarm, each);
+        for (const each of slots) nodeNamed(swarm, each);
         const follower = new LogFollower({ api, clock: host.clock }, cluster);
         for (let view = swarm; ; view = { ...swarm, ...(await api.getCluster({ params: { cluster } })) }) {
           const nodes = view.nodes.filter(({ slot }) => !name || isNamed(name, slot, view));

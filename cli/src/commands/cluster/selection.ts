@@ -1,7 +1,18 @@
 /** Reads faults and selectors as scenarios write them, and resolves them against a running cluster. */
-import { type ApiClient, fileForm, nodeHint, scenarioIssues } from '@skep/contract';
+import {
+  type ApiClient,
+  ApiError,
+  fileForm,
+  type NodeSelector,
+  nodeHint,
+  resolveNodes,
+  type Swarm,
+  scenarioIssues,
+  swarmWith,
+  VacantRole,
+} from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
-import { drawBySeed, lacksLeader, type Swarm } from '@skep/experiments/selectors';
+import { toHex } from '@skep/p2p-core/bytes';
 import { sleep } from '@skep/p2p-core/timing';
 import * as yaml from 'yaml';
 import type * as z from 'zod';
@@ -9,9 +20,8 @@ import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 
-/** Max time that a selector with `leader` waits for an election. */
-const LEADER_TIMEOUT_MS = 30_000;
-const LEADER_POLL_MS = 200;
+const ELECTION_TIMEOUT_MS = 30_000;
+const ELECTION_POLL_MS = 200;
 
 /** Parses YAML or JSON in the file form of `schema`. `what` names it in errors. Throws `CliError`. */
 export function parseInFileForm<S extends z.ZodType>(schema: S, text: string, what: string): z.output<S> {
@@ -29,25 +39,36 @@ export function parseInFileForm<S extends z.ZodType>(schema: S, text: string, wh
   throw usageError(`Invalid ${what}. ${issues.join(' ')} Add --help for examples.`);
 }
 
-/** Returns the cluster's nodes and files, and new random choices. With `needsLeader`, waits for an election. */
-export async function readSwarm(
+/** Repeats `attempt` while no node has the role that its selector names, as during an election. */
+export async function awaitingElection<T>(
   { host, interrupts }: Context,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  const giveUpAtMs = host.clock.now() + ELECTION_TIMEOUT_MS;
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      const isVacant =
+        error instanceof VacantRole || (error instanceof ApiError && error.problem?.code === 'role-vacant');
+      if (!isVacant || host.clock.now() >= giveUpAtMs) throw error;
+    }
+    await sleep(host.clock, ELECTION_POLL_MS, interrupts.signal);
+  }
+}
+
+/** Returns the cluster's nodes and files, and the selected slots. Rejects with `SelectorError`. */
+export function selectNodes(
+  context: Context,
   { api, cluster }: { api: ApiClient; cluster: string },
-  needsLeader: boolean,
+  selector: NodeSelector,
 ) {
   const params = { cluster };
-  const giveUpAtMs = host.clock.now() + LEADER_TIMEOUT_MS;
-  let view = await api.getCluster({ params });
-  while (needsLeader && lacksLeader(view) && host.clock.now() < giveUpAtMs) {
-    await sleep(host.clock, LEADER_POLL_MS, interrupts.signal);
-    view = await api.getCluster({ params });
-  }
-  const files = (await api.listTorrents({ params })).map(({ seeds, leeches }) => ({
-    seeders: seeds,
-    leeches,
-  }));
-  const swarm: Swarm = { ...view, files };
-  return { swarm, draw: drawBySeed(host.compute, String(host.random.float())) };
+  const draw = () => toHex(context.host.random.bytes(8));
+  return awaitingElection(context, async () => {
+    const swarm = swarmWith(await api.getCluster({ params }), await api.listTorrents({ params }));
+    return { swarm, slots: resolveNodes(selector, swarm, draw, 'nodes') };
+  });
 }
 
 /** Throws `CliError` if the cluster has no such node. */

@@ -134,7 +134,7 @@ async function bringUp(
       await restartDeadNodes(context, api, known);
       return await awaitServing(context, connection, known.name, timeoutMs);
     }
-    await sendPacks(host, api, spec.packs, interrupts.signal);
+    await sendPacks(api, spec.packs, interrupts.signal);
     isRequested = known?.name !== spec.name;
     await api.createCluster({ body: spec });
     isCreated = true;

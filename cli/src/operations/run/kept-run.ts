@@ -32,7 +32,7 @@ export async function runKeeping(
   const scratch = join(stateDirectory(env), `${cluster}-content`);
   let isKept = false;
   try {
-    await sendPacks(host, api, plan.packs, signal);
+    await sendPacks(api, plan.packs, signal);
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {
       showObstacle(progress.obstacle);

@@ -4,7 +4,6 @@ import fs from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { filesOf, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
-import { MAX_UPLOAD_PART_BYTES as PART } from '@skep/contract/api/upload-parts';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { StudyPlan } from '@skep/experiments';
 import { packed } from '../../api/upload.ts';
@@ -91,8 +90,7 @@ async function pack(folder: string, items: readonly Item[]): Promise<Packs[strin
   });
   const bytes = gzipSync(await packTar(entries), { level: 1 });
   const id = sha256Of(bytes);
-  const partAt = (_: unknown, at: number) => bytes.subarray(at * PART, (at + 1) * PART);
-  packed.set(id, Array.from({ length: Math.ceil(bytes.length / PART) }, partAt));
+  packed.set(id, bytes);
   return { id, sha256: sha256Of(entries[0]!.body ?? bytes) };
 }
 

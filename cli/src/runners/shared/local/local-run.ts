@@ -23,7 +23,7 @@ export async function runOnMachines(
   try {
     requireSpace(session.directory, spaceFor(plan));
     await session.start();
-    await sendPacks(host, session.api, plan.packs, signal);
+    await sendPacks(session.api, plan.packs, signal);
     session.expectCluster();
     const onProgress: typeof listener.onProgress = (progress) => {
       listener.onProgress(progress);

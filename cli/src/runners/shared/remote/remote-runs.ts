@@ -38,7 +38,7 @@ export async function runRemotely(
 ): Promise<RunRecord> {
   await session.requireRoom?.([plan], 1);
   return withSession(context, session, options, async (open) => {
-    await sendPacks(context.host, session.api, plan.packs, context.interrupts.signal);
+    await sendPacks(session.api, plan.packs, context.interrupts.signal);
     return runOnce(context, open(newId()), plan, options);
   });
 }
@@ -78,7 +78,7 @@ export async function remoteWorkers(
   let prepared: Promise<void> | undefined;
   const prepare = async (plan: ScenarioPlan) => {
     await session.requireRoom?.(Array(count).fill(plan), count);
-    await sendPacks(host, session.api, plan.packs, interrupts.signal);
+    await sendPacks(session.api, plan.packs, interrupts.signal);
   };
   const run: RunWorker['run'] = async (context, plan, options) => {
     prepared ??= prepare(plan);
@@ -115,7 +115,7 @@ export async function runStudyRemotely(
       await earlier.follow(collector(earlier, folder, missing, options));
     if (missing.size > 0) {
       const { packs } = runs[0]!.variant.plan;
-      await sendPacks(context.host, session.api, packs, context.interrupts.signal);
+      await sendPacks(session.api, packs, context.interrupts.signal);
       const id = newId();
       const remote = open(id);
       writeFileSync(pending, id, { flush: true });

@@ -1,0 +1,52 @@
+/** Groups the operations for the OpenAPI document and the reference. */
+import { type EndpointName, endpoints } from '../api/endpoints.ts';
+
+/** In the order in which readers see them. A resource is the first word of a path, after the cluster if it has one. */
+export const tags = [
+  {
+    name: 'Experiments',
+    description: 'Run scenarios and studies, send their files, and read their results.',
+    resources: ['studies', 'runs', 'scenarios', 'packs'],
+  },
+  {
+    name: 'Clusters',
+    description: 'Create clusters, and add, replace or remove their nodes.',
+    resources: ['clusters', 'nodes', 'images', 'lease', 'redeployments'],
+  },
+  {
+    name: 'Faults and tests',
+    description: 'Break a running cluster, and check that it still works.',
+    resources: ['faults', 'workload', 'tests'],
+  },
+  {
+    name: 'Monitoring',
+    description: 'Read events and measurements.',
+    resources: ['events', 'samples', 'metrics', 'healthz'],
+  },
+  {
+    name: 'Files and search',
+    description: 'Share files in a cluster, and search for them.',
+    resources: ['torrents', 'imports', 'uploads', 'files', 'search', 'blocked'],
+  },
+  {
+    name: 'Seedbox',
+    description: 'Control the downloads of `skep ui`.',
+    resources: ['downloads', 'seedbox'],
+  },
+  {
+    name: 'Sessions',
+    description: 'Sign in, and get tokens.',
+    resources: ['session', 'sessions', 'sign-in-codes', 'viewer-token'],
+  },
+  { name: 'Agents', description: 'Only the nodes of a cluster make these calls.', resources: [] },
+];
+
+/** Throws if no tag has the endpoint's resource. */
+export function tagOf(name: EndpointName): string {
+  const { access, path } = endpoints[name];
+  if (access === 'agent' || access === 'joiner') return 'Agents';
+  const resource = /^\/(?:v1\/)?(?:clusters\/\{cluster\}\/)?([^/]+)/.exec(path)![1]!;
+  const tag = tags.find(({ resources }) => resources.includes(resource));
+  if (tag === undefined) throw new Error(`${path} has no tag. Add ${resource} to one in tags.ts.`);
+  return tag.name;
+}

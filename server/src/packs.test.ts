@@ -1,0 +1,45 @@
+import { execSync } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
+import { expect, it, onTestFinished } from 'vitest';
+import { packsIn } from './packs.ts';
+
+/** A store, and the output of `command` in a folder with a program. */
+function prepare(command: string) {
+  const cwd = mkdtempSync(join(tmpdir(), 'skep-packs-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const bytes = execSync(`mkdir lib; printf text > app.py; seq 99999 > lib/a.py; ${command}`, { cwd });
+  return { store: packsIn(cwd), bytes, stored: () => readdirSync(join(cwd, 'packs')) };
+}
+
+it.each(['app.py lib', './app.py lib/', '.'])('lists the entries of `tar czf - %s`', async (names) => {
+  const { store, bytes, stored } = prepare(`tar czf - ${names}`);
+  const id = hash('sha256', bytes);
+  expect(await store.add(Readable.from(bytes))).toEqual({
+    'app.py': { id, sha256: hash('sha256', 'text') },
+    lib: { id, sha256: id },
+  });
+  expect(stored()).toEqual([id]);
+  expect(hash('sha256', await new Response(await store.read(id)).bytes())).toBe(id);
+});
+
+it.each([
+  ['tar cf - app.py', 'invalid'],
+  ['gzip < lib/a.py', 'invalid'],
+  ['tar czf - lib | head -c -100', 'invalid'],
+  ['cd lib; tar czPf - ../app.py a.py', '../app.py is outside'],
+])('refuses the output of `%s`, and keeps nothing', async (command, reason) => {
+  const { store, bytes, stored } = prepare(command);
+  await expect(store.add(Readable.from(bytes))).rejects.toThrow(reason);
+  expect(stored()).toEqual([]);
+});
+
+it('refuses a small pack that expands beyond the limit', { tags: ['slow'], timeout: 60_000 }, async () => {
+  const { store, bytes: header } = prepare('truncate -s 600M zeros; tar cf - zeros | head -c 512 | gzip');
+  const content = Array(600).fill(gzipSync(Buffer.alloc(2 ** 20)));
+  await expect(store.add(Readable.from([header, ...content]))).rejects.toThrow('more than 512 MiB');
+});
