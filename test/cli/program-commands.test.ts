@@ -71,6 +71,7 @@ it('starts the cluster of a scenario, and explains its selectors', async () => {
   for (const _ of ['new', 'existing'])
     expect(await skep('up', path)).toMatchObject({ code: 0, said: expect.stringContaining('but not its') });
   expect(existsSync(at('lab'))).toBe(true);
+  expect(await skep('nodes', '--cluster', 'lab')).toMatchObject({ code: 0 });
   expect((await skep('logs', 'app')).said).toMatch(
     /^(?=.*^app-1 \| I am app-1$)(?=.*^app-2 \| I am app-2$)/ms,
   );

@@ -8,7 +8,7 @@ import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
-import { hasRemoteStudies, stopDaemon } from '../../operations/daemon/daemon.ts';
+import { claimDaemon, releaseDaemon } from '../../operations/daemon/daemon.ts';
 
 interface DownFlags extends ApiFlags {
   readonly timeout: number;
@@ -28,27 +28,27 @@ export function downCommand(perform: Perform): Command {
         const directory = stateDirectory(env);
         const own = readDaemonRecord(directory);
         const isOwn = own?.url === connection.url;
+        // Another `skep down` must not stop the daemon while this one waits for its deletion.
+        if (isOwn) claimDaemon(directory);
         // The dashboard or the API may have deleted the daemon's last cluster.
         const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
         const name = isIdle ? undefined : (await chooseCluster(connection, named)).name;
         const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout * 1000 };
         if (name !== undefined) await deleteCluster(api, name, limits);
-        const clusters = await api.listClusters({});
         const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
-        const stopsDaemon = isOwn && clusters.length === 0 && !(await hasRemoteStudies(api, directory));
-        const retired = stopsDaemon && (await stopDaemon(directory, undefined, host.clock, interrupts.hurry));
+        const stopped = isOwn && (await releaseDaemon(directory, api, host.clock, interrupts.hurry));
         output.result({
           cluster: name,
-          controlApiStopped: stopsDaemon,
+          controlApiStopped: Boolean(stopped),
           ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
         });
-        const stopped = stopsDaemon && (retired ?? 'Stopped the control API, because no clusters remain.');
-        output.line([name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' '));
+        const said = [name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' ');
+        output.line(said || 'There is no cluster to delete. The control API is still in use.');
         if (unfinishedStudies.length > 0) {
           const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
           const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;
           output.line(
-            stopsDaemon
+            stopped
               ? `Paused ${studies}. The finished runs are saved, and the next \`skep up\` continues the others.`
               : `The control API keeps running and continues ${studies}.`,
           );

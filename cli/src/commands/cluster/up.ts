@@ -59,7 +59,10 @@ export function upCommand(perform: Perform): Command {
       'cluster spec, or a scenario whose cluster and network to use (YAML file)',
       absolutePath,
     )
-    .option('--name <name>', `name of the cluster (default: "${DEFAULT_CLUSTER_NAME}")`)
+    .option(
+      '--name <name>',
+      `name of the cluster (default: the name in the file, or "${DEFAULT_CLUSTER_NAME}")`,
+    )
     .option('--bootstrap <n>', 'number of bootstrap nodes (default: 3)', parseInteger(1, 100))
     .option('--index <n>', 'number of index nodes (default: 0)', parseInteger(0, 100))
     .option('--peers <n>', 'number of peers (default: 5)', parseInteger(0, 10_000))
@@ -120,7 +123,6 @@ async function bringUp(
   const { host, interrupts, output } = context;
   const { api } = connection;
   let isRequested = false;
-  let isCreated = false;
   try {
     const clusters = await api.listClusters({});
     const fields = Object.entries(wanted).filter(([, value]) => value !== undefined);
@@ -137,7 +139,6 @@ async function bringUp(
     await sendPacks(api, spec.packs, interrupts.signal);
     isRequested = known?.name !== spec.name;
     await api.createCluster({ body: spec });
-    isCreated = true;
     return await awaitServing(context, connection, spec.name, timeoutMs);
   } catch (error) {
     if (interrupts.signal.aborted && isRequested) {
@@ -148,7 +149,7 @@ async function bringUp(
         output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
       });
     }
-    if (!isCreated || interrupts.signal.aborted) await abandon();
+    await abandon();
     throw error;
   }
 }

@@ -112,7 +112,7 @@ async function start(
 
 async function stop({ host, output, interrupts }: Context, directory: string): Promise<void> {
   const wasRunning = isWanted(directory);
-  if (wasRunning) await stopDaemon(directory, undefined, host.clock, interrupts.hurry);
+  if (wasRunning) await stopDaemon(directory, host.clock, interrupts.hurry);
   output.result({ stopped: wasRunning });
   output.line(
     wasRunning ? 'Stopped. Run `skep ui` to continue the downloads.' : 'The seedbox is not running.',

@@ -9,6 +9,7 @@ import {
   existsSync,
   mkdirSync,
   openSync,
+  readdirSync,
   rmSync,
   statSync,
   unlinkSync,
@@ -170,19 +171,63 @@ function readSupervisor(directory: string): ProcessIdentity | undefined {
  * Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. On
  * Kubernetes, it resolves with a sentence that says what happened to the control API.
  */
-export async function stopDaemon(
+export function stopDaemon(directory: string, clock: Clock, hurry: AbortSignal): Promise<string | undefined> {
+  return locked(directory, clock, hurry, () => stopUnderLock(directory, clock, hurry));
+}
+
+async function stopUnderLock(directory: string, clock: Clock, hurry: AbortSignal) {
+  const target = readRunner(directory)?.kubernetes;
+  const record = readDaemonRecord(directory);
+  if (record !== undefined) await stopControlApi(record.process, clock, hurry);
+  forgetDaemon(directory);
+  return target && (await import('../../runners/kubernetes/release.ts')).retireRelease(target, hurry);
+}
+
+/**
+ * Records that this command needs the daemon even while it has no clusters. The claim lasts until the command
+ * exits or calls `releaseDaemon`.
+ */
+export function claimDaemon(directory: string): void {
+  mkdirSync(claimsFolder(directory), { recursive: true, mode: 0o700 });
+  writePrivately(ownClaimFile(directory), JSON.stringify(identifyProcess(process.pid)));
+}
+
+/**
+ * Ends this command's claim, and stops the daemon if nothing else needs it. In that case, it resolves with a
+ * sentence that says what happened to the control API.
+ */
+export function releaseDaemon(
   directory: string,
-  known: DaemonRecord | undefined,
+  api: ApiClient,
   clock: Clock,
   hurry: AbortSignal,
 ): Promise<string | undefined> {
   return locked(directory, clock, hurry, async () => {
-    const target = readRunner(directory)?.kubernetes;
-    const record = known ?? readDaemonRecord(directory);
-    if (record !== undefined) await stopControlApi(record.process, clock, hurry);
-    forgetDaemon(directory);
-    return target && (await import('../../runners/kubernetes/release.ts')).retireRelease(target, hurry);
+    rmSync(ownClaimFile(directory), { force: true });
+    // Read the claims first. Otherwise a command could create a cluster and exit between the two checks.
+    if (isClaimed(directory)) return undefined;
+    if (!(await isIdle(api, directory).catch(() => false))) return undefined;
+    const retired = await stopUnderLock(directory, clock, hurry);
+    return retired ?? 'Stopped the control API, because no clusters remain.';
   });
+}
+
+/** Also removes the claims of commands that have exited. */
+function isClaimed(directory: string): boolean {
+  for (const name of readdirSync(claimsFolder(directory))) {
+    const path = join(claimsFolder(directory), name);
+    const owner = readRecord(path, Identity);
+    if (owner === undefined) continue;
+    if (isAlive(owner)) return true;
+    rmSync(path, { force: true });
+  }
+  return false;
+}
+
+/** Unfinished studies on Kubernetes keep their control API. Local ones continue after the next start. */
+async function isIdle(api: ApiClient, directory: string): Promise<boolean> {
+  if ((await api.listClusters({})).length > 0) return false;
+  return readRunner(directory)?.kubernetes === undefined || (await listUnfinishedStudies(api)).length === 0;
 }
 
 function forgetDaemon(directory: string): void {
@@ -209,6 +254,8 @@ function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerC
   );
 }
 
+const claimsFolder = (directory: string): string => join(directory, 'claims');
+const ownClaimFile = (directory: string): string => join(claimsFolder(directory), `${process.pid}.json`);
 const logFile = (directory: string): string => join(directory, 'control-api.log');
 const runnerFile = (directory: string): string => join(directory, 'runner.json');
 const supervisorFile = (directory: string): string => join(directory, 'supervisor.json');
@@ -224,7 +271,7 @@ function ensureToken(directory: string): string {
 
 const LOCK_STALE_MS = 60_000;
 
-/** Runs `work` under a lock file, so that concurrent commands do not start two daemons. */
+/** Runs `work` under a lock file, so that concurrent commands start and stop the daemon one at a time. */
 async function locked<T>(
   directory: string,
   clock: Clock,
@@ -255,9 +302,4 @@ function isAbandoned(path: string, clock: Clock): boolean {
   // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
   const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;
   return clock.wallTime() - modifiedMs > LOCK_STALE_MS;
-}
-
-/** Whether the daemon leads to unfinished studies on Kubernetes. They must keep their control API. */
-export async function hasRemoteStudies(api: ApiClient, directory: string): Promise<boolean> {
-  return readRunner(directory)?.kubernetes !== undefined && (await listUnfinishedStudies(api)).length > 0;
 }

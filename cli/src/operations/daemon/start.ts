@@ -7,13 +7,13 @@ import { stateDirectory } from '../../basics/state-directory.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { chosenRunner, hasKubernetesFlags } from '../../runners/registry.ts';
 import { type ApiFlags, type Connection, connect } from './connect.ts';
-import { ensureDaemon, hasRemoteStudies, stopDaemon } from './daemon.ts';
+import { claimDaemon, ensureDaemon, releaseDaemon } from './daemon.ts';
 
 export interface Target {
   readonly connection: Connection;
   /** Client for cleanup after Ctrl-C. Only a second Ctrl-C aborts its requests. */
   readonly cleanupApi: ApiClient;
-  /** Stops the local control API if it has no clusters. */
+  /** Stops the local control API unless a cluster or another command needs it. */
   abandon(): Promise<void>;
 }
 
@@ -43,6 +43,7 @@ export async function connectOrStart(
   }
   const requested =
     runner === undefined ? undefined : await chosen.clusters.settings(context, flags, content);
+  claimDaemon(directory);
   const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
     if (requested?.kubernetes === undefined) return;
     const { ensureRelease } = await import('../../runners/kubernetes/release.ts');
@@ -54,9 +55,7 @@ export async function connectOrStart(
     connection: { api: apiClient(host, url, token, interrupts.signal, directory), url, token },
     cleanupApi,
     async abandon() {
-      const clusters = await cleanupApi.listClusters({}).catch(() => undefined);
-      if (clusters?.length === 0 && !(await hasRemoteStudies(cleanupApi, directory)))
-        await stopDaemon(directory, daemon, host.clock, interrupts.hurry);
+      await releaseDaemon(directory, cleanupApi, host.clock, interrupts.hurry);
     },
   };
 }

@@ -46,12 +46,12 @@ export function readSpec(
       throw new ScenarioError([{ message: 'The file must contain fields, such as "peers: 5".' }]);
     if (runner !== undefined && ['cluster', 'content', 'timeline', 'expect'].some((key) => key in value!)) {
       const { variants } = await planFile(host, path!, { seed: '1', runner });
-      const { cluster, network, sources, directory, setup } = variants[0]!.plan;
+      const { name, cluster, network, sources, directory, setup } = variants[0]!.plan;
       const variant = variants.length > 1 ? ` (variant ${printable(variants[0]!.name)})` : '';
       output.note(
         `Using the cluster and the network of this scenario${variant}, but not its content, timeline or expectations.`,
       );
-      const fields = { name: DEFAULT_CLUSTER_NAME, ...cluster, network, sources, directory, ...given };
+      const fields = { name, ...cluster, network, sources, directory, ...given };
       return { spec: checked(ClusterSpec.safeParse(fields)), setup };
     }
     // The counts must be known before the defaults of programs. The other overrides are already converted.

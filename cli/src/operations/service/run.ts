@@ -32,7 +32,7 @@ export async function runService(context: Context, service: Service, choice: Run
     throw new CliError('already-running', exitCodes.machine, message);
   });
   // Stop a daemon that was started by hand, and drop the records that a power cut has left.
-  await stopDaemon(directory, undefined, clock, hurry);
+  await stopDaemon(directory, clock, hurry);
   becomeSupervisor(directory);
   try {
     const { url, token } = await ensureDaemon(directory, choice, clock, signal);
@@ -47,7 +47,7 @@ export async function runService(context: Context, service: Service, choice: Run
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
-    await stopDaemon(directory, undefined, clock, hurry);
+    await stopDaemon(directory, clock, hurry);
   }
 }
 

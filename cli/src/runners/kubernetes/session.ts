@@ -102,7 +102,9 @@ export class KubernetesSession {
       const isOwn = ({ name }: { name: string }) => this.#clusterRequested && name === this.cluster;
       const clusters = await this.api.listClusters({});
       if (clusters.some(isOwn)) await deleteCluster(this.api, this.cluster, limits);
-      return clusters.every(isOwn) && (await listUnfinishedStudies(this.api)).length === 0;
+      // Another client may have created a cluster during the deletion.
+      const remaining = await this.api.listClusters({});
+      return remaining.every(isOwn) && (await listUnfinishedStudies(this.api)).length === 0;
     };
     try {
       const isIdle = await until({ ...limits, everyMs: 500, awaited: () => 'the control API' }, () =>

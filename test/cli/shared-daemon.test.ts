@@ -1,0 +1,36 @@
+/** Commands that share the daemon must not stop it under each other. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
+import { startCli } from 'skep/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { studyBench } from '../../cli/src/testing/study-bench.ts';
+
+/** Freezes a command when it gives back the daemon's lock. It then has the daemon, but no cluster yet. */
+const FREEZE = `import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+const { unlinkSync } = fs;
+fs.unlinkSync = (path) => {
+  unlinkSync(path);
+  if (!path.endsWith('starting.lock')) return;
+  fs.writeFileSync(new URL('frozen', import.meta.url), '');
+  process.kill(process.pid, 'SIGSTOP');
+};
+syncBuiltinESMExports();`;
+
+it('keeps the daemon for a `skep up` that has not created its cluster yet', async () => {
+  const { at, skep } = studyBench();
+  const up = (name: string) => ['up', '--name', name, '--bootstrap', '1', '--peers', '0'];
+  const down = async (name: string) => JSON.parse((await skep('down', name, '--json')).stdout);
+  onTestFinished(async () => void (await startCli(['down'], at('state')).finished));
+  expect(await skep(...up('old'))).toMatchObject({ code: 0 });
+  writeFileSync(at('freeze.mjs'), FREEZE);
+  const env = { NODE_OPTIONS: `--import=${pathToFileURL(at('freeze.mjs'))}` };
+  const next = startCli(up('new'), at('state'), env);
+  onTestFinished(() => void next.child.kill('SIGKILL'));
+  await expect.poll(() => existsSync(at('frozen')), { timeout: 30_000 }).toBe(true);
+
+  expect(await down('old')).toMatchObject({ controlApiStopped: false });
+  next.child.kill('SIGCONT');
+  expect(await next.finished).toMatchObject({ code: 0 });
+  expect(await down('new')).toMatchObject({ controlApiStopped: true });
+}, 120_000);
