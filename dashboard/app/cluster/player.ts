@@ -16,7 +16,7 @@ const MAX_ANIMATED_NODES = 80;
 const MAX_QUIET_MS = 3_000;
 
 /** Returns the id of the run that owns a cluster, if any. Such a cluster exists only during its run. */
-export const runOf = (cluster = '') => /^run-(\w+-\d+)$/.exec(cluster)?.[1];
+export const runOf = (cluster = '') => /^run-([\w-]+-\d+)$/.exec(cluster)?.[1];
 
 export class Player {
   readonly source: Source;

@@ -1,5 +1,5 @@
 /** One study: its question, its answer, and its progress while it runs. */
-import type { StudyAnswer, StudyView } from '@skep/contract';
+import type { RunView, StudyAnswer, StudyView } from '@skep/contract';
 import { hasEnded } from '@skep/contract/study/run-state';
 import { useState } from 'preact/hooks';
 import { pagesOf } from '../cluster/source.ts';
@@ -50,6 +50,13 @@ export function Study({ study, others, edit }: StudyProps) {
     <>
       <h1>{study.question}</h1>
       <Problem text={error} />
+      {study.warnings
+        ?.filter((warning) => !answer?.warnings.includes(warning))
+        .map((warning) => (
+          <p key={warning} class="hint">
+            {warning}
+          </p>
+        ))}
       {!hasEnded(study) && <Progress study={study} />}
       {answer && study.runs.finished > 0 && (
         <p class="verdict">
@@ -90,11 +97,13 @@ export function Study({ study, others, edit }: StudyProps) {
 
 function Progress({ study }: { study: StudyView }) {
   async function running() {
+    const runs = [];
     for await (const run of pagesOf((query) => api.listRuns({ query: { ...query, study: study.id } })))
-      if (run.state === 'running') return run;
-    return undefined;
+      if (run.state === 'running') runs.push(run);
+    return runs;
   }
-  const run = usePoll(study.id, running, 1_000).value;
+  const runs = usePoll(study.id, running, 1_000).value ?? [];
+  const partlyDone = runs.reduce((sum, { progress }) => sum + (progress?.downloads[0]?.fraction ?? 0), 0);
   const total = runCountOf(study);
   const cancelDialog = (
     <Dialog
@@ -107,29 +116,43 @@ function Progress({ study }: { study: StudyView }) {
     </Dialog>
   );
   return (
+    <>
+      <div class="progress">
+        <Meter share={(study.runs.finished + partlyDone) / total} />
+        <p>
+          {study.state === 'queued'
+            ? 'Waiting for its turn.'
+            : `${study.runs.finished} of ${countOf(total, 'run')} finished.`}
+        </p>
+        {isAdmin.value && (
+          <Action kind="harm" onClick={() => show(cancelDialog)}>
+            Cancel
+          </Action>
+        )}
+      </div>
+      {runs.map((run) => (
+        <RunningRun key={run.id} study={study} run={run} />
+      ))}
+    </>
+  );
+}
+
+function RunningRun({ study, run }: { study: StudyView; run: RunView }) {
+  return (
     <div class="progress">
-      <Meter share={(study.runs.finished + (run?.progress?.downloads[0]?.fraction ?? 0)) / total} />
       <p>
-        {study.state === 'queued'
-          ? 'Waiting for its turn.'
-          : `${study.runs.finished} of ${countOf(total, 'run')} finished.`}
-        {run && ` Now: ${run.variant}, seed ${run.seed}.`}
+        Now: {run.variant}, seed {run.seed}.
       </p>
-      {run && study.runner !== 'sim' && (
+      {study.runner !== 'sim' && (
         <Action onClick={() => visitCluster({ cluster: run.cluster })}>Watch this run</Action>
       )}
-      {run && total > 1 && isAdmin.value && (
+      {runCountOf(study) > 1 && isAdmin.value && (
         <Action
           onClick={() =>
             attempt(() => api.cancelRun({ params: { run: run.id } }).then(() => 'Skipping this run.'))
           }
         >
           Skip this run
-        </Action>
-      )}
-      {isAdmin.value && (
-        <Action kind="harm" onClick={() => show(cancelDialog)}>
-          Cancel
         </Action>
       )}
     </div>

@@ -7,6 +7,8 @@ export interface Route {
   /** A finished run to replay instead of the cluster. */
   readonly run?: string;
   readonly study?: string;
+  /** `run` marks a link from `skep run`, which stops working when the run or the study ends. */
+  readonly from?: string;
   /** A second study to show beside `study`. */
   readonly compare?: string;
   /** The playhead, in seconds since the start. Without it, a cluster is live. `story` replays it first. */

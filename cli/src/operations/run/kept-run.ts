@@ -22,7 +22,7 @@ const REMOVAL_MS = 60_000;
 export async function runKeeping(
   context: Context,
   plan: ScenarioPlan,
-  { seed, flags, listener, note }: RunOptions,
+  { seed, flags, listener, note, onWatchable }: RunOptions,
   onKept: (lines: string[]) => void,
 ): Promise<RunRecord> {
   const { host, interrupts, env } = context;
@@ -33,6 +33,7 @@ export async function runKeeping(
   let isKept = false;
   try {
     await sendPacks(api, plan.packs, signal);
+    await onWatchable?.(connection, { cluster });
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {
       showObstacle(progress.obstacle);

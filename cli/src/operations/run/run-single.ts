@@ -12,6 +12,7 @@ import { hasOtherCode } from '../scenario/program-files.ts';
 import { RunBoard } from './run-board.ts';
 import { saving } from './saving.ts';
 import { interruptionLines, summaryLines } from './summary.ts';
+import { linkPrinter } from './watch-link.ts';
 
 /** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
 export async function runSingle(
@@ -30,7 +31,8 @@ export async function runSingle(
   const advice: string[] = [];
   const measure = async (listener: RunListener) => {
     const note = (text: string) => terminal.print(text);
-    const options = { seed, scenario, flags, listener, note, bundle: bundle.draft };
+    const onWatchable = linkPrinter(output, note, 'the run');
+    const options = { seed, scenario, flags, listener, note, onWatchable, bundle: bundle.draft };
     if (!flags.keep) return runner.runs.run(context, plan, options);
     const { runKeeping } = await import('./kept-run.ts');
     return runKeeping(context, plan, options, (lines) => advice.push(...lines));

@@ -11,9 +11,10 @@ import type { RunWorker, StudyRunOptions } from '../../runners/interface/run-opt
 import { type Assignment, runCommandFor } from '../assignment/assignment.ts';
 import { saving } from '../run/saving.ts';
 import { interruptionLines } from '../run/summary.ts';
+import { linkPrinter } from '../run/watch-link.ts';
 import { concludeStudy } from './conclusion.ts';
 import { earlierFolder, openFolder } from './resume.ts';
-import { StudyBoard } from './study-board.ts';
+import { runLabel, StudyBoard } from './study-board.ts';
 
 /** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
 export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
@@ -53,10 +54,12 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
     jobs,
     predictMs: (variant) => assignment.estimates.get(variant)!.timeMs,
   });
+  const note = (text: string) => terminal.print(text);
   const options: StudyRunOptions = {
     flags,
     jobs,
-    note: (text) => terminal.print(text),
+    note,
+    onWatchable: linkPrinter(output, note, 'the study'),
     onStart: (run) => board.update(run),
     onQueued: (run) => board.postpone(run),
     onProgress: (run, progress) => board.update(run, progress),
@@ -125,13 +128,14 @@ function runOnWorker(
   parallel.add(run);
   const { plan, scenario } = run.variant;
   const bundle = folder.begin(run);
+  const onWatchable = linkPrinter(context.output, note, runLabel(run));
+  const options = { seed: run.seed, scenario, flags, note, onWatchable, bundle: bundle.draft };
   return performRun({
     study: folder.study,
     run,
     bundle,
     signal: context.interrupts.signal,
-    measure: (listener) =>
-      worker.run(context, plan, { seed: run.seed, scenario, flags, listener, note, bundle: bundle.draft }),
+    measure: (listener) => worker.run(context, plan, { ...options, listener }),
     watcher: { onProgress: (progress) => onProgress(run, progress) },
     tolerates: () => true,
     onInterrupted: (path, record) => onFinish(run, { path, record }),

@@ -24,7 +24,7 @@ interface Tally {
 }
 
 const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
-const runLabel = ({ variant, seed }: PlannedRun): string => printable(`${variant.name} seed ${seed}`);
+export const runLabel = ({ variant, seed }: PlannedRun): string => printable(`${variant.name} seed ${seed}`);
 
 export class StudyBoard {
   readonly #options: StudyBoardOptions;

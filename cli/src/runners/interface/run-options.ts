@@ -1,12 +1,19 @@
-import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import type { ApiClient, RunRecord, ScenarioPlan } from '@skep/contract';
 import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
 import type { RunListener, SavedRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import type { RunnerFlags, StackFlags } from './flags.ts';
 
+/** Called when the dashboard of `server` can show a run or a study on `page`. Never rejects. */
+export type OnWatchable = (
+  server: { readonly api: ApiClient; readonly url: string },
+  page: { cluster: string } | { view: 'experiments'; study: string },
+) => Promise<void>;
+
 export interface RunnerOptions {
   readonly flags: RunnerFlags & Partial<StackFlags>;
   readonly note: (text: string) => void;
+  readonly onWatchable?: OnWatchable;
 }
 
 /** The options of one run. */

@@ -25,6 +25,7 @@ export async function runOnMachines(
     await session.start();
     await sendPacks(session.api, plan.packs, signal);
     session.expectCluster();
+    await options.onWatchable?.(session, { cluster: 'run' });
     const onProgress: typeof listener.onProgress = (progress) => {
       listener.onProgress(progress);
       // Listing the nodes records their machines for cleanup.

@@ -21,6 +21,7 @@ import { RemoteStudy, type RunFollower } from './remote-study.ts';
 /** The connection to the control API. `end` also follows a failed `start`. */
 export interface RemoteSession {
   readonly api: ApiClient;
+  readonly url: string;
   /** Rejects with `CliError` if there is no room for the nodes of any `jobs` of the plans. Needs no `start`. */
   requireRoom?(plans: readonly ScenarioPlan[], jobs: number): Promise<void>;
   start(): Promise<void>;
@@ -159,12 +160,15 @@ function collector(
 async function withSession<T>(
   { host, interrupts }: Context,
   session: RemoteSession,
-  { note }: Pick<RunOptions, 'note'>,
+  { note, onWatchable }: Pick<RunOptions, 'note' | 'onWatchable'>,
   work: (open: (id: string) => RemoteStudy) => Promise<T>,
 ): Promise<T> {
   try {
     await session.start();
-    return await work((id) => new RemoteStudy({ api: session.api, clock: host.clock, interrupts, note }, id));
+    const onFollow = (study: string) => onWatchable?.(session, { view: 'experiments', study });
+    return await work(
+      (id) => new RemoteStudy({ api: session.api, clock: host.clock, interrupts, note, onFollow }, id),
+    );
   } finally {
     await session.end(interrupts.hurry);
   }
