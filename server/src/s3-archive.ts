@@ -4,7 +4,7 @@ import { mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import {
-  DeleteObjectsCommand,
+  DeleteObjectCommand,
   GetObjectCommand,
   PutObjectCommand,
   paginateListObjectsV2,
@@ -45,10 +45,7 @@ export function s3Archive(Bucket: string, directory: string, settings: S3ClientC
         { client },
         { Bucket, Prefix: PREFIX + prefix },
       )) {
-        if (Contents.length === 0) continue;
-        const Delete = { Objects: Contents.map(({ Key }) => ({ Key })) };
-        const { Errors: [error] = [] } = await client.send(new DeleteObjectsCommand({ Bucket, Delete }));
-        if (error !== undefined) throw new Error(`Cannot delete ${error.Key}: ${error.Message}`);
+        await Promise.all(Contents.map(({ Key }) => client.send(new DeleteObjectCommand({ Bucket, Key }))));
       }
     },
     async restore(folder) {

@@ -49,6 +49,8 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   setMaxListeners(0, interrupts.signal);
   const workers = await runner.runs.workers(context, { flags, note: board.note }, jobs.max);
   const runTrial = trialRunner(context, assignment, { workers, jobs, folder, board });
+  const noteDeletion = () => board.note('Deleting the machines. Press Ctrl-C again to stop waiting.');
+  if (runner.billing) interrupts.signal.addEventListener('abort', noteDeletion);
   let isComplete = false;
   try {
     await hunt.run();

@@ -8,6 +8,7 @@ import {
   type RunRecord,
   type RunView,
 } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import type { RunListener } from '@skep/experiments/node';
 import { type Clock, HostError } from '@skep/p2p-core/host';
@@ -74,7 +75,10 @@ export class RemoteStudy {
 
   /** Removes the study from the control API if it has ended. Never rejects, because this only frees disk space. */
   async discard(): Promise<void> {
-    await this.#parts.api.removeStudy({ params: { study: this.#id } }).catch(() => undefined);
+    const { api, note } = this.#parts;
+    await api.removeStudy({ params: { study: this.#id } }).catch((error) => {
+      if (error.status !== 404) note(`The control API still has study ${this.#id}. ${messageOf(error)}`);
+    });
   }
 
   /** Resolves when all runs have ended. Ctrl-C cancels them, and then rejects with `Interrupted`. */
