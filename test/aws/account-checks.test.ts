@@ -162,6 +162,8 @@ it('a study that exceeds the quota or the plan does not start', async () => {
     /missing +on-demand vCPUs\n.*Skep needs 34 for 17 instances. Only 16 would fit\./,
   );
   expect(study.code).toBe(5);
+  const parallel = await run('--stack', 'Small', '--repeats', '8', '--jobs', '6');
+  expect(parallel).toMatchObject({ code: 5, stderr: expect.stringContaining('needs 36 for 18 instances') });
   quotas['L-34B43A08'] = 5;
   const single = await run('--stack', 'Large');
   expect(single.stderr).toMatch(/missing +Spot vCPUs\n.*Skep needs 8 for 2 instances/);

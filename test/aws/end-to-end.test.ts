@@ -391,6 +391,25 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
   );
 
   it(
+    'hunt shows its limit, runs side by side, and leaves neither instances nor results',
+    async () => {
+      const file = join(user.state, 'idle.yaml');
+      const hunt = { nodes: 'app', recovery: '2s', longest: '2s', faults: ['pause'] };
+      writeFileSync(
+        file,
+        JSON.stringify({ name: 'idle', cluster: { groups: { app: { command: 'sleep 999' } } }, hunt }),
+      );
+      const place = ['--runner', 'aws', '--stack', STACK, '--out', join(user.state, 'hunts')];
+      const { code, stdout, stderr } = await skep('hunt', file, ...place, '--runs', '3', '--jobs', '2');
+      expect(code, stdout + stderr).toBe(0);
+      expect(stderr).toMatch(/at most 10 instance-hours\. That would cost about \$\d/);
+      expect(stderr).not.toContain('still has study');
+      expect(user.machines()).toEqual([]);
+    },
+    STEP_MS,
+  );
+
+  it(
     'build finds the image of the deployed stack',
     async () => {
       expect(await runJson('aws', 'build', '--stack', STACK, '--wait')).toMatchObject({

@@ -122,13 +122,16 @@ function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): s
 
 /** The node with the lowest value, or with the highest if `sign` is -1. */
 function extremeOf(nodes: readonly NodeView[], metric: string, sign: 1 | -1): string {
+  const name = metric.split('.')[1]!;
   const [best] = nodes
     .filter(isRunning)
-    .map((node) => ({ slot: node.slot, value: ownMetricsOf(node)?.[metric.split('.')[1]!] }))
+    .map((node) => ({ slot: node.slot, value: ownMetricsOf(node)?.[name] }))
     // A metric such as `isLeader` is 0 on all nodes during an election. Any highest node would then be wrong.
     .filter(({ value }) => typeof value === 'number' && (sign === 1 || value > 0))
     .sort((one, other) => sign * (Number(one.value) - Number(other.value)));
   if (best !== undefined) return best.slot;
   const wanted = sign === 1 ? 'a value' : 'a value above 0';
-  throw new VacantRole(`No node has ${wanted} for ${metric}.`);
+  const known = new Set(nodes.flatMap((node) => Object.keys(ownMetricsOf(node) ?? {})));
+  const hint = known.size === 0 || known.has(name) ? '' : ` The nodes have only ${[...known].join(', ')}.`;
+  throw new VacantRole(`No node has ${wanted} for ${metric}.${hint}`);
 }
