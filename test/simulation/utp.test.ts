@@ -106,7 +106,7 @@ describe('uTP complies with the Host interface', () => {
    * One UDP socket has one port and one source address. `withTransport` does not count one huge message in
    * `queuedBytes`, so other tests check back-pressure.
    */
-  const notForUtp = /spare address|owns its port|^holding input|^queuedBytes/;
+  const notForUtp = /(spare|foreign) address|owns its port|^holding input|^queuedBytes/;
   const overUtp: WorldTest = (title, body) => {
     if (notForUtp.test(title)) return;
     test(title, async () => {
