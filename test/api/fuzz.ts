@@ -12,6 +12,8 @@ import { finishedStudies, Target } from './target.ts';
 
 const environment = join(import.meta.dirname, '.schemathesis-venv');
 
+const hooks = { PYTHONPATH: import.meta.dirname, SCHEMATHESIS_HOOKS: 'hooks', PYTHONDONTWRITEBYTECODE: '1' };
+
 export const hasSchemathesis = (): boolean => existsSync(join(environment, 'installed.txt'));
 
 /** One start of Schemathesis. */
@@ -61,7 +63,7 @@ async function run({ args, pinsPaths }: Pass, url: string, directory: string): P
   const config = await readFile(join(import.meta.dirname, 'schemathesis.toml'), 'utf8');
   await writeFile(join(directory, 'schemathesis.toml'), config + (pinsPaths ? pinnedPaths() : ''));
   // A proxy from the environment must not receive the requests.
-  const env = { ...process.env, NO_PROXY: '*', no_proxy: '*' };
+  const env = { ...process.env, NO_PROXY: '*', no_proxy: '*', ...hooks };
   return new Promise((resolve) =>
     execFile(
       join(environment, 'bin/schemathesis'),

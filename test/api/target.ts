@@ -33,6 +33,8 @@ const harmful: readonly EndpointName[] = [
   'importTorrent',
   'report',
 ];
+/** The fuzzer removes this study instead of the example, whose results all fixtures share. */
+const SPARE_STUDY = 'spare';
 const seedboxPaths = /^\/v1\/(downloads|seedbox|files)/;
 const routes = (Object.entries(endpoints) as [EndpointName, Endpoint][]).map(([name, endpoint]) => ({
   ...endpoint,
@@ -66,6 +68,8 @@ export async function finishedStudies(host: Host, directory: string, onError: (m
   } finally {
     await studies.stop();
   }
+  await studies.createStudy({ ...examples.createStudy.body, id: SPARE_STUDY, seed: '1' });
+  await studies.cancelStudy(SPARE_STUDY);
   // A simulated run keeps no logs.
   const bundle = dirname(globSync(join(directory, 'results/*/*/*/run.json')).sort()[0]!);
   mkdirSync(join(bundle, BUNDLE_LOGS));
@@ -148,6 +152,7 @@ async function withRealValues(
   const { agent, infoHash, ticket, signInCode } = fixture;
   const url = request.url
     .replace(the.TICKET, ticket)
+    .replace(`/${the.study.id}/results`, `/${SPARE_STUDY}/results`)
     .replace(the.INFO_HASH, infoHash)
     .replace(`/${the.node.slot}/program`, '/app-1/program');
   const headers = new Headers(request.headers);

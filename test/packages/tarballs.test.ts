@@ -86,6 +86,10 @@ const server = createServer(async (request, response) => {
     response.end(`<GetCallerIdentityResponse><GetCallerIdentityResult>
       <Account>123456789012</Account><Arn>arn:aws:iam::123456789012:user/ada</Arn>
       </GetCallerIdentityResult></GetCallerIdentityResponse>`);
+  } else if (body.includes('Action=DescribeStacks')) {
+    response.writeHead(400).end(`<ErrorResponse><Error>
+      <Code>ValidationError</Code><Message>Stack with id Skep does not exist</Message>
+      </Error></ErrorResponse>`);
   } else response.writeHead(403).end();
 });
 const serverUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
