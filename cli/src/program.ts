@@ -43,7 +43,6 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     seed: async () => (await import('./commands/torrent/seed.ts')).seedCommand,
     get: async () => (await import('./commands/torrent/get.ts')).getCommand,
     ui: async () => (await import('./commands/torrent/ui.ts')).uiCommand,
-    dht: async () => (await import('./commands/torrent/dht.ts')).dhtCommand,
     check: async () => (await import('./commands/torrent/check.ts')).checkCommand,
   },
   'This computer:': {

@@ -1,4 +1,4 @@
-/** Runs the `skep dht` commands against real nodes on loopback. */
+/** Runs the `skep torrent dht` commands against real nodes on loopback. */
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 
 const host = createNodeHost();
 const scratch = await mkdtemp(join(tmpdir(), 'skep-dht-'));
-const lookUp = (...args: string[]) => skep('dht', 'lookup', ...args);
+const lookUp = (...args: string[]) => skep('torrent', 'dht', 'lookup', ...args);
 const skep = (...args: string[]) => runCli(args, scratch, { SKEP_OFFLINE: '1' });
 const infoHash = 'ab'.repeat(20);
 
@@ -21,7 +21,7 @@ afterAll(async () => {
   await rm(scratch, { recursive: true, force: true });
 });
 
-describe('skep dht lookup', () => {
+describe('skep torrent dht lookup', () => {
   it('lists the announced peers, and none for an unknown torrent', async () => {
     const listen = { host: '127.0.0.1', port: 0 };
     const router = await createNode({ host }, { listen });
@@ -58,13 +58,17 @@ async function startRouter(ip = '127.0.0.1') {
   const router = await createNode({ host }, { listen: { host: ip, port: 0 } });
   onTestFinished(() => router.close());
   const address = formatAddress(router.listen);
-  return { router, address, dht: (...args: string[]) => skep('dht', ...args, '--dht-bootstrap', address) };
+  return {
+    router,
+    address,
+    dht: (...args: string[]) => skep('torrent', 'dht', ...args, '--dht-bootstrap', address),
+  };
 }
 
-describe('skep dht', () => {
+describe('skep torrent dht', () => {
   it('pings a node, and stores and reads a text, over IPv6', async () => {
     const { router, address, dht } = await startRouter('::1');
-    const pong = JSON.parse((await skep('dht', 'ping', address, '--json')).stdout);
+    const pong = JSON.parse((await skep('torrent', 'dht', 'ping', address, '--json')).stdout);
     expect(pong).toMatchObject({ address, id: toHex(router.dht!.nodeId) });
     const target = 'e5f96f6f38320f0f33959cb4d3d656452117aadb';
     expect((await dht('get', target)).code).toBe(3);
@@ -120,13 +124,13 @@ describe('skep dht', () => {
   });
 
   it.each([
-    ['dht get abc', 2, 'Name the item'],
-    ['dht put text --salt a', 2, 'Add --key'],
-    [`dht put ${'ab'.repeat(32)} --torrent --key unused`, 2, 'only to a v1 infohash'],
-    ['dht put text --key /dev/stdin', 7, 'is not a key'],
-    [`torrent show magnet:?xs=urn:btpk:${'ab'.repeat(32)}`, 6, 'skep dht get'],
+    ['torrent dht get abc', 2, 'Name the item'],
+    ['torrent dht put text --salt a', 2, 'Add --key'],
+    [`torrent dht put ${'ab'.repeat(32)} --torrent --key unused`, 2, 'only to a v1 infohash'],
+    ['torrent dht put text --key /dev/stdin', 7, 'is not a key'],
+    [`torrent show magnet:?xs=urn:btpk:${'ab'.repeat(32)}`, 6, 'skep torrent dht get'],
     [`get ${infoHash} --transport utp --peer [::1]:7010`, 2, 'Add --host ::'],
-    ['dht ping 8.8.8.8:53', 2, 'SKEP_OFFLINE blocks'],
+    ['torrent dht ping 8.8.8.8:53', 2, 'SKEP_OFFLINE blocks'],
     ['get magnet:?xs=urn:btpk:abc -o .', 6, 'This link is damaged'],
   ])('explains why %s fails', async (args, code, message) => {
     expect(await skep(...args.split(' '))).toMatchObject({ code, stderr: expect.stringContaining(message) });

@@ -159,7 +159,8 @@ class Node:
             raise SkepError(
                 "The infohash is not valid. Use 40 hex digits, as in `Transfer.info_hash`.", "usage"
             )
-        return cast("list[str]", run("dht", "lookup", *self._dht_flags(timeout), info_hash)["peers"])
+        result = run("torrent", "dht", "lookup", *self._dht_flags(timeout), info_hash)
+        return cast("list[str]", result["peers"])
 
     def search(self, words: str, *, timeout: float = 30) -> list[FoundTorrent]:
         """Crawls the node's DHT for torrents with these words in their names or file names."""

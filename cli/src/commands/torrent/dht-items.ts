@@ -1,4 +1,4 @@
-/** `skep dht get` and `skep dht put` read and store items (BEP 44), including mutable torrents (BEP 46). */
+/** `skep torrent dht get` and `skep torrent dht put` read and store items (BEP 44), including mutable torrents (BEP 46). */
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { countOf } from '@skep/contract/words';
 import { equalBytes, fromHex, toHex } from '@skep/p2p-core/bytes';

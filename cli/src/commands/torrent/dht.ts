@@ -1,4 +1,4 @@
-/** The `skep dht` commands. They ask the DHT as a read-only node, and announce no torrent. */
+/** The `skep torrent dht` commands. They ask the DHT as a read-only node, and announce no torrent. */
 
 import { countOf } from '@skep/contract/words';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -36,7 +36,7 @@ export function dhtCommand(perform: Perform): Command {
     );
   const get = new Command('get')
     .description('Print an item that the DHT stores (BEP 44)')
-    .argument('<item>', 'the target, public key or link that `skep dht put` printed')
+    .argument('<item>', 'the target, public key or link that `skep torrent dht put` printed')
     .option('--salt <text>', 'the salt of a signed item', parseSalt)
     .action((name: string, flags: GetItemFlags) =>
       perform(flags, (context) => getItem(context, name, flags)),

@@ -48,7 +48,7 @@ export async function readTorrentSource(
   if (/^file:\/\//i.test(text) && URL.canParse(text)) return readTorrentSource(host, fileURLToPath(text));
   if (isMutableLink(text)) {
     const message =
-      "This link names a key, not a torrent. `skep dht get 'LINK'` prints its current infohash.";
+      "This link names a key, not a torrent. `skep torrent dht get 'LINK'` prints its current infohash.";
     throw new CliError('bad-link', exitCodes.badTorrent, message);
   }
   // Links are often pasted with spaces, quotes or brackets around them.

@@ -27,6 +27,7 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
+import { dhtCommand } from './dht.ts';
 import { matcherOf } from './file-patterns.ts';
 import { watchDisk } from './slow-disk.ts';
 import { scrapeCommand } from './torrent-scrape.ts';
@@ -90,10 +91,11 @@ export function torrentCommand(perform: Perform): Command {
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Create and inspect .torrent files, run a tracker, or search for torrents')
+    .description('Create and inspect .torrent files, run a tracker, query the DHT, or search for torrents')
     .addCommand(create)
     .addCommand(show)
     .addCommand(scrapeCommand(perform))
+    .addCommand(dhtCommand(perform))
     .addCommand(trackerCommand(perform));
 }
 
