@@ -16,7 +16,7 @@ function write(name: string, text: string): string {
 const programs = write(
   'programs.yaml',
   `name: programs
-cluster: { groups: { app: { count: 2, command: sleep 600 } } }
+cluster: { groups: { app: { count: 2, command: tail -f /dev/null } } }
 workload: { nodes: app, add: echo $SKEP_VALUE, read: 'true' }`,
 );
 const slowSwarm = write(

@@ -56,7 +56,7 @@ export function workloadProblems(plan: ScenarioPlan): Contradiction[] {
     [
       !!hunt && hunt.nodes === undefined && (!workload || hasSeparateClients(plan)),
       '',
-      'name the nodes that get faults, as in nodes: GROUP',
+      'name the nodes that get faults, as in hunt: { nodes: GROUP }',
     ],
     [
       !!hunt && hunt.recoveryMs === undefined && !workload,
