@@ -28,12 +28,11 @@ if (!values['in-cluster']) {
 
 /** The processor time and the memory of the control API in a pod, if one runs. */
 function sampleControlApi() {
-  const pids = spawnSync('pgrep', ['-f', 'node .*control-api.mjs'], { encoding: 'utf8' }).stdout.split('\n');
+  const pids = spawnSync('pgrep', ['-f', '^node .*control-api'], { encoding: 'utf8' }).stdout.split('\n');
   return pids.flatMap((pid) => {
     try {
       const read = (file: string) => readFileSync(`/proc/${pid}/${file}`, 'utf8');
-      if (!read('environ').includes('SKEP_RUNNER=kubernetes') || !/^\S*node\0/.test(read('cmdline')))
-        return [];
+      if (!read('environ').includes('SKEP_RUNNER=kubernetes')) return [];
       const [user, system] = read('stat').split(') ')[1]!.split(' ').slice(11, 13).map(Number);
       const mebibytes = Number(/VmHWM:\s*(\d+)/.exec(read('status'))![1]) / 1_024;
       return {
