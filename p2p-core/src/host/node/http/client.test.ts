@@ -96,3 +96,17 @@ test('checks the address of a host name, on a new connection and on a kept one',
   await (await http.fetch(url)).text();
   expect(respond).toHaveBeenCalledTimes(2);
 });
+
+test('survives a server that responds and resets the connection during an upload', async () => {
+  const port = await serve((socket) => {
+    socket.write('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nno');
+    socket.resetAndDestroy();
+  });
+  const upload = http.fetch(`http://127.0.0.1:${port}/`, {
+    method: 'POST',
+    body: new Uint8Array(20_000_000),
+  });
+  // The reset may overtake the response. An uncaught error fails the test run.
+  const outcome = await upload.then((response) => response.text()).catch((error) => error);
+  expect(outcome === 'no' || outcome instanceof HostError).toBe(true);
+});

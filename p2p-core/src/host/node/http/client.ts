@@ -128,6 +128,8 @@ function send(url: URL, init: HttpInit, { isOffline, outgoingHostFor, socketFile
     insecureHTTPParser: true,
   });
   if (isIP(host) === 0) request.on('socket', (socket) => checkAddresses(socket, check));
+  // If an upload fails just after the response has ended, Node has no listener for the socket's error, and would exit.
+  request.on('socket', (socket) => request.reusedSocket || socket.on('error', () => {}));
   return request.end(body);
 }
 
