@@ -45,7 +45,7 @@ const root = join(import.meta.dirname, '../..');
 /** The control API's loopback port on its instance. */
 const CONTROL_PORT = 7701;
 
-/** All instances run `image`, whatever source a deployment uploads. */
+/** All instances run `image`, even if a deployment uploads other source code. */
 export async function emulatedUser(image = productImage()): Promise<EmulatedUser> {
   const stopping = new AbortController();
   const pushes: Promise<void>[] = [];
