@@ -20,6 +20,7 @@ import { torrentPeers } from '../selectors.ts';
 import { InconclusiveRun } from '../subject.ts';
 import type { ActionContext } from './action-context.ts';
 import { churn, depart } from './churn.ts';
+import { awaitedRestart } from './restarts.ts';
 import { runScript } from './script.ts';
 
 type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
@@ -134,9 +135,28 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
   });
 }
 
+/** Max time that a fault waits for a program after the planned time of its restart. */
+const RESTART_TIMEOUT_MS = 60_000;
+const RESTART_POLL_MS = 100;
+
+/** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
 async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
-  await run.observer.poll();
-  const fault = resolveFault(plan, swarmOf(run.observer), run.draw, run.label);
+  const { observer } = run;
+  for (;;) {
+    await observer.poll();
+    // Each try selects the nodes again, because a role can move during the wait.
+    const fault = resolveFault(plan, swarmOf(observer), run.draw, run.label);
+    const restart = awaitedRestart(fault, observer.view.nodes, observer.faults, observer.now());
+    if (restart === undefined) return injectNow(fault, run);
+    if (observer.now() > restart.dueMs + RESTART_TIMEOUT_MS)
+      throw new InconclusiveRun(
+        `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
+      );
+    await run.sleep(RESTART_POLL_MS);
+  }
+}
+
+function injectNow(fault: Fault, run: ActionContext): Promise<void> {
   const logged = run.observer.trackFault(fault);
   run.observer.emit({ kind: 'fault', data: eventDataOf(fault) });
   run.onFault?.(fault);
