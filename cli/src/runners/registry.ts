@@ -67,5 +67,7 @@ export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerF
   if (hasKubernetesFlags(flags) && !chosen.abilities.usesChart) {
     throw usageError('--context, --namespace and --values require --runner kubernetes.');
   }
+  if (flags.keepData && !chosen.abilities.keepsData)
+    throw usageError('--keep-data requires --runner process.');
   return chosen;
 }

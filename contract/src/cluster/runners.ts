@@ -39,6 +39,8 @@ export interface Abilities {
   readonly orphanMs?: number;
   /** Whether a program can get a disk that loses its unsynced writes. */
   readonly cutsPower?: boolean;
+  /** Whether the command line accepts --keep-data. */
+  readonly keepsData?: boolean;
   /** Whether a group can choose the user that runs its program. */
   readonly switchesUsers?: boolean;
   /** The first two numbers of the addresses to which nodes can move. Each cluster has this /16 for itself. */
@@ -74,6 +76,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     hasExtraAddresses: true,
     loopback: true,
     cutsPower: true,
+    keepsData: true,
     switchesUsers: true,
     spareNetwork: '10.78',
   },

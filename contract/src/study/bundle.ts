@@ -34,6 +34,8 @@ export const bundleFiles = {
 export const BUNDLE_LOGS = 'logs';
 /** The path of a node's log in a bundle. See `RunRecord.logs`. */
 export const bundleLog = (slot: string): string => `${BUNDLE_LOGS}/${slot}.log`;
+/** The folder with a copy of each node's SKEP_DATA. See `RunRecord.keptData`. */
+export const BUNDLE_DATA = 'data';
 /** The logs, the faults and the failures of a run, in order of time. */
 export const MERGED_LOG = 'merged.log';
 
@@ -248,6 +250,8 @@ export const RunRecord = z
     overflowed: z.array(SlotName).optional(),
     /** The nodes whose logs are in the bundle. */
     logs: z.array(SlotName).optional(),
+    /** With `--keep-data`: the nodes whose data folders are in the bundle. */
+    keptData: z.array(SlotName).optional(),
     /** On AWS: how far the counters of each machine rose during the run, by a name such as `peer-2@1`. */
     instances: z.record(z.string(), InstanceCounters).optional(),
     faults: z.array(FaultRecord),

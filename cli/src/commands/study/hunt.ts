@@ -12,7 +12,7 @@ import {
 import { runHunt } from '../../operations/hunt/run-hunt.ts';
 import { withOptionalStack } from '../../runners/aws/flags.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
-import { parseSeed } from './run.ts';
+import { keepDataOption, parseSeed } from './run.ts';
 
 const HELP = `
 The scenario names the nodes that get faults, and the time that they have to recover:
@@ -47,6 +47,7 @@ export function huntCommand(perform: Perform): Command {
       parseInteger(1, 1_000_000),
     )
     .option('--keep-going', 'look for other failures after the first')
+    .addOption(keepDataOption())
     .option('--out <dir>', 'folder for the bundles of failing runs (default: runs)', absolutePath)
     .option('--junit <file>', 'also write the result as JUnit XML', absolutePath)
     .option('--json', 'print the result as JSON; progress goes to standard error')

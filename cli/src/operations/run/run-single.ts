@@ -1,6 +1,6 @@
 /** Performs a single run in this process, and shows its events as they happen. */
 import { join } from 'node:path';
-import { MERGED_LOG, studyFiles } from '@skep/contract';
+import { BUNDLE_DATA, MERGED_LOG, studyFiles } from '@skep/contract';
 import { BundleWriter, LineFile, performRun, type RunListener } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -63,6 +63,7 @@ export async function runSingle(
       output.line(`  bundle        ${place}`);
       output.line(`  report        ${join(place, studyFiles.report)}`);
       if (record.logs) output.line(`  log           ${join(place, MERGED_LOG)}`);
+      if (record.keptData) output.line(`  data          ${join(place, BUNDLE_DATA)}`);
     }
     for (const line of advice) output.note(line);
     output.result({ ...record, bundle: place });

@@ -141,8 +141,15 @@ const shortened = (command: string) =>
 export function runnerIssues(
   runner: Runner,
   plan: ScenarioPlan,
-  flags: { readonly image?: string },
+  flags: { readonly image?: string; readonly keepData?: boolean },
 ): readonly ScenarioIssue[] {
+  if (flags.keepData && !hasPrograms(plan.cluster))
+    return [
+      {
+        path: ['cluster'],
+        message: 'The cluster has no programs, so it has no data to keep. Remove --keep-data.',
+      },
+    ];
   const limits = runnerLimits(plan, runner.name, runner.abilities);
   if (limits.length > 0) return limits;
   // The setup may build or pull the image.

@@ -1,5 +1,7 @@
 /** Performs the runs that a study's folder still lacks. */
 import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import { BUNDLE_DATA } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import type { PlannedRun } from '@skep/experiments';
 import { ParallelRuns, performRun, type SavedRun, StudyFolder } from '@skep/experiments/node';
@@ -68,6 +70,7 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
         for (const line of interruptionLines(path, record)) terminal.print(line);
       else board.finish(run, record);
       if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
+      if (record.keptData) terminal.print(`    Its data folders are in ${join(path, BUNDLE_DATA)}`);
     },
   };
   try {

@@ -8,6 +8,7 @@ export interface RunnerFlags {
   readonly namespace?: string;
   /** The path of a file with values for the Helm chart. */
   readonly values?: string;
+  readonly keepData?: boolean;
 }
 
 /** The options that a suggested command must repeat, or it would act on another namespace or stack. */

@@ -9,6 +9,7 @@ import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
 import { requireSpace } from '../../../basics/disk.ts';
 import type { RunOptions } from '../../interface/run-options.ts';
+import { type KeptData, keepData } from './keep-data.ts';
 import { PrivateSession, type SessionOptions } from './private-session.ts';
 
 /** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */
@@ -32,13 +33,20 @@ export async function runOnMachines(
       void session.nodes().catch(() => undefined);
     };
     const scratch = join(session.directory, 'content');
+    let kept: KeptData = { slots: [], warnings: [] };
+    const copyData = async () => {
+      kept = await keepData({ api: session.api, cluster: 'run', clock: host.clock, signal }, bundle!);
+    };
+    const onFailed = flags.keepData ? copyData : undefined;
     const record = await runOnCluster(
       plan,
       { host, api: session.api, listener: { ...listener, onProgress } },
-      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal },
+      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal, onFailed },
     );
     if (record.verdict === 'inconclusive' && bundle !== undefined)
       await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);
+    if (kept.slots.length > 0) record.keptData = kept.slots;
+    if (kept.warnings.length > 0) record.warnings = [...(record.warnings ?? []), ...kept.warnings];
     return { ...record, ...(flags.image && { image: flags.image }) };
   } finally {
     await session.end(interrupts.hurry);
