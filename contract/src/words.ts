@@ -4,3 +4,8 @@
 export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
+
+/** The first line of a message, without a last sentence that announces the next lines, such as "Its log ends with:". */
+export function firstLineOf(message: string): string {
+  return message.split('\n')[0]!.replace(/\. [^.]*:$/, '.');
+}

@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { RunRecord, Verdict } from '@skep/contract';
+import { firstLineOf } from '@skep/contract/words';
 
 export interface TestCase {
   readonly group: string;
@@ -32,7 +33,7 @@ export function caseOfRun(group: string, name: string, record: RunRecord | undef
     name,
     durationMs: record?.durationMs,
     problem,
-    message: lines[0]?.split('\n')[0],
+    message: lines[0] && firstLineOf(lines[0]),
     details: lines.join('\n'),
   };
 }

@@ -129,6 +129,8 @@ export const FaultRecord = z.strictObject({
   kind: z.string(),
   nodes: z.array(z.string()),
   forMs: z.number(),
+  cutsPower: z.literal(true).optional(),
+  losesDisk: z.literal(true).optional(),
   /** The parts of the kernel that made a network fault. Absent if the agents or the runner made it. */
   madeWith: z.array(z.string()).optional(),
 });

@@ -45,8 +45,12 @@ export type NodeEntry = AddEntry | ReadEntry | StopEntry;
 /** An entry of a run. Its times count from the start of the timeline. */
 export type HistoryEntry = NodeEntry & {
   readonly slot: string;
-  /** An acknowledged value that no final read has, or a read that lacks a value which was acknowledged before it. */
-  readonly mark?: 'lost' | 'stale';
+  /**
+   * - `lost`: an acknowledged add whose value no final read has.
+   * - `missing`: another add whose value a final read lacks, although it was acknowledged or another final read has it.
+   * - `stale`: a read that lacks a value which was acknowledged before it.
+   */
+  readonly mark?: 'lost' | 'missing' | 'stale';
 };
 
 const NODE_DIGITS = 4;

@@ -12,6 +12,7 @@ import {
 } from '@skep/contract';
 import { bundleLinesOf, factsOf, formatLogLine, withoutColours } from '@skep/contract/cluster/log-lines';
 import { failuresOf } from '@skep/contract/events/node-rows';
+import { firstLineOf } from '@skep/contract/words';
 import { LineFile, readData } from './files.ts';
 
 const MAX_NODE_BYTES = 24 * 2 ** 20;
@@ -40,12 +41,12 @@ export function finishLogs(bundle: string, record: RunRecord): void {
     lines.push({
       atMs,
       name: 'FAILED',
-      text: `${expectation}: ${detail.split('\n')[0]}`,
+      text: `${expectation}: ${firstLineOf(detail)}`,
     });
   lines.push({
     atMs: endMs,
     name: 'skep',
-    text: `The run is ${verdict}. ${problem?.split('\n')[0] ?? ''}`.trim(),
+    text: `The run is ${verdict}. ${firstLineOf(problem ?? '')}`.trim(),
   });
   const width = Math.max(6, ...logs.map((slot) => slot.length));
   const file = new LineFile(join(bundle, MERGED_LOG));

@@ -3,6 +3,7 @@
  * before or after its planned time, and a recovery that counts from the planned end could pass by mistake.
  */
 import {
+  cutsPower,
   type Fault,
   type FaultRecord,
   faultDurationMs,
@@ -116,7 +117,11 @@ export class FaultLog {
   records(kernel?: KernelFacts): FaultRecord[] {
     return this.#faults.map(({ fault, kind, atMs, forMs }) => {
       const madeWith = kernel && kernelMeans(fault, kernel);
-      return { atMs: Math.floor(atMs), kind, nodes: fault.nodes, forMs, ...(madeWith && { madeWith }) };
+      const record: FaultRecord = { atMs: Math.floor(atMs), kind, nodes: fault.nodes, forMs };
+      if (cutsPower(fault)) record.cutsPower = true;
+      if ('disk' in fault && fault.disk === 'lose') record.losesDisk = true;
+      if (madeWith) record.madeWith = madeWith;
+      return record;
     });
   }
 }

@@ -8,10 +8,12 @@ const looks = {
   'add with unknown result': { lane: 1, colour: 'v1' },
   'failed read': { lane: 2, colour: 'faint' },
   read: { lane: 2, colour: 'v4' },
+  'add that some nodes lack': { lane: 0, colour: 'doubt' },
   'lost add': { lane: 0, colour: 'dead' },
   'stale read': { lane: 2, colour: 'dead' },
 } as const;
 type Look = keyof typeof looks;
+const markedLooks = { lost: 'lost add', missing: 'add that some nodes lack', stale: 'stale read' } as const;
 const lookNames = Object.keys(looks) as Look[];
 
 /** All operations in a column of about two pixels share one mark, so a long run needs no larger page. */
@@ -23,7 +25,7 @@ export const LANES_HEIGHT = 3 * LANE_HEIGHT + 4;
 type Columns = Map<Look, Uint8Array>;
 
 function lookOf({ kind, code, mark }: Exclude<HistoryEntry, { kind: 'stop' }>): Look {
-  if (mark !== undefined) return mark === 'lost' ? 'lost add' : 'stale read';
+  if (mark !== undefined) return markedLooks[mark];
   if (kind === 'read') return code === 0 ? 'read' : 'failed read';
   return code === 0 ? 'acknowledged add' : 'add with unknown result';
 }
@@ -32,7 +34,7 @@ export function columnsBySlot(history: Iterable<HistoryEntry>, toMs: number): Ma
   const columnAt = (ms: number) => Math.max(0, Math.min(COLUMNS - 1, Math.floor((COLUMNS * ms) / toMs)));
   const bySlot = new Map<string, Columns>();
   for (const entry of history) {
-    // An operation from before the timeline matters only if it is lost or stale.
+    // An operation from before the timeline matters only if it has a mark.
     if (entry.kind === 'stop' || (entry.endedMs < 0 && entry.mark === undefined)) continue;
     const look = lookOf(entry);
     const columns: Columns = bySlot.get(entry.slot) ?? new Map();

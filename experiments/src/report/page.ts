@@ -1,7 +1,9 @@
-import { hasGroupWith, metricNamed } from '@skep/contract';
+import { hasGroupWith, metricNamed, type RunRecord } from '@skep/contract';
+import { firstLineOf } from '@skep/contract/words';
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
 import { analyse } from '../statistics/analyse.ts';
+import { describeFault, faultsBeforeFailure } from '../statistics/first-failure.ts';
 import { formatValue } from '../statistics/format.ts';
 import type { StudySummary } from '../statistics/summary.ts';
 import type { StudyResults } from '../study/results.ts';
@@ -54,23 +56,27 @@ function Header({ variants }: StudyResults): ComponentChild {
 
 function Report({ results, summary }: ReportProps): ComponentChild {
   const { question, verdict, headline, failure, sentence, warnings, runs } = summary;
-  const answer = `${failure} ${sentence}`.trim().replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
+  const failedRun = runs.planned === 1 && verdict === 'failed' ? results.variants[0]!.runs[0] : undefined;
+  const words = failedRun ? failure : `${failure} ${sentence}`;
+  const answer = words.trim().replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const figures = figuresOf(results, summary);
   const views = figures.map((figure) => h(FigureView, figure));
   // Only the completion curves are tall enough to stand beside the facts alone. An overview stands above them.
   const beside = figures[0]?.id === 'completion' || summary.overview ? 1 : figures.length;
+  const warningList = h(
+    'ul',
+    { class: 'warnings' },
+    warnings.map((warning) => h('li', null, warning)),
+  );
   return h(
     'main',
     null,
     h('h1', null, question),
     h('div', { class: 'answer' }, badge(verdict, 22), h('p', null, h('b', null, headline), ' ', answer)),
-    h(
-      'ul',
-      { class: 'warnings' },
-      warnings.map((warning) => h('li', null, warning)),
-    ),
+    failedRun ? h(FaultsBefore, failedRun) : warningList,
     h(NodeTimelines, results),
     h(Evidence, summary),
+    failedRun && warnings.length > 0 && section('Warnings', warningList),
     h(
       'div',
       { class: summary.overview ? 'stacked' : 'top' },
@@ -79,6 +85,21 @@ function Report({ results, summary }: ReportProps): ComponentChild {
     ),
     views.slice(beside),
     h(Appendix, { results, summary }),
+  );
+}
+
+const MAX_LISTED_FAULTS = 12;
+
+function FaultsBefore(run: RunRecord): ComponentChild {
+  if (run.faults.length === 0) return null;
+  const faults = faultsBeforeFailure(run);
+  const items = faults.slice(-MAX_LISTED_FAULTS).map((fault) => h('li', null, describeFault(fault)));
+  const omitted = faults.length - items.length;
+  return section(
+    'Faults before the failure',
+    faults.length === 0 && h('p', null, 'The failure came before the first fault.'),
+    omitted > 0 && h('p', { class: 'note' }, `These are the last ${items.length} of ${faults.length}.`),
+    h('ol', { start: omitted + 1 }, items),
   );
 }
 
@@ -115,7 +136,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
       'li',
       null,
       badge(outcome === 'not-judged' ? 'inconclusive' : outcome, 16),
-      h('p', null, expectation, h('small', null, outcome === 'failed' ? detail.split('\n')[0] : detail)),
+      h('p', null, expectation, h('small', null, outcome === 'failed' ? firstLineOf(detail) : detail)),
     ),
   );
   return h(

@@ -1,4 +1,4 @@
-import type { RunEvent } from '@skep/contract';
+import type { ExpectationOutcome, RunEvent } from '@skep/contract';
 import type { HistoryEntry } from '@skep/contract/study/history';
 import { expect, test } from 'vitest';
 import { madeUpRun, madeUpStudy, programFields, runsAround } from '../testing/made-up-results.ts';
@@ -128,4 +128,63 @@ test('the evidence of a failure keeps its lines', () => {
   const expectations = [{ expectation: 'durable', outcome: 'failed', detail: 'Lost.\none\ntwo' } as const];
   const html = renderReport(madeUpStudy({ a: [madeUpRun(1, { verdict: 'failed', expectations })] }));
   expect(html).toContain('<p>Lost.</p><pre class="evidence">one\ntwo</pre>');
+});
+
+function failedReport(outcome: Partial<ExpectationOutcome>, history: HistoryEntry[] = []): string {
+  const faults = [
+    { atMs: 2_000, kind: 'pause', nodes: ['app-1'], forMs: 500 },
+    { atMs: 9_000, kind: 'crash', nodes: ['app-1'], forMs: 1_000, cutsPower: true as const },
+  ];
+  const violation = { atMs: 5_000, slot: 'app-1' };
+  const failure = {
+    expectation: 'durable',
+    outcome: 'failed',
+    detail: 'Lost.',
+    violation,
+    ...outcome,
+  } as const;
+  const fields = { downloads: [], metrics: { 'app.score': 1 }, logs: ['app-1'], warnings: ['A doubt.'] };
+  const run = madeUpRun(1, { ...fields, verdict: 'failed', faults, expectations: [failure] });
+  const created = { atMs: 0, kind: 'cluster-created', data: { bootstrap: 0, peers: 0, programs: 'app=1' } };
+  const example = { run, history: () => history, samples: () => [], events: () => [created as RunEvent] };
+  const made = madeUpStudy({ a: [run] }, programFields);
+  return renderReport({ ...made, variants: [{ ...made.variants[0]!, example }] });
+}
+
+test('the report of a failed run starts with the failure, the faults before it and the timeline', () => {
+  const html = failedReport({});
+  expect(html).toMatch(
+    /durable failed.*Faults before the failure.*<li>pause of app-1 at 2 s for 500 ms<.*What each node did.*A doubt/,
+  );
+  expect(html).not.toContain('<li>crash');
+  expect(html).not.toMatch(/confidence|--repeats 10/);
+});
+
+test('a fault after the last lost add still counts as before the failure', () => {
+  const html = failedReport({ reason: { kind: 'workload', problem: 'lost', message: 'Lost.' } });
+  expect(html).toContain('<li>crash of app-1 at 9 s for 1 s, with a power cut<');
+});
+
+test('the timeline marks an add that only some nodes lack', () => {
+  const timing = { beganMs: 1_000, endedMs: 1_005, clockErrorMs: 0 };
+  const add = {
+    ...timing,
+    slot: 'app-1',
+    kind: 'add',
+    value: 'v',
+    output: '',
+    code: 0,
+    mark: 'missing',
+  } as const;
+  expect(failedReport({}, [add])).toContain('<title>add that some nodes lack');
+});
+
+test('a report never announces a log without showing it', () => {
+  const detail = 'It crashed. Its log ends with:\npanic';
+  const run = madeUpRun(1, {
+    verdict: 'failed',
+    expectations: [{ expectation: 'programs', outcome: 'failed', detail }],
+  });
+  const text = renderReport(madeUpStudy({ a: [run, run] })).replace(/<.*?>/g, '');
+  expect(text.match(/ends with:.{5}/g)).toEqual(['ends with:panic']);
 });

@@ -64,6 +64,7 @@ body { background: var(--paper); color: var(--ink); font: 14px/1.45 ${FONTS};
   font-variant-numeric: tabular-nums; overflow-wrap: anywhere }
 svg { display: block; flex: none }
 ul { list-style: none }
+ol { margin-top: 6px; list-style-position: inside }
 small, .note { color: var(--soft); font-size: 12.5px; font-weight: 400 }
 small { display: block }
 header { background: var(--card); border-bottom: 1px solid var(--line) }

@@ -1,5 +1,6 @@
 /** The tables of all numbers in a study. */
 import { metricNamed } from '@skep/contract';
+import { firstLineOf } from '@skep/contract/words';
 import { measuredMetrics } from '../statistics/analyse.ts';
 import { formatSigned } from '../statistics/format.ts';
 import type { StudySummary } from '../statistics/summary.ts';
@@ -45,7 +46,7 @@ export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySumma
             isBad: run.verdict !== 'passed',
             detail:
               run.problem ??
-              run.expectations.find(({ outcome }) => outcome === 'failed')?.detail.split('\n')[0],
+              firstLineOf(run.expectations.find(({ outcome }) => outcome === 'failed')?.detail ?? ''),
           },
         ],
       })),

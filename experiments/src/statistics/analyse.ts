@@ -64,7 +64,7 @@ export function analyse(results: StudyResults): StudySummary {
       ...unfinishedWarning(results),
       ...lossWarning(results),
       ...unrecordedWarnings(results, measure ?? []),
-      ...fewRunsWarning(variants, keyMetrics),
+      ...(runs.planned > 1 ? fewRunsWarning(variants, keyMetrics) : []),
     ],
   };
 }

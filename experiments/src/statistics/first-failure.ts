@@ -1,23 +1,36 @@
 /** Says what went wrong first. Reports and summaries begin with it. */
 import { type FaultRecord, formatMetric, type RunRecord } from '@skep/contract';
 import { failuresOf } from '@skep/contract/events/node-rows';
+import { firstLineOf } from '@skep/contract/words';
 import type { StudyResults } from '../study/results.ts';
 import { invariantOutcome } from '../verdicts/reasons.ts';
 import { formatName } from './format.ts';
 
 const time = (ms: number) => formatMetric(ms, 'ms');
 
-/** Names the first broken rule, its node, its time and the fault before it. Empty unless the run failed. */
-export function describeFirstFailure({ verdict, expectations, violations, faults }: RunRecord): string {
+function firstFailureOf({ expectations, violations }: RunRecord) {
   const invariants = violations.map((each) => ({
     ...invariantOutcome(each),
     violation: { atMs: each.atMs },
   }));
-  const [first] = failuresOf([...invariants, ...expectations], Infinity);
+  return failuresOf([...invariants, ...expectations], Infinity).at(0);
+}
+
+/** The faults that began before the first failure of a run. */
+export function faultsBeforeFailure(run: RunRecord): FaultRecord[] {
+  const { reason, atMs = Infinity } = firstFailureOf(run) ?? {};
+  // A loss has the time of its last add. A later fault can have destroyed the values.
+  const isLoss = reason?.kind === 'workload' && reason.problem === 'lost';
+  return run.faults.filter((fault) => isLoss || fault.atMs <= atMs);
+}
+
+/** Names the first broken rule, its node, its time and the fault before it. Empty unless the run failed. */
+export function describeFirstFailure(run: RunRecord): string {
+  const { verdict, expectations, faults } = run;
+  const first = firstFailureOf(run);
   if (verdict !== 'failed' || first === undefined) return '';
   const { expectation, detail, slot, atMs } = first;
-  // The message of a failed program goes on with its log.
-  const finding = detail.split('\n')[0]!.replace(/\. [^.]*:$|[.:]$/, '');
+  const finding = firstLineOf(detail).replace(/[.:]$/, '');
   const hasTime = Number.isFinite(atMs);
   const places = [slot && ` on ${slot}`, hasTime && !/ at [\d.]+ m?s/.test(finding) && ` at ${time(atMs)}`];
   const place = places.filter((words) => words && !finding.includes(words)).join('');
@@ -29,9 +42,12 @@ export function describeFirstFailure({ verdict, expectations, violations, faults
   return `${expectation} failed${place}: ${finding}.${before}`;
 }
 
-function describeFault({ kind, nodes, atMs, forMs }: FaultRecord): string {
+export function describeFault({ kind, nodes, atMs, forMs, cutsPower, losesDisk }: FaultRecord): string {
   const targets = nodes.length > 3 ? `${nodes.length} nodes` : nodes.join(', ');
-  return `${kind}${targets && ` of ${targets}`} at ${time(atMs)}${forMs > 0 ? ` for ${time(forMs)}` : ''}`;
+  const length = forMs > 0 ? ` for ${time(forMs)}` : '';
+  const power = cutsPower ? ', with a power cut' : '';
+  const disk = losesDisk ? ', with the loss of the disk' : '';
+  return `${kind}${targets && ` of ${targets}`} at ${time(atMs)}${length}${power}${disk}`;
 }
 
 /** The same for the first failed run of a study. */

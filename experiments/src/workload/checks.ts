@@ -278,3 +278,11 @@ export function finalReads(history: History, slots: readonly string[]) {
     lost: finals.length === 0 ? [] : acknowledged.filter((add) => !isAnywhere(add)),
   };
 }
+
+/** The adds whose values one of these final reads lacks, although they were acknowledged or another one has them. */
+export function missingAdds(history: History, finals: readonly Pick<Replayed, 'values'>[]): Add[] {
+  return addsIn(history).filter(({ value, code }) => {
+    const holders = finals.filter(({ values }) => values.has(value)).length;
+    return holders < finals.length && (code === 0 || holders > 0);
+  });
+}

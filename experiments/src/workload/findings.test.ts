@@ -2,7 +2,7 @@ import { WorkloadPlan } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../observe/fault-log.ts';
 import { historyOf } from '../testing/histories.ts';
-import { finalReads, staleReads } from './checks.ts';
+import { finalReads, missingAdds, staleReads } from './checks.ts';
 import type { Evidence } from './evidence.ts';
 import { areAddsSettled, isSettled, judgeSoFar, judgeWorkload } from './findings.ts';
 import { workloadWarnings } from './warnings.ts';
@@ -217,4 +217,11 @@ it.each([
     (_, at) => `${1 + (at % 2)} ${at / 20}-${at / 20 + seconds} add ${at}`,
   );
   expect(workloadWarnings({ ...evidenceOf([], lines, { rate }), recoveredAtMs: 8_000 })).toEqual(warnings);
+});
+
+it('finds the adds that only some nodes lack, also those without an acknowledgement', () => {
+  const adds = ['1 1 add 1', '1 2 add 2', '1 3 add 3!', '1 4 add 4!'];
+  const history = historyOf([...adds, '1 5 stop', '2 5 stop', '1 6 read 1 2 3', '2 6 read 1']);
+  const { finals } = finalReads(history, ['store-1', 'store-2']);
+  expect(missingAdds(history, finals)).toEqual([history[1], history[2]]);
 });

@@ -25,7 +25,15 @@ import type { Observer } from '../observe/observer.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { type Check, stillUndecided } from '../verdicts/checks.ts';
-import { type Add, acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from './checks.ts';
+import {
+  type Add,
+  acknowledgedIn,
+  addsIn,
+  finalReads,
+  lastReads,
+  missingAdds,
+  staleReads,
+} from './checks.ts';
 import { type Evidence, finalAdds, slotsOf, unstopped, usualAddMs } from './evidence.ts';
 import { areAddsSettled, isSettled, judgeSoFar, judgeWorkload, startProblem } from './findings.ts';
 import { workloadWarnings } from './warnings.ts';
@@ -78,6 +86,7 @@ export class WorkloadRun implements Check {
   #completeSinceMs = Infinity;
   #outcomes: ExpectationOutcome[] | undefined;
   #lost: readonly Add[] | undefined;
+  #missing: readonly Add[] = [];
 
   constructor(scenario: ScenarioPlan, plan: WorkloadPlan, parts: WorkloadParts) {
     this.#scenario = scenario;
@@ -173,8 +182,10 @@ export class WorkloadRun implements Check {
     if (this.#observer === undefined) return [];
     const stale = new Set<HistoryEntry>(staleReads(this.#history, this.#lost).map(({ read }) => read));
     const lost = new Set<HistoryEntry>(this.#lost);
+    const missing = new Set<HistoryEntry>(this.#missing);
     return this.#history.map((entry) => {
       if (lost.has(entry)) return { ...entry, mark: 'lost' };
+      if (missing.has(entry)) return { ...entry, mark: 'missing' };
       return stale.has(entry) ? { ...entry, mark: 'stale' } : entry;
     });
   }
@@ -225,6 +236,7 @@ export class WorkloadRun implements Check {
     if (nowMs < this.#completeSinceMs + this.#plan.recoveryMs && !isSettled(evidence)) return;
     const { lost, finals, unanswered } = finalReads(this.#history, evidence.running);
     if (finals.length > 0 && unanswered.length === 0) this.#lost = lost;
+    this.#missing = missingAdds(this.#history, finals);
     this.#outcomes = judgeWorkload(evidence);
     this.#warnings = workloadWarnings(evidence);
     await this.#enter('done');

@@ -3,6 +3,7 @@ import type { WorkloadCounts } from '@skep/contract';
 import { runsProgram } from '@skep/contract/cluster/kinds';
 import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
 import type { Story } from '@skep/contract/events/story';
+import { firstLineOf } from '@skep/contract/words';
 import { countOf, formatDuration } from '../../model/format.ts';
 import type { Words } from '../../model/headline.ts';
 import type { Moment } from '../../model/moment.ts';
@@ -95,7 +96,7 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   if (failure === undefined) return [state, ...background];
   return [
     `The expectation “${failure.expectation}” is broken.`,
-    `${failure.detail.split('\n')[0]!.replace(/\.$/, '')}.`,
+    `${firstLineOf(failure.detail).replace(/\.$/, '')}.`,
     state,
     ...background,
   ];
