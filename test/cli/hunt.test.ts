@@ -33,6 +33,10 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
     /After .* crashed .* for 3 s, .*store-\d .* \d+ values? .* \(not confirmed\)/,
   );
   expect(read('runs/mine-hunt-process/run-2/merged.log')).toContain('fault kind=crash');
+  expect(stopped.stderr).toMatch(/Found a failure in run 2: .*\n +report +\S+run-2\/report\.html/);
+  expect(read('runs/mine-hunt-process/run-2/finding.md')).toMatch(
+    /node mine\.mjs.*kill the program on store-\d/s,
+  );
 
   const program = read('mine.mjs');
   const [, bug] = /Delete the line `(.+)`\.\n$/.exec(program)!;

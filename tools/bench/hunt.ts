@@ -12,6 +12,11 @@ import { text } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import { root } from '../current-build.ts';
 
+interface Finding {
+  readonly summary: string;
+  readonly reruns?: { readonly failed: number; readonly of: number };
+}
+
 const known = [
   'nats-lost-stream',
   'etcd-watch',
@@ -44,9 +49,16 @@ async function hunt(example: string, seed: number, isWhole: boolean) {
   const [output] = await Promise.all([text(child.stdout), once(child, 'close')]);
   for (const path of [out, ...foundFiles().filter((each) => !earlier.includes(each))])
     rmSync(path, { recursive: true });
-  const finding = isWhole ? JSON.parse(output).findings?.at(-1) : undefined;
+  const findings: Finding[] = isWhole ? (JSON.parse(output).findings ?? []) : [];
+  const [finding] = findings.toSorted(
+    (one, other) => (other.reruns?.failed ?? 0) - (one.reruns?.failed ?? 0),
+  );
   if (finding) console.error(finding.summary);
-  return { alarm, total: seconds(), reruns: finding && `${finding.reruns.failed} of ${finding.reruns.of}` };
+  return {
+    alarm,
+    total: seconds(),
+    reruns: finding?.reruns && `${finding.reruns.failed} of ${finding.reruns.of}`,
+  };
 }
 
 const rows: Record<string, object> = {};
@@ -61,6 +73,7 @@ for (const example of positionals.length > 0 ? positionals : known) {
     'first alarm (s)': alarms.join(', '),
     median: alarms.toSorted((one, other) => one - other)[Math.floor(alarms.length / 2)],
     'whole hunt (s)': results[0]!.total,
+    'after its alarm (s)': results[0]!.total - results[0]!.alarm,
     'reruns that fail': results[0]!.reruns ?? 'no finding',
   };
 }

@@ -57,7 +57,12 @@ const Reason = z
       slots,
       atMs,
     }),
-    reason('workload', { problem: z.string(), message: z.string() }),
+    reason('workload', {
+      problem: z.string(),
+      message: z.string(),
+      /** Set if the check blames a successful read that has no values at all. */
+      isReadEmpty: z.boolean().optional(),
+    }),
     reason('program', programFailure),
     reason('assertion', { message: z.string(), place: z.string(), slot: SlotName, atMs }),
     reason('invariant', { invariant: z.string(), detail: z.string() }),

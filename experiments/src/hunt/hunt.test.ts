@@ -1,15 +1,18 @@
-import { type ExpectationOutcome, isProcessFault, type RunRecord } from '@skep/contract';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ExpectationOutcome, huntFaultKinds, isProcessFault, type RunRecord } from '@skep/contract';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planStudy } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { failedOutcome } from '../verdicts/reasons.ts';
-import { Hunt, type HuntOptions, type Trial, type TrialResult } from './hunt.ts';
+import { findingInWords, findingReport } from './finding-text.ts';
+import { Hunt, type HuntOptions } from './hunt.ts';
 import { Roles } from './roles.ts';
 import { scenarioWith } from './scenario-text.ts';
 import { timelineInWords } from './symptoms.ts';
 import { faultsIn, lengthOf, Targets } from './targets.ts';
 import { longFaults, timelineOf } from './timelines.ts';
+import type { Trial, TrialResult } from './trials.ts';
 
 const studyOf = (text: string) => planStudy(text, { seed: '1', runner: 'process', version: '' });
 const programs = (hunt = '', more = '', count = 3) => `# My test
@@ -48,16 +51,45 @@ describe('timelines', () => {
     (seed) => {
       const crashes = timelinesOf(targetsOf(programs()), seed, 12)
         .map(faultsIn)
-        .filter((faults) => faults.length === 5 && faults.every(({ fault }) => fault.kind === 'crash'));
+        .filter((faults) => faults.length === 7 && faults.every(({ fault }) => fault.kind === 'crash'));
       expect(crashes.map((faults) => faults.map(({ fault }) => fault.nodes.length).join('')).sort()).toEqual([
-        '11123',
-        '32111',
+        '1112311',
+        '3211111',
       ]);
       expect(new Set(crashes.map(([first]) => first!.atMs))).toEqual(new Set([2_000, 10_000]));
       for (const faults of crashes)
         expect(new Set(faults.flatMap(({ fault, turn }) => (turn ? fault.nodes : []))).size).toBe(3);
     },
   );
+
+  it.each(['1', '2', '3'])('try all nine kinds in six runs, and the added ones first (%s)', (seed) => {
+    const timelines = timelinesOf(targetsOf(programs(`, faults: [${huntFaultKinds}]`)), seed, 6).map(
+      faultsIn,
+    );
+    expect(new Set(timelines.flat().map(({ kind }) => kind))).toEqual(new Set(huntFaultKinds));
+    expect([0, 1, 3].map((index) => timelines[index]![0]!.kind)).toEqual(['power', 'move', 'crash']);
+    const byDefault = timelinesOf(targetsOf(programs()), seed).flatMap(faultsIn);
+    expect(byDefault.filter(({ kind }) => kind === 'power' || kind === 'move')).toEqual([]);
+  });
+
+  it('cut a node off from its group and from everything, and say which', () => {
+    const targets = new Targets(targetsOf(programs()).plan, 0, ['store.isLeader']);
+    const [, series, first, , second] = timelinesOf(targets);
+    const inTurn = faultsIn(series!).filter(({ turn }) => turn);
+    expect([inTurn, first!, second!].map((each) => timelineInWords(each, targets))).toEqual([
+      expect.stringMatching(
+        /^each node was cut off from only the other nodes of store in turn .*, and each node was cut off from all other nodes in turn/,
+      ),
+      expect.stringMatching(/^store-\d was cut off from only the other nodes of store at 2 s for 40 s$/),
+      'the node with store.isLeader was cut off from all other nodes at 2 s for 40 s',
+    ]);
+  });
+
+  it('let a node fail while another is down, in the first run', () => {
+    const [one, other] = faultsIn(timelinesOf(targetsOf(programs()))[0]!).slice(-2);
+    expect(other!.fault.nodes).not.toEqual(one!.fault.nodes);
+    expect([other!.atMs - one!.atMs, lengthOf(one!.fault)]).toEqual([5_000, 10_000]);
+  });
 
   it('take a few nodes of a large group, and always the one with a role', () => {
     const targets = new Targets(targetsOf(programs('', '', 20)).plan, 0, ['store.isLeader', 'client.isDone']);
@@ -191,6 +223,12 @@ describe('a hunt', () => {
       { atMs: 1e9, slot },
     );
   };
+  const ofWorkload = (expectation: string, isReadEmpty = false): ExpectationOutcome => ({
+    expectation,
+    outcome: 'failed',
+    detail: 'The read is wrong.',
+    reason: { kind: 'workload', problem: 'wrong', message: 'The read is wrong.', isReadEmpty },
+  });
   const has = ({ timeline }: Trial, kind: string, nodes = 1, forMs = 0) =>
     faultsIn(timeline).some(
       ({ fault }) => fault.kind === kind && fault.nodes.length >= nodes && lengthOf(fault) >= forMs,
@@ -203,21 +241,25 @@ describe('a hunt', () => {
     readonly affordable?: number;
     /** More fields of a run's result. */
     readonly facts?: (trial: Trial) => Partial<TrialResult>;
+    /** The time that a run takes. By default, runs end in the order of their starts. */
+    readonly takesMs?: (trial: Trial) => number;
   }
 
   /** `subject` returns the failure of a run, if any. */
   async function hunted(
     subject: (trial: Trial) => ExpectationOutcome | false,
-    { jobs = 1, hunt: settings, affordable = Infinity, facts, ...options }: Options = {},
+    { jobs = 1, hunt: settings, affordable = Infinity, facts, takesMs, ...options }: Options = {},
   ) {
     const study = studyOf(programs(settings));
     const trials: Trial[] = [];
+    const runsBeforeAlarms: number[] = [];
     let started = 0;
     const canAfford = () => started < affordable;
     const run = async (trial: Trial) => {
       started += 1;
       const more = facts?.(trial);
       const failure = subject(trial);
+      if (takesMs) await sleep(takesMs(trial));
       const record: RunRecord = {
         ...inconclusiveRecord(study, study.runs[0]!, ''),
         verdict: failure ? 'failed' : 'passed',
@@ -235,13 +277,14 @@ describe('a hunt', () => {
         jobs: () => jobs,
         now: () => 0,
         onResult: (result) => trials.push(result),
+        onAlarm: () => runsBeforeAlarms.push(trials.length),
         onFinding() {},
       },
       { seed: '1', runs: 40, forMs: Infinity, keepsGoing: false, isRepeatable: false, ...options },
     );
     await hunt.run();
     const words = hunt.findings.map(({ run }) => timelineInWords(run.timeline, hunt.targets));
-    return { ...hunt, trials, words, started };
+    return { ...hunt, trials, words, started, runsBeforeAlarms };
   }
 
   it('stops after the first run if that fails', async () => {
@@ -250,12 +293,12 @@ describe('a hunt', () => {
   });
 
   it('shrinks the time of a fault, but not to the edge', async () => {
-    const { words, findings } = await hunted((trial) => has(trial, 'pause', 1, 8_000) && lost, {
+    const { words, findings } = await hunted((trial) => has(trial, 'pause', 1, 12_000) && lost, {
       hunt: ', faults: [pause]',
     });
     expect(words).toEqual([expect.stringMatching(/^store-\d was paused at 2 s for 20 s$/)]);
     expect(findings[0]).toMatchObject({
-      reruns: { failed: 5, of: 5 },
+      reruns: { failed: 5, failedOtherwise: 0, of: 5 },
       symptom: { text: 'client.lost was 3 on client-1 at 11 s, expected at most 0 at all times' },
     });
   });
@@ -282,8 +325,8 @@ describe('a hunt', () => {
   });
 
   it.each([
-    [true, /^the node with store.isLeader was cut off from the others at \d+ s for 5 s$/],
-    [false, /^each node was cut off from the others in turn from \d+ s for 5 s$/],
+    [true, /^the node with store.isLeader was cut off from only the other nodes of store at \d+ s for 5 s$/],
+    [false, /^each node was cut off from only the other nodes of store in turn from \d+ s for 5 s$/],
   ])('keeps hitting a leader that changes from run to run (it tells its role: %s)', async (tells, words) => {
     let [count, leader] = [0, ''];
     const facts = () => {
@@ -304,11 +347,13 @@ describe('a hunt', () => {
     const subject = ({ timeline }: Trial) =>
       faultsIn(timeline).some(
         ({ fault, role }) =>
-          fault.kind === 'partition' && (role !== undefined || fault.nodes.join() === leader),
+          fault.kind === 'partition' &&
+          fault.from!.length === 2 &&
+          (role !== undefined || fault.nodes.join() === leader),
       ) && lost;
     const hunt = await hunted(subject, { facts });
     expect(hunt.words).toEqual([expect.stringMatching(words)]);
-    expect(hunt.findings[0]!.reruns).toEqual({ failed: 5, of: 5 });
+    expect(hunt.findings[0]!.reruns).toEqual({ failed: 5, failedOtherwise: 0, of: 5 });
     const text = scenarioWith(programs(), hunt.targets.plan, hunt.findings[0]!.run);
     expect(text.includes('nodes: { highest: store.isLeader }, from: [ store-1, store-2, store-3 ]')).toBe(
       tells,
@@ -320,7 +365,7 @@ describe('a hunt', () => {
       (trial) => has(trial, 'crash') && (trial.phase !== 'confirm' || trial.timeline.length > 1) && lost,
     );
     expect(findings[0]!.run.timeline.length).toBeGreaterThan(1);
-    expect(findings[0]!.reruns).toEqual({ failed: 5, of: 5 });
+    expect(findings[0]!.reruns).toEqual({ failed: 5, failedOtherwise: 0, of: 5 });
   });
 
   it('keeps a failure that does not repeat, and goes on to the next', async () => {
@@ -334,18 +379,18 @@ describe('a hunt', () => {
     const { findings } = await hunted(
       ({ timeline, forMs = 0 }) => (timeline.length > 0 || forMs >= 30_000) && lost,
     );
-    expect(findings).toMatchObject([{ needsNoFault: true, run: { timeline: [] }, reruns: { failed: 5 } }]);
+    expect(findings).toMatchObject([{ run: { timeline: [] }, reruns: { failed: 5 } }]);
   });
 
   it.each([true, false])(
     'counts an overloaded failure only if it also happens alone (%s)',
     async (failsAlone) => {
-      const { findings, dismissed } = await hunted(
+      const { findings, doubts } = await hunted(
         (trial) =>
           trial.phase !== 'baseline' && (trial.phase === 'alone' ? failsAlone : has(trial, 'crash')) && lost,
         { jobs: 3, runs: 3, facts: () => ({ wasOverloaded: true }) },
       );
-      expect([findings.length, dismissed.length]).toEqual(failsAlone ? [1, 0] : [0, 1]);
+      expect([findings.length, doubts.length]).toEqual(failsAlone ? [1, 0] : [0, 1]);
     },
   );
 
@@ -355,13 +400,90 @@ describe('a hunt', () => {
   ])(
     'under an unknown load, asks %s to fail alone only if it depends on time',
     async (_, failure, counts) => {
-      const { findings, dismissed } = await hunted(
+      const { findings, doubts } = await hunted(
         (trial) => trial.phase !== 'alone' && has(trial, 'crash') && failure,
         { jobs: 3, runs: 3, hidesLoad: true },
       );
-      expect([findings.length, dismissed.length]).toEqual(counts);
+      expect([findings.length, doubts.length]).toEqual(counts);
     },
   );
+
+  const overloaded = { jobs: 3, facts: () => ({ wasOverloaded: true }) };
+
+  it.each([
+    ['a value that nobody added', ofWorkload('integrity'), 1],
+    ['a stale read with values', ofWorkload('linearizable'), 1],
+    ['an empty read', ofWorkload('linearizable', true), 0],
+    ['a lost value', ofWorkload('durable'), 0],
+  ])('under overload, decides whether %s counts without a run alone', async (_, failure, count) => {
+    const subject = (trial: Trial) => trial.phase !== 'alone' && has(trial, 'crash') && failure;
+    const { findings, doubts } = await hunted(subject, { ...overloaded, runs: 2 });
+    expect([findings.length, doubts.length]).toEqual([count, 1 - count]);
+  });
+
+  it('raises the alarm at once, and tries a dismissed timeline again when its symptom comes back', async () => {
+    const { findings, doubts, runsBeforeAlarms } = await hunted(
+      (trial) => {
+        if (trial.phase === 'series') return trial.number <= 3 && lost;
+        return has(trial, 'crash') && (trial.phase !== 'alone' || trial.number > 2) && lost;
+      },
+      { ...overloaded, runs: 3 },
+    );
+    expect(runsBeforeAlarms[0]).toBe(2);
+    expect(doubts).toEqual([]);
+    expect(findings).toMatchObject([{ reruns: { failed: 5 } }]);
+  });
+
+  it('keeps both findings if the control fails in another way', async () => {
+    const { words, findings } = await hunted((trial) =>
+      trial.phase === 'control' ? crashOf('store-1') : has(trial, 'crash') && lost,
+    );
+    expect(words).toEqual([expect.stringMatching(/^store-\d crashed/), 'no faults']);
+    expect(findings.map(({ reruns }) => reruns?.failed)).toEqual([5, undefined]);
+  });
+
+  it('keeps a failure that ends while its run is being cancelled', async () => {
+    const { findings } = await hunted(
+      (trial) => (has(trial, 'crash') ? lost : trial.phase === 'series' && crashOf('store-1')),
+      { jobs: 2 },
+    );
+    expect(findings.map(({ foundInRun }) => foundInRun)).toEqual([2, 3]);
+  });
+
+  it('prefers the earliest guess that fails, and not the one that ends first', async () => {
+    const subject = (trial: Trial) => has(trial, 'crash') && lost;
+    const takesMs = ({ phase, number }: Trial) => (phase === 'shrink' && number === 1 ? 30 : 0);
+    const { words } = await hunted(subject);
+    expect((await hunted(subject, { jobs: 4, runs: 2, takesMs })).words).toEqual(words);
+  });
+
+  it('needs a control, one run of a safe guess and five reruns', async () => {
+    const { trials, findings } = await hunted((trial) => has(trial, 'crash', 3) && lost);
+    const phases = Map.groupBy(trials, ({ phase }) => phase);
+    expect([phases.get('control')!.length, phases.get('confirm')!.length]).toEqual([1, 5]);
+    const { timeline } = findings[0]!.run;
+    expect(phases.get('shrink')!.filter((each) => each.timeline === timeline)).toHaveLength(1);
+  });
+
+  it('gives the count so far if it ends during the reruns', async () => {
+    const subject = (trial: Trial) => has(trial, 'crash') && lost;
+    const { started } = await hunted(subject);
+    const { findings, targets } = await hunted(subject, { affordable: started - 1 });
+    expect(findingInWords(findings[0]!, targets)).toMatch(/\(4 of 4 reruns so far\)\.$/);
+  });
+
+  it('writes a bug report with the commands, the steps and the count', async () => {
+    const { findings, targets } = await hunted((trial) => has(trial, 'crash') && lost, {
+      hunt: ', faults: [power]',
+    });
+    const unusualLines = [{ atMs: 7_000, slot: 'store-1', text: 'Error: bad log' }];
+    const text = findingReport(findings[0]!, { targets, unusualLines, command: 'skep run found.yaml' });
+    expect(text).toMatch(/Start 3 nodes \(store-1 to store-3\):\s+`+sh\n\.\/store\n/);
+    expect(text).toMatch(/\n2\. At 2 s, cut the power of store-\d\. Start the program again 5 s later/);
+    expect(text).toContain('`client.lost` is at most 0 at all times');
+    expect(text).toContain('the same failure in 5 of 5 reruns. A run of 32 s without these faults passed.');
+    expect(text).toContain('7.000 store-1 | Error: bad log');
+  });
 
   it.each([3, 5, 8, 12])(
     'starts only the %i runs that it can afford, and keeps its finding',
@@ -373,19 +495,20 @@ describe('a hunt', () => {
 
   it('can limit shrinking by runs', async () => {
     const shrinks = async (shrinkRuns?: number) => {
-      const { trials } = await hunted((trial) => has(trial, 'pause', 1, 8_000) && lost, { shrinkRuns });
+      const { trials } = await hunted((trial) => has(trial, 'pause', 1, 12_000) && lost, { shrinkRuns });
       return trials.filter(({ phase }) => phase === 'shrink').length;
     };
-    // The last smaller timeline still gets its two proofs.
-    expect(await shrinks(1)).toBeLessThanOrEqual(3);
-    expect(await shrinks()).toBeGreaterThan(3);
+    expect([await shrinks(1), await shrinks()]).toEqual([1, 2]);
   });
 
-  it('does not shrink one failure into another', async () => {
+  it('does not shrink one failure into another, but keeps both', async () => {
     const { findings } = await hunted(
       (trial) => has(trial, 'crash') && (trial.timeline.length > 1 ? lost : crashOf('store-1')),
     );
-    expect(findings).toMatchObject([{ symptom: { text: expect.stringContaining('client.lost') } }]);
+    expect(findings).toMatchObject([
+      { symptom: { text: expect.stringContaining('client.lost') } },
+      { symptom: { text: expect.stringContaining('panic') }, foundInRun: 2 },
+    ]);
     expect(findings[0]!.run.timeline.length).toBeGreaterThan(1);
   });
 
@@ -422,7 +545,7 @@ describe('a hunt', () => {
   it('reports the crash of a client as a finding, and says that it is the client', async () => {
     const { findings } = await hunted((trial) => has(trial, 'pause') && crashOf('client-1'));
     expect(findings).toMatchObject([
-      { needsNoFault: false, symptom: { text: expect.stringContaining('is a client') } },
+      { run: { timeline: [{}] }, symptom: { text: expect.stringContaining('is a client') } },
     ]);
   });
 

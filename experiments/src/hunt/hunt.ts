@@ -1,56 +1,49 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
-import type { RunRecord } from '@skep/contract';
-import type { Roles } from './roles.ts';
-import { stepsFrom } from './shrink.ts';
+import { type Step, stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
-import { type HuntPlan, Targets, type Timed } from './targets.ts';
-import { baselineTimeline, type Style, timelineOf } from './timelines.ts';
+import { type HuntPlan, Targets } from './targets.ts';
+import { baselineTimeline, timelineOf } from './timelines.ts';
+import { BudgetSpent, isSearch, type Trial, type TrialPort, type TrialResult, Trials } from './trials.ts';
 
-export interface Trial {
-  /** `control` has no faults, but is as long as a failing run. `alone` repeats a run without other runs beside it. */
-  readonly phase: 'baseline' | Style | 'control' | 'alone' | 'shrink' | 'confirm';
-  /** Counted from 1. The baseline and the runs of the search share one count. Each other phase has its own. */
-  readonly number: number;
-  readonly timeline: readonly Timed[];
-  /** The min length of the run. */
-  readonly forMs?: number | undefined;
-}
-
-export interface TrialResult extends Trial {
-  readonly record: RunRecord;
-  /** The bundle. Only a run that did not pass has one. */
-  readonly bundle?: string | undefined;
-  readonly roles?: Roles;
-  readonly wasOverloaded?: boolean;
-}
-
-export interface Finding {
-  /** The number of the run that found it. */
+/** A failed run that the hunt must look at. */
+export interface Alarm {
+  readonly run: TrialResult;
+  readonly symptom: Symptom;
+  /** The number of the run of the search that raised it, or that the hunt was examining at the time. */
   readonly foundInRun: number;
-  /** The best failing run so far. */
+}
+
+/** An alarm that other runs on the same computer may have caused. */
+interface Doubt extends Alarm {
+  /** The number of times that its timeline has run alone without this symptom. */
+  runsAlone: number;
+}
+
+export interface Finding extends Alarm {
+  /** The best failing run so far. If its timeline is empty, the failure needs no fault. */
   run: TrialResult;
   symptom: Symptom;
-  /** Absent until the reruns are done. */
+  /** The repeats of that run so far. The runs that selected its timeline do not count. */
   reruns?: Reruns | undefined;
-  /** The number of runs of the search that showed it. */
+  /** A run as long as the first failing one, but without faults. */
+  control?: TrialResult | undefined;
+  /** The number of runs of the search that showed it, and at least 1. */
   alarms: number;
-  /** True if a run of the same length fails without faults. */
-  needsNoFault: boolean;
+  /** True while the hunt shrinks or repeats it. */
+  isInProgress: boolean;
 }
 
 interface Reruns {
   readonly failed: number;
+  /** The reruns that failed only with other symptoms. */
+  readonly failedOtherwise: number;
   readonly of: number;
 }
 
-export interface HuntPort {
-  /** Rejects if `signal` aborts. */
-  run(trial: Trial, signal: AbortSignal): Promise<TrialResult>;
-  /** The number of trials that may run at the same time now. */
-  jobs(): number;
-  /** Whether this trial fits into the hunt's budget, beside those that are running. @default true */
-  canAfford?(trial: Trial): boolean;
+export interface HuntPort extends TrialPort {
   onResult(result: TrialResult): void;
+  /** Called at once, before any other run has checked the alarm. `isInDoubt` says that it must first fail alone. */
+  onAlarm(alarm: Alarm, isInDoubt: boolean): void;
   /** Called for a new finding, and after each change of it. */
   onFinding(finding: Finding): void;
   /** Monotonic milliseconds. */
@@ -73,39 +66,52 @@ export interface HuntOptions {
   readonly shrinkRuns?: number | undefined;
 }
 
-class BudgetSpent extends Error {}
-
-/** Shrinking tries no new timeline after this time. */
+/** Shrinking tries no new timeline after this time, or after twice the length of the control if that is more. */
 const MAX_SHRINK_MS = 3 * 60_000;
 const RERUNS = 5;
-/** A finding must fail in this many of its reruns, or the hunt looks for a better timeline. */
-const RELIABLE_RERUNS = 4;
-/** A smaller timeline must fail this many more times in a row. One failure can be luck, such as hitting the leader. */
+/** A finding may pass this many of its reruns. After one more, the hunt looks for a better timeline. */
+const MAX_MISSES = 1;
+/** A timeline that may have failed by luck must fail this many more times in a row. */
 const PROOFS = 2;
-/** The hunt gives up on making a failure repeat after this many alarms. */
+/** The tries of an alarm that is in doubt. */
+const RUNS_ALONE = 2;
+/** Limits both the tries to make one failure repeat, and the failures that the hunt examines before it searches again. */
 const MAX_INVESTIGATIONS = 3;
 /** The control runs this much longer than the failing run, which may have ended at its failure. */
 const CONTROL_MARGIN_MS = 2_000;
 
-const repeats = ({ reruns }: Finding) => reruns !== undefined && reruns.failed > reruns.of / 2;
+/** Whether most reruns of a finding have failed. */
+export const repeats = ({ reruns }: Finding): boolean =>
+  reruns !== undefined && reruns.failed > reruns.of / 2;
+
+const hasFailed = ({ record }: TrialResult) => record.verdict === 'failed';
+
+function* chain<T>(first: Iterable<T>, second: Iterable<T>): Generator<T> {
+  yield* first;
+  yield* second;
+}
 
 export class Hunt {
   readonly findings: Finding[] = [];
   /** The runs of the search, without those that examine a failure. */
   readonly results: TrialResult[] = [];
-  /** The failed runs that others may have slowed down, and whose timeline did not fail when it ran alone. */
-  readonly dismissed: TrialResult[] = [];
+  /** The alarms that may come from overload, unless their symptom has since become a finding. */
+  doubts: Doubt[] = [];
   targets: Targets;
   /** True if the hunt ended because it could not afford its next run. */
   isBudgetSpent = false;
   readonly #port: HuntPort;
   readonly #options: HuntOptions;
-  readonly #counts = new Map<Trial['phase'], number>();
+  readonly #trials: Trials;
+  readonly #waiting: Alarm[] = [];
+  /** The alarm that the hunt is examining. */
+  #current: Alarm | undefined;
 
   constructor(plan: HuntPlan, port: HuntPort, options: HuntOptions) {
     this.targets = new Targets(plan);
     this.#port = port;
     this.#options = options;
+    this.#trials = new Trials(port, options.isRepeatable, (result) => this.#receive(result));
   }
 
   /** If this rejects, the fields keep what it has found so far. */
@@ -120,19 +126,22 @@ export class Hunt {
 
   async #hunt(): Promise<void> {
     const endMs = this.#port.now() + this.#options.forMs;
-    const goesOn = () => this.#port.now() < endMs;
-    const first: Trial = { phase: 'baseline', number: 1, timeline: baselineTimeline(this.targets) };
-    const baseline = (await this.#each([first], () => true))!;
-    this.results.push(baseline);
-    if (baseline.record.verdict !== 'passed') return;
-    this.targets = new Targets(this.targets.plan, baseline.record.startupMs, baseline.roles?.metrics);
-    for (;;) {
-      const alarm = await this.#each(this.#search(), (result) => this.#isAlarm(result), { goesOn });
-      if (alarm === undefined) return;
-      if (await this.#comesFromOverload(alarm)) this.dismissed.push(alarm);
-      else await this.#investigate(alarm);
-      if (this.findings.some(repeats) && !this.#options.keepsGoing) return;
+    await this.#trials.run([{ phase: 'baseline', number: 1, timeline: baselineTimeline(this.targets) }]);
+    const { record, roles } = this.results[0]!;
+    if (record.verdict !== 'passed') return;
+    this.targets = new Targets(this.targets.plan, record.startupMs, roles?.metrics);
+    while (!this.#hasFoundEnough) {
+      await this.#trials.run(this.#search(), {
+        endsAtOnce: () => this.#waiting.length > 0,
+        goesOn: () => this.#port.now() < endMs,
+      });
+      if (this.#waiting.length === 0) return;
+      await this.#examineAlarms();
     }
+  }
+
+  get #hasFoundEnough(): boolean {
+    return !this.#options.keepsGoing && this.findings.some(repeats);
   }
 
   /** An alarm cancels the other runs, so the search later begins again with those that have no result. */
@@ -142,19 +151,41 @@ export class Hunt {
       if (!done.has(number)) yield { number, ...timelineOf(this.targets, this.#options.seed, number - 2) };
   }
 
-  /** Returns true if the run shows a new failure, or one that has not repeated so far. */
-  #isAlarm(result: TrialResult): boolean {
-    this.results.push(result);
-    for (const finding of this.findings) if (this.#shows(result, finding.symptom)) finding.alarms += 1;
-    const symptom = this.#firstSymptom(result);
-    const known = this.findings.find((each) => each.symptom.key === symptom?.key);
-    if (known === undefined) return symptom !== undefined;
-    return !repeats(known) && known.alarms <= MAX_INVESTIGATIONS;
+  /** Every run passes through here, so a new failure raises an alarm in any phase. */
+  #receive(run: TrialResult): void {
+    this.#port.onResult(run);
+    const shown = this.findings.filter(({ symptom }) => this.#shows(run, symptom));
+    if (isSearch(run)) {
+      this.results.push(run);
+      for (const finding of shown) finding.alarms += 1;
+    }
+    // The later failures of a run often follow from its first one, so they count only if that one is in doubt.
+    const symptoms = symptomsOf(run.record, this.targets);
+    const symptom = symptoms.find((each) => !this.#isInDoubt(run, each)) ?? symptoms[0];
+    if (symptom === undefined || run.phase === 'baseline') return;
+    const alarm = { run, symptom, foundInRun: isSearch(run) ? run.number : this.#current!.foundInRun };
+    const known = this.#findingOf(symptom);
+    if (known !== undefined) {
+      if (isSearch(run) && !repeats(known) && known.alarms <= MAX_INVESTIGATIONS) this.#waiting.push(alarm);
+    } else if (isSearch(run) || shown.length === 0) this.#raise(alarm);
   }
 
-  /** The later failures of a run often follow from its first one. */
-  #firstSymptom({ record }: TrialResult): Symptom | undefined {
-    return symptomsOf(record, this.targets)[0];
+  #raise(alarm: Alarm): void {
+    const isInDoubt = this.#isInDoubt(alarm.run, alarm.symptom);
+    this.#port.onAlarm(alarm, isInDoubt);
+    this.#waiting.push(alarm);
+    if (isInDoubt) {
+      this.doubts.push({ ...alarm, runsAlone: 0 });
+      return;
+    }
+    this.doubts = this.doubts.filter(({ symptom }) => symptom.key !== alarm.symptom.key);
+    const finding = { ...alarm, alarms: 1, isInProgress: false };
+    this.findings.push(finding);
+    this.#port.onFinding(finding);
+  }
+
+  #findingOf({ key }: Symptom): Finding | undefined {
+    return this.findings.find(({ symptom }) => symptom.key === key);
   }
 
   #shows({ record }: TrialResult, symptom: Symptom): Symptom | undefined {
@@ -162,151 +193,131 @@ export class Hunt {
   }
 
   /** Other runs can starve a correct program. Its failure then counts only if it also happens alone. */
-  async #comesFromOverload(failed: TrialResult): Promise<boolean> {
-    const mayHaveStarved = this.#options.hidesLoad
-      ? this.#firstSymptom(failed)?.dependsOnTime
-      : failed.wasOverloaded;
-    if (!mayHaveStarved || !failed.record.wasShared) return false;
-    const isFailure = ({ record }: TrialResult) => record.verdict === 'failed';
-    return (await this.#each(this.#copies('alone', failed, PROOFS), isFailure, { jobs: 1 })) === undefined;
+  #isInDoubt(run: TrialResult, symptom: Symptom): boolean {
+    if (!run.record.wasShared || run.phase === 'alone' || symptom.isWrongData) return false;
+    return this.#options.hidesLoad ? symptom.dependsOnTime : run.wasOverloaded === true;
   }
 
-  async #investigate(alarm: TrialResult): Promise<void> {
-    const symptom = this.#firstSymptom(alarm)!;
-    let finding = this.findings.find((each) => each.symptom.key === symptom.key);
-    if (finding === undefined) {
-      finding = { foundInRun: alarm.number, run: alarm, symptom, alarms: 1, needsNoFault: false };
-      this.findings.push(finding);
-      this.#port.onFinding(finding);
+  /** The runs of this step can raise more alarms. Those remain findings, even if the hunt does not examine them. */
+  async #examineAlarms(): Promise<void> {
+    let investigations = 0;
+    while (this.#waiting.length > 0) {
+      const alarm = this.#waiting.shift()!;
+      this.#current = alarm;
+      const finding = this.#findingOf(alarm.symptom);
+      if (finding === undefined) await this.#retryAlone(alarm);
+      else if (!this.#hasFoundEnough && !repeats(finding) && investigations < MAX_INVESTIGATIONS) {
+        investigations += 1;
+        await this.#investigate(finding, alarm.run);
+      }
     }
-    const { isRepeatable } = this.#options;
-    const forMs = Math.ceil((alarm.record.durationMs ?? 0) / 1_000) * 1_000 + CONTROL_MARGIN_MS;
-    const results = await this.#all([
-      ...this.#copies('control', { timeline: [], forMs }, 1),
-      ...this.#copies('confirm', alarm, isRepeatable ? 0 : PROOFS),
-    ]);
-    const control = results.find(({ phase }) => phase === 'control')!;
-    if (control.record.verdict === 'failed' && !(await this.#comesFromOverload(control))) {
-      Object.assign(finding, { needsNoFault: true, symptom: this.#firstSymptom(control), reruns: undefined });
-      await this.#confirm(finding, [control]);
-      return;
-    }
-    const showsAgain = (result: TrialResult) => result.phase === 'confirm' && this.#shows(result, symptom);
-    const hasRepeated =
-      isRepeatable ||
-      results.some(showsAgain) ||
-      (await this.#each(this.#copies('confirm', alarm, RERUNS - PROOFS), showsAgain)) !== undefined;
-    if (hasRepeated) await this.#confirm(finding, await this.#shrink(finding, alarm));
-    else this.#offer(finding, alarm, { failed: 0, of: RERUNS });
   }
 
-  /** Makes this run the finding's, unless that already has one which fails more often. */
+  /** A symptom that comes back is less likely to come from overload. So its first timeline gets more tries too. */
+  async #retryAlone({ run, symptom }: Alarm): Promise<void> {
+    const same = this.doubts.filter((each) => each.symptom.key === symptom.key);
+    for (const doubt of new Set([same.find((each) => each.run === run)!, same[0]!])) {
+      const take = (result: TrialResult) => {
+        doubt.runsAlone += 1;
+        return hasFailed(result);
+      };
+      // A failure of these runs raises an alarm of its own, which is not in doubt.
+      if (await this.#trials.run(this.#trials.copies('alone', doubt.run, RUNS_ALONE), { take, jobs: 1 }))
+        return;
+    }
+  }
+
+  async #investigate(finding: Finding, alarm: TrialResult): Promise<void> {
+    finding.isInProgress = true;
+    await this.#confirm(finding, alarm.timeline.length === 0 ? [alarm] : await this.#shrink(finding, alarm));
+    finding.isInProgress = false;
+    this.#port.onFinding(finding);
+  }
+
+  /** Makes this run the finding's, unless that has another one whose reruns are better evidence. */
   #offer(finding: Finding, run: TrialResult, reruns?: Reruns): void {
-    if ((finding.reruns?.failed ?? -1) >= (reruns?.failed ?? 0)) return;
+    if (finding.reruns !== undefined && finding.run !== run) {
+      if (reruns === undefined) return;
+      const lead = reruns.failed - finding.reruns.failed || reruns.of - finding.reruns.of;
+      if (lead <= 0) return;
+    }
     Object.assign(finding, { run, symptom: this.#shows(run, finding.symptom), reruns });
     this.#port.onFinding(finding);
   }
 
-  /** Returns the failing runs, from the smallest to the first. */
+  /**
+   * Returns the failing runs, from the smallest to the first. The control runs beside the first guesses, as the smallest
+   * timeline of all.
+   */
   async #shrink(finding: Finding, alarm: TrialResult): Promise<TrialResult[]> {
     const { shrinkRuns } = this.#options;
-    const spent = () => (shrinkRuns === undefined ? this.#port.now() : (this.#counts.get('shrink') ?? 0));
-    const end = spent() + (shrinkRuns ?? MAX_SHRINK_MS);
+    const forMs = Math.ceil((alarm.record.durationMs ?? 0) / 1_000) * 1_000 + CONTROL_MARGIN_MS;
+    const spent = () => (shrinkRuns === undefined ? this.#port.now() : this.#trials.count('shrink'));
+    const end = spent() + (shrinkRuns ?? Math.max(MAX_SHRINK_MS, 2 * forMs));
     const goesOn = () => spent() < end;
     const failing = [alarm];
     const tried = new Set<string>();
     const fails = (result: TrialResult) => this.#shows(result, finding.symptom) !== undefined;
+    const control = this.#trials.copies('control', { timeline: [], forMs }, 1);
     for (;;) {
       const current = failing[0]!;
       const violationMs = this.#shows(current, finding.symptom)!.atMs;
       const steps = stepsFrom(this.targets, current, violationMs).filter(({ id }) => !tried.has(id));
+      const stepOf = (result: TrialResult) => steps.find(({ timeline }) => timeline === result.timeline);
       const take = (result: TrialResult) => {
-        tried.add(steps.find(({ timeline }) => timeline === result.timeline)!.id);
+        if (result.phase === 'control') finding.control = result;
+        else tried.add(stepOf(result)!.id);
         return fails(result);
       };
-      const smaller = await this.#each(this.#numbered('shrink', steps), take, { goesOn });
+      // The generator of the control is empty after the first round.
+      const trials = chain(control, this.#trials.numbered('shrink', steps));
+      const smaller = await this.#trials.run(trials, { take, isEnough: fails, goesOn });
       if (smaller === undefined) return failing;
-      const proofs = this.#copies('shrink', smaller, this.#options.isRepeatable ? 0 : PROOFS);
-      if ((await this.#each(proofs, (result) => !fails(result))) !== undefined) continue;
+      if (!(await this.#holdsUp(smaller, stepOf(smaller), finding.symptom))) continue;
+      if (smaller.phase === 'control') {
+        finding.reruns = undefined;
+        this.#offer(finding, smaller);
+        return [smaller];
+      }
       failing.unshift(smaller);
       this.#offer(finding, smaller);
     }
   }
 
-  /** Repeats the smallest timeline. If it is not reliable, tries the one before it, and then the first. */
+  /** Repeats a failed control if it is in doubt, and a failed step if it may have failed by luck. */
+  async #holdsUp(failed: TrialResult, step: Step | undefined, symptom: Symptom): Promise<boolean> {
+    const fails = (result: TrialResult) => this.#shows(result, symptom) !== undefined;
+    if (step === undefined) {
+      if (!this.#isInDoubt(failed, symptom)) return true;
+      const alone = this.#trials.copies('alone', failed, RUNS_ALONE);
+      return (await this.#trials.run(alone, { take: fails, jobs: 1 })) !== undefined;
+    }
+    const proofs = this.#trials.copies(
+      'shrink',
+      failed,
+      step.needsLuck && !this.#options.isRepeatable ? PROOFS : 0,
+    );
+    return (await this.#trials.run(proofs, { endsAtOnce: (result) => !fails(result) })) === undefined;
+  }
+
+  /** Repeats the smallest timeline. As soon as that proves unreliable, tries the one before it, and then the first. */
   async #confirm(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
-    const of = this.#options.isRepeatable ? 1 : RERUNS;
-    for (const run of new Set([...failing.slice(0, 2), failing.at(-1)!])) {
-      const results = await this.#all(this.#copies('confirm', run, of));
-      const failed = results.filter((result) => this.#shows(result, finding.symptom)).length;
-      this.#offer(finding, run, { failed, of });
-      if (failed >= Math.min(of, RELIABLE_RERUNS)) return;
-    }
-  }
-
-  #copies(phase: Trial['phase'], trial: Pick<Trial, 'timeline' | 'forMs'>, length: number): Iterable<Trial> {
-    return this.#numbered(phase, Array<typeof trial>(length).fill(trial));
-  }
-
-  /** A trial gets its number only when it starts. */
-  *#numbered(phase: Trial['phase'], trials: readonly Pick<Trial, 'timeline' | 'forMs'>[]): Generator<Trial> {
-    for (const { timeline, forMs } of trials) {
-      const number = (this.#counts.get(phase) ?? 0) + 1;
-      this.#counts.set(phase, number);
-      yield { phase, number, timeline, forMs };
-    }
-  }
-
-  async #all(trials: Iterable<Trial>): Promise<TrialResult[]> {
-    const results: TrialResult[] = [];
-    await this.#each(trials, (result) => {
-      results.push(result);
-    });
-    return results;
-  }
-
-  /**
-   * Runs several trials at a time, until `take` returns true for a result. Returns that result, and cancels the other
-   * trials. Trials start only while `goesOn`. Repeatable results are taken in the order of their trials, so that the outcome
-   * does not depend on the number of jobs. Others are taken as they come.
-   */
-  async #each(
-    trials: Iterable<Trial>,
-    take: (result: TrialResult) => unknown,
-    { goesOn = (): boolean => true, jobs = Infinity } = {},
-  ): Promise<TrialResult | undefined> {
-    const cancel = new AbortController();
-    const waiting = trials[Symbol.iterator]();
-    const running = new Map<Trial, Promise<[Trial, PromiseSettledResult<TrialResult>]>>();
-    /** The next trial, while it waits for the others to leave some of their budget unused. */
-    let unaffordable: Trial | undefined;
-    try {
-      for (;;) {
-        while (running.size < Math.min(jobs, this.#port.jobs()) && goesOn()) {
-          const trial: Trial | undefined = unaffordable ?? waiting.next().value;
-          if (trial === undefined) break;
-          unaffordable = this.#port.canAfford?.(trial) === false ? trial : undefined;
-          if (unaffordable && running.size === 0) throw new BudgetSpent();
-          if (unaffordable) break;
-          const outcome = Promise.allSettled([this.#port.run(trial, cancel.signal)]);
-          running.set(
-            trial,
-            outcome.then(([settled]) => [trial, settled]),
-          );
-        }
-        if (running.size === 0) return undefined;
-        const candidates = [...running.values()];
-        const [trial, settled] = await Promise.race(
-          this.#options.isRepeatable ? candidates.slice(0, 1) : candidates,
-        );
-        running.delete(trial);
-        if (settled.status === 'rejected') throw settled.reason;
-        this.#port.onResult(settled.value);
-        if (take(settled.value)) return settled.value;
-      }
-    } finally {
-      cancel.abort();
-      await Promise.all(running.values());
+    const first = failing.at(-1)!;
+    for (const run of new Set([...failing.slice(0, 2), first])) {
+      const reruns = { failed: 0, failedOtherwise: 0, of: 0 };
+      const isReliable = () => reruns.of - reruns.failed <= MAX_MISSES;
+      // Failing and passing runs take different times. Only a count in the order of their starts is fair at any moment.
+      const take = (result: TrialResult) => {
+        reruns.of += 1;
+        if (this.#shows(result, finding.symptom)) reruns.failed += 1;
+        else if (hasFailed(result)) reruns.failedOtherwise += 1;
+        this.#offer(finding, run, { ...reruns });
+        return run !== first && !isReliable();
+      };
+      await this.#trials.run(this.#trials.copies('confirm', run, this.#options.isRepeatable ? 1 : RERUNS), {
+        take,
+      });
+      if (isReliable()) return;
     }
   }
 }

@@ -1,7 +1,10 @@
 /** The logic of `skep hunt`. */
-export { type Finding, Hunt, type HuntPort, type Trial, type TrialResult } from './hunt.ts';
+export { findingInWords, findingReport, formatNodeLine } from './finding-text.ts';
+export { type Alarm, type Finding, Hunt, type HuntPort, repeats } from './hunt.ts';
 export { Roles } from './roles.ts';
 export { scenarioWith } from './scenario-text.ts';
-export { symptomsOf, timelineInWords } from './symptoms.ts';
+export { listed, symptomsOf, timelineInWords } from './symptoms.ts';
 export { faultsIn, type HuntPlan, Targets } from './targets.ts';
-export { longFaults } from './timelines.ts';
+export { kindsOf, longFaults } from './timelines.ts';
+export { isSearch, type Trial, type TrialResult } from './trials.ts';
+export { type NodeLine, UsualLines } from './unusual-lines.ts';

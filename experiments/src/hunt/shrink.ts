@@ -11,6 +11,8 @@ export interface Step {
   /** Names the change. A hunt tries each change only once. */
   readonly id: string;
   readonly timeline: readonly Timed[];
+  /** True if it hits fewer nodes than before. It may then fail only because one of them happens to be the leader. */
+  readonly needsLuck?: boolean;
 }
 
 interface Failing {
@@ -82,6 +84,9 @@ function* reductions(timeline: readonly Timed[]): Generator<Step> {
 function* allSteps(targets: Targets, failing: Failing, violationMs: number): Generator<Step> {
   const { timeline } = failing;
   yield* guesses(targets, failing, violationMs);
+  // A series can mix kinds, and then one of them is often enough.
+  for (const ofKind of Map.groupBy(faultsIn(timeline), ({ kind }) => kind).values())
+    if (ofKind.length > 1) yield keeping(ofKind);
   const units = unitsOf(timeline);
   yield keeping(units.filter(([first]) => first!.atMs <= violationMs).flat());
   for (const part of partsOf(units)) yield keeping(units.filter((unit) => !part.includes(unit)).flat());
@@ -95,9 +100,13 @@ function* allSteps(targets: Targets, failing: Failing, violationMs: number): Gen
   }
 }
 
-/** `violationMs` is the time of the failure. No step is empty, because the control has already tried that. */
+/** `violationMs` is the time of the failure. No step is empty, because the control tries that. */
 export function stepsFrom(targets: Targets, failing: Failing, violationMs = Infinity): Step[] {
   const steps = new Map([...allSteps(targets, failing, violationMs)].map((step) => [step.id, step]));
   steps.delete(keeping(failing.timeline).id);
-  return [...steps.values()].filter(({ timeline }) => timeline.length > 0 && targets.allows(timeline));
+  const reachOf = (timeline: readonly Timed[]) =>
+    new Set(faultsIn(timeline).flatMap(({ fault, role }) => (role ? targets.nodes : fault.nodes))).size;
+  return [...steps.values()]
+    .filter(({ timeline }) => timeline.length > 0 && targets.allows(timeline))
+    .map((step) => ({ ...step, needsLuck: reachOf(step.timeline) < reachOf(failing.timeline) }));
 }

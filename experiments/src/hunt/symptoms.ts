@@ -9,7 +9,7 @@ import {
   scriptTitle,
 } from '@skep/contract';
 import { describeFinding, invariantOutcome } from '../verdicts/reasons.ts';
-import { type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
+import { allNodes, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
 
 export interface Symptom {
   /** Equal if the same expectation fails in the same way, and for the same crash. */
@@ -19,12 +19,22 @@ export interface Symptom {
   readonly atMs: number | undefined;
   /** Whether a correct program could fail in this way only because it runs too slowly. */
   readonly dependsOnTime: boolean;
+  /** True if a read returned values that a correct program never returns, under any load. */
+  readonly isWrongData: boolean;
+  /** The failed check. */
+  readonly outcome: ExpectationOutcome;
 }
 
 function dependsOnTime({ expectation, reason }: ExpectationOutcome): boolean {
   if (reason?.kind === 'program') return reason.cause === 'not-ready';
   if (reason?.kind === 'workload' && reason.problem === 'lost') return false;
   return !['assertions', 'invariants', 'integrity', 'linearizable', 'ordered'].includes(expectation);
+}
+
+/** An empty read is no proof, because a command that times out may print nothing and still exit with 0. */
+function isWrongData({ expectation, reason }: ExpectationOutcome): boolean {
+  if (reason?.kind !== 'workload') return false;
+  return expectation === 'integrity' || (expectation === 'linearizable' && !reason.isReadEmpty);
 }
 
 function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
@@ -69,12 +79,15 @@ export function symptomsOf({ verdict, expectations, violations }: RunRecord, tar
         text: isOutside ? `${text}. This is a client, which got no faults itself` : text,
         atMs,
         dependsOnTime: dependsOnTime(outcome),
+        isWrongData: isWrongData(outcome),
+        outcome,
       };
     })
     .sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
 }
 
-const listed = (words: readonly string[]) => words.join(', ').replace(/, (?=[^,]+$)/, ' and ');
+/** For example "a, b and c". */
+export const listed = (words: readonly string[]) => words.join(', ').replace(/, (?=[^,]+$)/, ' and ');
 
 function nodesInWords(nodes: readonly string[], { plan, nodes: pool }: Targets): string {
   const groupOf = (slot: string) => memberOf(plan.cluster, slot)?.group ?? prefixOf(slot);
@@ -83,10 +96,26 @@ function nodesInWords(nodes: readonly string[], { plan, nodes: pool }: Targets):
   return listed(nodes.length > 4 ? [...nodes.slice(0, 3), `${nodes.length - 3} more`] : nodes);
 }
 
-function effectInWords(fault: TimedFault['fault'], targets: Targets): string {
+/** The other side of a partition. `isOfAnyNode` is set if the fault's own node varies, so that names would be wrong. */
+function otherSideInWords(
+  fault: { nodes: string[]; from?: string[] | undefined },
+  targets: Targets,
+  isOfAnyNode: boolean,
+) {
+  const { plan, nodes: pool, hasOtherGroups } = targets;
+  const count = fault.nodes.length + fault.from!.length;
+  if (hasOtherGroups && count === allNodes(plan).length) return 'all other nodes';
+  if (hasOtherGroups && count === pool.length)
+    return `only the other nodes of ${listed([plan.hunt.nodes].flat())}`;
+  if (!isOfAnyNode) return nodesInWords(fault.from!, targets);
+  return count === pool.length ? 'the others' : 'some others';
+}
+
+function effectInWords(fault: TimedFault['fault'], targets: Targets, isOfAnyNode: boolean): string {
   const was = fault.nodes.length > 1 ? 'were' : 'was';
   const cuts = { both: `${was} cut off from`, in: 'could not receive from', out: 'could not send to' };
-  if (fault.kind === 'partition') return `${cuts[fault.way]} ${nodesInWords(fault.from!, targets)}`;
+  if (fault.kind === 'partition')
+    return `${cuts[fault.way]} ${otherSideInWords(fault, targets, isOfAnyNode)}`;
   if (fault.kind === 'degrade' && fault.lossRate === 1) return 'were cut off from each other';
   if (fault.kind === 'degrade') return `lost ${Math.round(fault.lossRate! * 100)} % of the packets`;
   if (cutsPower(fault)) return 'lost power';
@@ -99,10 +128,7 @@ function faultInWords(faults: readonly TimedFault[], targets: Targets): string {
   const disk = 'disk' in fault && fault.disk === 'lose' ? ' with disk loss' : '';
   const duration = 'forMs' in fault ? ` for ${fault.forMs! / 1_000} s` : '';
   const isSeries = faults.length > 1;
-  let what = effectInWords(fault, targets);
-  // The other side of a partition depends on the node.
-  const cutsAll = fault.kind === 'partition' && fault.from!.length >= targets.nodes.length - 1;
-  if (isSeries || role) what = what.replace(/(from|to) .*/, cutsAll ? '$1 the others' : '$1 some others');
+  const what = effectInWords(fault, targets, isSeries || role !== undefined);
   let subject = role ? `the node with ${role}` : nodesInWords(fault.nodes, targets);
   if (isSeries)
     subject = faults.length === targets.nodes.length ? 'each node' : `each of ${faults.length} nodes`;

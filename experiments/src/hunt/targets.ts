@@ -6,6 +6,7 @@ import {
   type Fault,
   faultDurationMs,
   firstTimeMs,
+  type HuntFaultKind,
   HuntSettings,
   hasSeparateClients,
   isProcessFault,
@@ -44,9 +45,10 @@ export interface TimedFault {
   /** Stays the same while the timeline shrinks. */
   readonly id: number;
   readonly atMs: number;
+  readonly kind: HuntFaultKind;
   readonly fault: Fault;
-  /** Set on the faults that hit each node in turn. Shrinking treats them as one. */
-  readonly turn?: boolean | undefined;
+  /** The faults that hit each node in turn share this name. Shrinking treats them as one. */
+  readonly turn?: string | undefined;
   /** A metric such as `store.isLeader`. The fault then hits the node at which that is highest, instead of its own node. */
   readonly role?: string | undefined;
 }
@@ -63,9 +65,9 @@ export type Timed = TimedFault | TimedAction;
 export const faultsIn = (timeline: readonly Timed[]): TimedFault[] =>
   timeline.filter((each) => 'fault' in each);
 
-/** Splits a timeline into single entries, and the series that hits each node in turn. */
+/** Splits a timeline into single entries, and the series that hit each node in turn. */
 export function unitsOf(timeline: readonly Timed[]): Timed[][] {
-  return [...Map.groupBy(timeline, (each) => ('turn' in each && each.turn ? 'turn' : each.id)).values()];
+  return [...Map.groupBy(timeline, (each) => ('turn' in each && each.turn) || each.id).values()];
 }
 
 /** A time during which no other fault may hit these nodes. */
@@ -137,6 +139,8 @@ export class Targets {
   /** The nodes of `hunt.nodes`. */
   readonly nodes: readonly string[];
   readonly arePrograms: boolean;
+  /** True if the cluster has further nodes, such as clients or a coordinator. */
+  readonly hasOtherGroups: boolean;
   /** The metrics that single out one of these nodes, such as `store.isLeader`. */
   readonly roles: readonly string[];
   /** The time that a node needs to come back after a fault. */
@@ -148,6 +152,7 @@ export class Targets {
     this.plan = plan;
     this.nodes = candidatesOf(plan, plan.hunt.nodes);
     this.arePrograms = this.nodes.some(runsProgram);
+    this.hasOtherGroups = allNodes(plan).length > this.nodes.length;
     this.roles = roles.filter((metric) => [plan.hunt.nodes].flat().includes(metric.split('.')[0]!));
     this.#startMs = this.arePrograms ? PROGRAM_START_MS : Math.ceil(startupMs / 1_000 + 1) * 1_000;
     this.#planned = plan.timeline.flatMap((entry) => {

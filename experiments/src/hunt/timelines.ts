@@ -1,7 +1,7 @@
 /**
  * Generates the timelines of a hunt. It mixes three styles from the start, because each finds other bugs:
  * - A *series* applies one kind of short fault to each node in turn, to a majority, and to all nodes. It reaches the
- *   leader without knowing it.
+ *   leader without knowing it. One early series also has a fault of every kind that would otherwise come late.
  * - A *long* fault outlasts the timeouts of a program, and lets a node fall far behind.
  * - A *random* timeline mixes the kinds, lets them overlap, and has the user's own actions.
  */
@@ -15,6 +15,10 @@ export type Style = 'series' | 'long' | 'random';
 const styles: readonly Style[] = ['series', 'series', 'long', 'series', 'long', 'random'];
 /** The other kinds are variants of these, so these come first. */
 const basicKinds: readonly HuntFaultKind[] = ['crash', 'partition', 'pause'];
+/** These take a node down. Their series end with two faults that overlap. */
+const downKinds: readonly HuntFaultKind[] = ['crash', 'power', 'stop', 'pause'];
+/** The series with this number, counted from 0, is the last one in the first round of `styles`. */
+const MIXED_SERIES = 2;
 const scopes = ['one', 'majority', 'all'] as const;
 
 interface Recipe {
@@ -26,7 +30,11 @@ interface Recipe {
   readonly losing?: readonly string[] | undefined;
   /** For the scope `one`: the node. By default, a random one. */
   readonly slot?: string;
+  /** For the scope `one`: cuts the node off from the other groups too, such as its clients or its coordinator. */
+  readonly isolates?: boolean;
 }
+
+type Variant = Pick<Recipe, 'kind' | 'losing'>;
 
 /** The time of an early fault. The programs have done some work by then. */
 export const FIRST_FAULT_MS = 2_000;
@@ -45,7 +53,7 @@ const MAX_DRAWS = 100;
 
 /** Returns undefined if there are too few nodes for the recipe. */
 function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | undefined {
-  const { kind, scope, forMs, lossRate, losing, slot: chosen } = recipe;
+  const { kind, scope, forMs, lossRate, losing, slot: chosen, isolates } = recipe;
   const pool = targets.nodes;
   const some = (list: readonly string[], count: number) => {
     const drawn = shuffle(random, [...list]).slice(0, count);
@@ -90,9 +98,9 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
       // One fault cuts every link within a set of nodes. Partitions would need one entry per node.
       if (kind === 'partition' && scope === 'all' && pool.length > 1)
         return parse({ kind: 'degrade', with: nodes, lossRate: 1, forMs });
-      // A single node is cut off only from the other targets, so its clients still reach it. A majority is cut off
-      // from the clients too. Otherwise it would be the same cut, seen from the other side.
-      const from = scope === 'one' && rest.length > 0 ? rest : outside;
+      // A majority is always cut off from the other groups too. Otherwise it would be the cut of the minority, seen from
+      // the other side.
+      const from = scope === 'one' && rest.length > 0 && !isolates ? rest : outside;
       const way = kind === 'partition' ? 'both' : random.float() < 0.5 ? 'in' : 'out';
       return parse({ kind: 'partition', from, way, forMs });
     }
@@ -107,16 +115,20 @@ function drawLosing({ plan, nodes }: Targets, random: Random): string[] | undefi
   return chosen.length === 0 ? undefined : others.filter((slot) => chosen.includes(slot));
 }
 
-const kindsOf = ({ plan }: Targets) =>
+/** The kinds of faults that a hunt tries. */
+export const kindsOf = ({ plan }: Targets): HuntFaultKind[] =>
   huntFaultKinds.filter((kind) => new Set(plan.hunt.faults ?? defaultHuntFaults).has(kind));
 
-/** The kinds of faults, and a crash with the loss of disks if the scenario allows that. */
-function variantsOf(targets: Targets, random: Random): Pick<Recipe, 'kind' | 'losing'>[] {
+/** The user has asked for this variant, and so probably suspects it. */
+const isAdded = ({ kind, losing }: Variant) =>
+  losing !== undefined || !new Set<string>(defaultHuntFaults).has(kind);
+
+/** The kinds of faults, and a crash with the loss of disks if the scenario allows that. The added ones come first. */
+function variantsOf(targets: Targets, random: Random): Variant[] {
   const losing = drawLosing(targets, random);
-  return [
-    ...kindsOf(targets).map((kind) => ({ kind })),
-    ...(losing ? [{ kind: 'crash' as const, losing }] : []),
-  ];
+  const variants: Variant[] = kindsOf(targets).map((kind) => ({ kind }));
+  if (losing) variants.push({ kind: 'crash', losing });
+  return [...variants.filter(isAdded), ...variants.filter((each) => !isAdded(each))];
 }
 
 /** Adds an entry at the first free time from its own. Returns false if there is none. */
@@ -147,55 +159,90 @@ export function baselineTimeline(targets: Targets): Timed[] {
 function seriesOf(targets: Targets, seed: string, number: number): Timed[] {
   const random = new RandomStream(seed, `hunt/series/${number}`);
   const variants = variantsOf(targets, random);
-  const basic = variants.filter(({ kind, losing }) => basicKinds.includes(kind) && !losing);
-  const others = variants.filter((each) => !basic.includes(each));
-  const round = [basic, others].flatMap((list) =>
-    [0, 1].flatMap((side) => list.map((each) => ({ ...each, side }))),
+  const early = variants.filter((each) => isAdded(each) || basicKinds.includes(each.kind));
+  const late = variants.filter((each) => !early.includes(each));
+  const round = [early, late].flatMap((list) =>
+    [0, 1].flatMap((side) => list.map((variant) => ({ variant, side }))),
   );
-  const { side, ...variant } = round[number % round.length]!;
+  const { variant, side } = round[number % round.length]!;
   const coins = new RandomStream(seed, `hunt/${variant.kind}/${Math.floor(number / round.length)}`);
   const [beginsWithAll, startsEarly] = [0, 1].map(() => randomInt(coins, 2) === side);
   const { longestMs } = targets.plan.hunt;
   const forMs = Math.min(SHORT_FAULT_MS, longestMs);
-  const faultFor = (fields: Pick<Recipe, 'scope' | 'slot'>) =>
-    faultOf(targets, { ...variant, forMs, lossRate: LOSS_RATE, ...fields }, random);
+  const entryFor = (fields: Pick<Recipe, 'scope'> & Partial<Recipe>, of: Variant = variant) => ({
+    kind: of.kind,
+    fault: faultOf(targets, { ...of, forMs, lossRate: LOSS_RATE, ...fields }, random),
+  });
   const pool = shuffle(random, [...(variant.losing ?? targets.nodes)]);
   const takesRoles = pool.length > MAX_IN_TURN && variant.kind !== 'partial' && !variant.losing;
   const roles = takesRoles ? targets.roles : [];
-  const inTurn = pool.slice(0, MAX_IN_TURN).map((slot, at) => {
-    return { fault: faultFor({ scope: 'one', slot }), role: roles[at], turn: pool.length > 1 };
-  });
-  const wide = (['majority', 'all'] as const).map((scope) => ({ fault: faultFor({ scope }) }));
+  const inTurn = (variant.kind === 'partition' ? [false, true] : [side === 1]).flatMap((isolates, pass) =>
+    pool.slice(0, MAX_IN_TURN).map((slot, at) => ({
+      ...entryFor({ scope: 'one', slot, isolates }),
+      role: roles[at],
+      turn: pool.length > 1 ? `pass ${pass + 1}` : undefined,
+    })),
+  );
+  const wide = (['majority', 'all'] as const).map((scope) => entryFor({ scope }));
+  const entries = beginsWithAll ? [...wide.toReversed(), ...inTurn] : [...inTurn, ...wide];
+  if (number === MIXED_SERIES) {
+    const tried = round.slice(0, number + 1).map((each) => each.variant);
+    for (const other of variants.filter((each) => !tried.includes(each)))
+      entries.push(entryFor({ scope: 'one' }, other));
+  }
   const timeline: Timed[] = [];
   const seen = new Set<string>();
   let atMs = startsEarly ? FIRST_FAULT_MS : Math.max(FIRST_FAULT_MS, Math.min(SETTLED_MS, 2 * forMs));
-  for (const { fault, ...fields } of beginsWithAll
-    ? [...wide.toReversed(), ...inTurn]
-    : [...inTurn, ...wide]) {
-    // In a small cluster, two scopes can give the same fault.
+  for (const { fault, ...fields } of entries) {
+    // In a small cluster, two scopes can give the same fault. Without other groups, so do the two cuts.
     if (fault === undefined || seen.has(JSON.stringify(fault))) continue;
     seen.add(JSON.stringify(fault));
     if (append(targets, timeline, { id: timeline.length, atMs, fault, ...fields }))
       atMs = targets.endOf(timeline.at(-1)!) + Math.min(GAP_MS, forMs);
   }
+  // One node misses some writes, and then comes back while a node that has them is down.
+  if (downKinds.includes(variant.kind) && pool.length > 1) {
+    const downMs = Math.min(2 * SHORT_FAULT_MS, longestMs);
+    for (const slot of pool.slice(0, 2)) {
+      const { kind, fault } = entryFor({ scope: 'one', slot, forMs: downMs });
+      if (fault && append(targets, timeline, { id: timeline.length, atMs, kind, fault }))
+        atMs = timeline.at(-1)!.atMs + Math.round(downMs / 2);
+    }
+  }
   return timeline;
 }
 
-/** One fault of each kind and scope, with the longest duration. All kinds hit one node first. */
+/**
+ * One fault of each kind and scope, with the longest duration. All kinds hit one node first. The two cuts lead, because
+ * a node behind a cut goes on working, and so meets its own timeouts as well as those of the others.
+ */
 export function longFaults(targets: Targets, seed: string): TimedFault[] {
   const random = new RandomStream(seed, 'hunt/long');
   const variants = variantsOf(targets, random);
-  const faults = scopes.flatMap((scope) =>
-    variants.flatMap((variant) => {
-      const recipe = { ...variant, scope, forMs: targets.plan.hunt.longestMs, lossRate: LOSS_RATE };
-      const fault = faultOf(targets, recipe, random);
-      if (fault === undefined) return [];
-      const atMs = targets.firstFreeTime({ id: 0, atMs: FIRST_FAULT_MS, fault }, []);
-      return atMs < Infinity ? { id: 0, atMs, fault } : [];
+  const isCut = ({ kind }: Variant) => kind === 'partition';
+  const ordered = [...variants.filter(isCut), ...variants.filter((each) => !isCut(each))];
+  const recipes = scopes.flatMap((scope) =>
+    ordered.flatMap((variant) => {
+      const hasTwoCuts =
+        isCut(variant) && scope === 'one' && targets.hasOtherGroups && targets.nodes.length > 1;
+      return (hasTwoCuts ? [false, true] : [false]).map((isolates) => ({ ...variant, scope, isolates }));
     }),
   );
+  const faults = recipes.flatMap((recipe) => {
+    const fault = faultOf(
+      targets,
+      { ...recipe, forMs: targets.plan.hunt.longestMs, lossRate: LOSS_RATE },
+      random,
+    );
+    if (fault === undefined) return [];
+    // Only a leader has a lease to lose at a coordinator.
+    const role = recipe.isolates ? targets.roles[0] : undefined;
+    const wanted = { id: 0, atMs: FIRST_FAULT_MS, kind: recipe.kind, fault, role };
+    const atMs = targets.firstFreeTime(wanted, []);
+    return atMs < Infinity ? { ...wanted, atMs } : [];
+  });
   // In a small cluster, two recipes can give the same fault.
-  return [...new Map(faults.map((each) => [JSON.stringify(each), each])).values()];
+  return [...new Map(faults.map((each) => [JSON.stringify(each.fault), each])).values()];
 }
 
 /** The timeline of a run of the search. `index` counts from 0. */
@@ -255,10 +302,11 @@ function randomTimeline(targets: Targets, seed: string, number: number): Timed[]
         forMs: rounded(logUniform(minMs, maxMs)),
         lossRate: Math.round(logUniform(5, 80)) / 100,
         losing: kind === 'crash' && random.float() < 0.5 ? losing : undefined,
+        isolates: targets.hasOtherGroups && random.float() < 0.5,
       },
       random,
     );
-    if (fault === undefined || !append(targets, timeline, { id: timeline.length, atMs: nextMs, fault }))
+    if (fault === undefined || !append(targets, timeline, { id: timeline.length, atMs: nextMs, kind, fault }))
       continue;
     added += 1;
     advance();

@@ -31,7 +31,7 @@ export interface RunTask {
   /** Runs the scenario on a runner, and passes its data to the listener. */
   measure(listener: RunListener): Promise<RunRecord>;
   /** Receives the data too, for example to show it. */
-  readonly watcher?: Partial<Pick<RunListener, 'onEvent' | 'onSample' | 'onProgress' | 'onTrace'>>;
+  readonly watcher?: Partial<Pick<RunListener, 'onEvent' | 'onSample' | 'onLog' | 'onProgress' | 'onTrace'>>;
   /** Whether the caller has had other runs beside this one. @default false */
   isShared?(): boolean;
   /** Whether this error of `measure` only makes the run inconclusive. By default, no error does. */
@@ -72,7 +72,10 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
       bundle.sample(sample);
       watcher?.onSample?.(sample);
     },
-    onLog: (slot, text) => bundle.log(slot, text),
+    onLog(slot, text) {
+      bundle.log(slot, text);
+      watcher?.onLog?.(slot, text);
+    },
     onHistory: (history) => bundle.history(history),
     onInterrupt(record) {
       partial = record;

@@ -114,14 +114,16 @@ function describeCatchingUp(
   return ` It lacked ${lackedBefore} at ${time(first.read.beganMs)}, so it may still be catching up. Try a longer \`recovery\`.`;
 }
 
+const isEmptyRead = (operation: Add | Read | undefined, history: History) =>
+  operation?.kind === 'read' && operation.code === 0 && valuesOf(history, operation).size === 0;
+
 /**
  * A pipe has the exit code of its last command, so a failed read can look like an empty store. Skep does not set
  * `pipefail` itself, because `grep -q` would then make correct commands fail.
  */
 export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Evidence): string[] {
   const hasPipe = /(?<!\|)\|(?!\|)/.test(plan.read);
-  if (!hasPipe || blamed?.kind !== 'read' || blamed.code !== 0 || valuesOf(history, blamed).size > 0)
-    return [];
+  if (!hasPipe || !isEmptyRead(blamed, history)) return [];
   return [
     'That read has no values, and the pipe in `read` may hide an error. Write `out=$(A) && printf %s "$out" | B` instead of `A | B`.',
   ];
@@ -317,7 +319,12 @@ function judge(evidence: Evidence, usable: Partial<typeof checks>): ExpectationO
     const { problem, sentence, shown = [], atMs, slot } = result;
     const lines = shown.flatMap((each) => (each ? describeOperation(each) : []));
     const advice = pipeAdvice(shown.at(-1), evidence);
-    const reason = { kind: 'workload', problem, message: [sentence, ...advice].join(' ') } as const;
+    const reason = {
+      kind: 'workload',
+      problem,
+      message: [sentence, ...advice].join(' '),
+      ...(isEmptyRead(shown.at(-1), evidence.history) && { isReadEmpty: true }),
+    } as const;
     return {
       expectation,
       outcome: 'failed',

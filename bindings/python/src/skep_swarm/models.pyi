@@ -496,6 +496,7 @@ class ReasonReason9(TypedDict):
     kind: Literal['workload']
     problem: str
     message: str
+    isReadEmpty: NotRequired[bool]
 
 
 class ReasonReason10(TypedDict):

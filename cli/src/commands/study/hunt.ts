@@ -19,7 +19,8 @@ The scenario names the nodes that get faults, and the time that they have to rec
   hunt: { nodes: store, recovery: 20s }
 A scenario with a workload needs no such line.
 The hunt runs it without faults, and then with series of short faults, long faults and random timelines. It shrinks
-a failing timeline, repeats it, and writes it to a scenario file beside yours. \`skep new program\` writes an example.
+a failing timeline, repeats it, and writes it to a scenario file beside yours. The run's bundle gets a bug report,
+finding.md. \`skep new program\` writes an example.
 --runs and --for limit only the search. Shrinking takes up to about 5 more minutes, and then the reruns follow.
 On AWS, shrinking takes about ${PAID_SHRINK_RUNS} runs instead, and --instance-hours limits all runs together.
 

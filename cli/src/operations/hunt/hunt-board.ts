@@ -1,17 +1,24 @@
 /** Shows the progress of a hunt in the terminal. */
 
-import { type Hunt, type Trial, type TrialResult, timelineInWords } from '@skep/experiments/hunt';
+import { join } from 'node:path';
+import { studyFiles } from '@skep/contract';
+import {
+  type Alarm,
+  type Hunt,
+  isSearch,
+  type Trial,
+  type TrialResult,
+  timelineInWords,
+} from '@skep/experiments/hunt';
 import type { Context } from '../../basics/context.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
 import type { Jobs } from './load.ts';
 import type { HuntAssignment } from './options.ts';
 
-const searchPhases = ['baseline', 'series', 'long', 'random'];
-
 /** For example "run 3" or "rerun 1". */
-export const labelOf = ({ phase, number }: Trial) =>
-  `${searchPhases.includes(phase) ? 'run' : phase.replace('confirm', 'rerun')} ${number}`;
+export const labelOf = (trial: Trial) =>
+  `${isSearch(trial) ? 'run' : trial.phase.replace('confirm', 'rerun')} ${trial.number}`;
 
 export type HuntBoard = ReturnType<typeof createHuntBoard>;
 
@@ -28,6 +35,7 @@ export function createHuntBoard(
   const note = (line: string) => board.print(line);
   const startedAtMs = now();
   let notedJobs = jobs.count;
+  let hasNotedOverload = false;
   const timeLeft = () => {
     const [done, tookMs] = [hunt.results.length, now() - startedAtMs];
     const leftMs = Math.min(forMs - tookMs, done < 2 ? Infinity : (tookMs / done) * (runs - done));
@@ -36,7 +44,7 @@ export function createHuntBoard(
   /** `running` has the time that each run has reached. */
   const show = (running: ReadonlyMap<Trial, number>) => {
     const fraction = Math.min(1, Math.max(hunt.results.length / runs, (now() - startedAtMs) / forMs));
-    const isSearching = hunt.findings.every(({ reruns }) => reruns);
+    const isSearching = running.keys().every(isSearch);
     // Without a terminal, the line after each run shows the progress.
     if (!output.progress.isTTY) return;
     board.show([
@@ -52,18 +60,27 @@ export function createHuntBoard(
     ]);
   };
   const printResult = (result: TrialResult) => {
-    const { phase, timeline, record, wasOverloaded } = result;
-    const left = searchPhases.includes(phase) ? timeLeft() : '';
+    const { timeline, record, wasOverloaded } = result;
+    const left = isSearch(result) ? timeLeft() : '';
     const words = timelineInWords(timeline, hunt.targets) + (left && ` (${left})`);
     note(printable(`  ${labelOf(result).padEnd(10)} ${record.verdict.padEnd(7)} ${words}`));
-    if (record.problem) note(printable(`             ${record.problem.split('\n')[0]}`));
-    if (wasOverloaded) note('             This computer was overloaded during that run.');
+    for (const line of record.problem?.split('\n') ?? []) note(printable(`             ${line}`));
+    if (wasOverloaded && !hasNotedOverload) {
+      note('This computer is overloaded, which can slow the programs down.');
+      hasNotedOverload = true;
+    }
     if (jobs.count !== notedJobs) note(`Running ${jobs.count} at a time. --jobs sets another number.`);
     notedJobs = jobs.count;
+  };
+  const printAlarm = ({ run, symptom }: Alarm, isInDoubt: boolean) => {
+    const headline = isInDoubt ? 'Possible failure' : 'Found a failure';
+    note(printable(`${headline} in ${labelOf(run)}: ${symptom.text}.`));
+    note(`  report        ${join(run.bundle!, studyFiles.report)}`);
+    if (isInDoubt) note('  The other runs may have slowed it down, so it must also fail alone.');
   };
   const settle = () => {
     if (output.progress.isTTY) board.show([]);
     board.settle();
   };
-  return { note, show, printResult, settle };
+  return { note, show, printResult, printAlarm, settle };
 }

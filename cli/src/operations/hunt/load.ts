@@ -15,13 +15,15 @@ export interface Load {
   readonly busyShare: number;
   /** The share of the memory that was free before the run, and that it then took. */
   readonly memoryShare: number;
+  /** The mean number of the hunt's runs during this one, with itself. @default 1 */
+  readonly runs?: number;
 }
 
 export const isOverload = ({ busyShare }: Load): boolean => busyShare > OVERLOAD_SHARE;
 
-/** How many runs with this load fit at the same time. */
-export function jobsFor({ busyShare, memoryShare }: Load): number {
-  const fitting = Math.floor(Math.min(TARGET_SHARE / busyShare, MEMORY_SHARE / memoryShare));
+/** How many runs with this load fit at the same time. The load of other programs counts as that of the runs. */
+export function jobsFor({ busyShare, memoryShare, runs = 1 }: Load): number {
+  const fitting = Math.floor(Math.min((runs * TARGET_SHARE) / busyShare, MEMORY_SHARE / memoryShare));
   return Math.max(1, Math.min(MAX_JOBS, fitting));
 }
 
@@ -30,6 +32,10 @@ export class Jobs {
   count: number;
   readonly max: number;
   readonly #adapts: boolean;
+  /** The number of runs that would have fitted, by the load of the previous run. */
+  #fitted = 1;
+  /** A run that starts while another ends seems to need no memory. So the first run's need counts for all. */
+  #memoryShare = 0;
 
   constructor({ isLocal = false, simulates }: Abilities, given: number | undefined) {
     this.#adapts = isLocal && given === undefined;
@@ -40,9 +46,14 @@ export class Jobs {
   /** Takes the load of a finished run into account. The run began when the number was `countAtStart`. */
   adapt(load: Load, isBaseline: boolean, countAtStart: number): void {
     if (!this.#adapts) return;
-    if (isBaseline) this.count = jobsFor(load);
+    if (isBaseline) this.#memoryShare = load.memoryShare;
+    const fitting = isOverload(load) ? 1 : jobsFor({ ...load, memoryShare: this.#memoryShare });
+    if (isBaseline) this.count = fitting;
     // The runs that share an overload end at about the same time, and must lower the number only once.
     else if (isOverload(load)) this.count = Math.min(this.count, Math.max(1, countAtStart - 1));
+    // One run can be light only because its nodes were down, so a higher number needs two in a row.
+    else this.count = Math.max(this.count, Math.min(fitting, this.#fitted));
+    this.#fitted = fitting;
   }
 }
 
@@ -69,14 +80,19 @@ export class LoadMeter {
   #hasTimeline = false;
   #from: ProcessorTimes;
   #to: ProcessorTimes | undefined;
+  readonly #runs = { sum: 0, samples: 0 };
 
   constructor(readTimes = processorTimes) {
     this.#readTimes = readTimes;
     this.#from = readTimes();
   }
 
-  /** Call this with each progress of the run, because the meter sees the memory only then. */
-  observe(phase: string | undefined): void {
+  /** Call this with each progress of the run, because the meter sees the memory and the number of runs only then. */
+  observe(phase: string | undefined, runs = 1): void {
+    if (phase === 'running') {
+      this.#runs.sum += runs;
+      this.#runs.samples += 1;
+    }
     this.#leastBytes = Math.min(this.#leastBytes, process.availableMemory());
     if (phase === 'running' && !this.#hasTimeline) {
       this.#hasTimeline = true;
@@ -90,6 +106,7 @@ export class LoadMeter {
     return {
       busyShare: 1 - (to.idle - this.#from.idle) / Math.max(1, to.total - this.#from.total),
       memoryShare: 1 - this.#leastBytes / this.#freeBytes,
+      runs: this.#runs.sum / this.#runs.samples || 1,
     };
   }
 }

@@ -1,4 +1,4 @@
-import type { Hunt } from '@skep/experiments/hunt';
+import { type Hunt, UsualLines } from '@skep/experiments/hunt';
 import { expect, it } from 'vitest';
 import type { Output } from '../../basics/terminal/output.ts';
 import { HuntReport } from './report.ts';
@@ -7,22 +7,28 @@ const run = (verdict: string, entry: object, phase = 'long') => ({
   phase,
   bundle: 'run',
   timeline: [entry],
-  record: { verdict },
+  record: { verdict, metrics: { acknowledged: 40 } },
 });
 
 function summaryOf(results: object[], settings: object = {}): string[] {
-  const targets = { plan: { name: 'app', hunt: settings } };
-  const hunt = { findings: [], dismissed: [], results, targets } as unknown as Hunt;
+  const targets = { plan: { name: 'app', hunt: settings, workload: {} }, arePrograms: true };
+  const hunt = { findings: [], doubts: [], results, targets } as unknown as Hunt;
   const lines: string[] = [];
   const output = { line: (text: string) => lines.push(text), result() {} } as unknown as Output;
-  new HuntReport(hunt, { file: 'app.yaml', text: '', flags: {}, runner: 'kubernetes' }).print(output, true);
+  new HuntReport(hunt, {
+    file: 'app.yaml',
+    text: '',
+    flags: {},
+    runner: 'kubernetes',
+    usualLines: new UsualLines(),
+  }).print(output, true);
   return lines;
 }
 
 it('does not count the faults of a run that could not be completed', () => {
   const results = [
-    run('passed', { fault: { kind: 'stop' } }),
-    run('inconclusive', { fault: { kind: 'crash' } }),
+    run('passed', { atMs: 0, kind: 'stop', fault: {} }),
+    run('inconclusive', { atMs: 0, kind: 'crash', fault: {} }),
   ];
   expect(summaryOf(results)).toContain('  faults        1 stop');
 });
@@ -31,4 +37,13 @@ it('counts the completed runs that had an action among their faults', () => {
   const action = { action: 0 };
   const results = [run('passed', action, 'baseline'), run('passed', action), run('inconclusive', action)];
   expect(summaryOf(results, { actions: [{}] })).toContain('  actions       among the faults of 1 run');
+});
+
+it('names the kinds that it has not tried, counts the adds, and advises power only if it is not listed', () => {
+  const results = [1, 2].map(() => run('passed', { atMs: 0, kind: 'crash', fault: {} }));
+  const lines = summaryOf(results, { faults: ['crash', 'one-way', 'power'] });
+  expect(lines).toContain('  not tried     one-way and power');
+  expect(lines).toContain('  adds          80 acknowledged');
+  expect(lines.join()).not.toContain('add `power`');
+  expect(summaryOf(results).join()).toContain('add `power`');
 });

@@ -1,23 +1,31 @@
-/** Writes the scenario file of each finding, and reports the result of a hunt. */
-import { existsSync, writeFileSync } from 'node:fs';
+/** Writes the scenario file and the bug report of each finding, and reports the result of a hunt. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
-import { cutsPower, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
+import { bundleLog, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { runWarnings, shellCommand } from '@skep/experiments';
 import {
   type Finding,
   faultsIn,
+  findingInWords,
+  findingReport,
+  formatNodeLine,
   type Hunt,
+  kindsOf,
+  listed,
+  type NodeLine,
+  repeats,
   scenarioWith,
   symptomsOf,
   type TrialResult,
-  timelineInWords,
+  type UsualLines,
 } from '@skep/experiments/hunt';
 import { problemOf, type TestCase, writeJunit } from '../../basics/junit.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { placeOptions } from '../../runners/interface/flags.ts';
 import { saving } from '../run/saving.ts';
+import { labelOf } from './hunt-board.ts';
 import type { HuntFlags } from './options.ts';
 
 interface Source {
@@ -26,12 +34,18 @@ interface Source {
   readonly text: string;
   readonly flags: HuntFlags;
   readonly runner: string;
+  readonly usualLines: UsualLines;
 }
+
+const BUG_REPORT = 'finding.md';
 
 const OVERLOAD =
   'This computer was overloaded during that run, which can cause a failure. Repeat it on an idle one.';
 
 const UNSYNCED = 'Unsynced writes survived every crash. To lose them, add `power` to hunt.faults.';
+
+const UNUSUAL =
+  '  These log lines are unusual, because no run without faults had them. They need not be the cause:';
 
 export class HuntReport {
   readonly #hunt: Hunt;
@@ -51,28 +65,47 @@ export class HuntReport {
       : 'inconclusive';
   }
 
-  /** Writes a finding beside the user's file, because its commands start in that folder. Never replaces another file. */
+  /**
+   * Writes a finding's scenario beside the user's file, because its commands start in that folder. Never replaces another
+   * file. The bug report goes into the finding's bundle.
+   */
   save(finding: Finding, note: (line: string) => void): void {
     const { file, text } = this.#source;
-    const { reruns } = finding;
-    if (reruns && reruns.failed <= reruns.of / 2)
+    const { targets } = this.#hunt;
+    const { reruns, run, isInProgress } = finding;
+    if (reruns && !isInProgress && !repeats(finding))
       note(
         `It failed in only ${reruns.failed} of ${countOf(reruns.of, 'rerun')}. The hunt keeps it, and looks for a better one.`,
       );
+    const isNew = !this.#files.has(finding);
     for (let number = 1; !this.#files.has(finding); number++) {
       const path = `${file.replace(/\.(ya?ml|json)$/, '')}.found-${number}.yaml`;
-      if (existsSync(path)) continue;
-      this.#files.set(finding, path);
-      note(printable(`Found a failure: ${finding.symptom.text}. Repeating and shrinking it.`));
+      if (!existsSync(path)) this.#files.set(finding, path);
     }
     const path = this.#files.get(finding)!;
-    const header = `# ${this.#sentence(finding)}\n# ${this.#command(basename(path))}\n`;
-    saving(() => writeFileSync(path, header + scenarioWith(text, this.#hunt.targets.plan, finding.run)));
+    const command = this.#command(basename(path));
+    const header = `# ${this.#sentence(finding)}\n# ${command}\n`;
+    const bugReport = join(run.bundle!, BUG_REPORT);
+    saving(() => {
+      writeFileSync(path, header + scenarioWith(text, targets.plan, run));
+      writeFileSync(
+        bugReport,
+        findingReport(finding, { targets, command, unusualLines: this.#unusualLines(run) }),
+      );
+    });
+    if (isNew) note(`  bug report    ${bugReport}`);
+  }
+
+  #unusualLines({ bundle, record }: TrialResult): NodeLine[] {
+    const logs = (record.logs ?? [])
+      .values()
+      .map((slot) => [slot, readFileSync(join(bundle!, bundleLog(slot)), 'utf8')] as const);
+    return this.#source.usualLines.unusualIn(logs);
   }
 
   /** `isComplete` is false if an interrupt or an error has ended the hunt. */
   print(output: Output, isComplete: boolean): void {
-    const { findings, results, dismissed, targets } = this.#hunt;
+    const { findings, results, doubts, targets } = this.#hunt;
     const broken = results.filter(({ phase, record }) => phase === 'baseline' && record.verdict !== 'passed');
     const { name } = targets.plan;
     const verdict = isComplete || findings.length > 0 ? this.verdict : 'inconclusive';
@@ -81,7 +114,7 @@ export class HuntReport {
     );
     const found = findings.map((finding) => {
       const file = this.#files.get(finding)!;
-      const { foundInRun, alarms, reruns, needsNoFault, run } = finding;
+      const { foundInRun, alarms, reruns, run } = finding;
       const command = this.#command(relative('', file));
       const { bundle, wasOverloaded } = run;
       const timeline = run.timeline.map(({ id: _, ...entry }) => entry);
@@ -90,27 +123,26 @@ export class HuntReport {
         foundInRun,
         alarms,
         reruns,
-        needsNoFault,
+        needsNoFault: timeline.length === 0,
         timeline,
         file,
         command,
         bundle,
+        bugReport: join(bundle!, BUG_REPORT),
+        unusualLines: this.#unusualLines(run),
         wasOverloaded,
       };
     });
     const problems = [
       ...broken.slice(0, 1).map((result) => ({ result, text: this.#whyBroken(result) })),
-      ...dismissed.map((result) => ({
-        result,
-        text: `Run ${result.number} is inconclusive. It failed ${result.wasOverloaded ? 'on an overloaded computer' : 'beside other runs'}, but not when it ran alone.`,
-      })),
+      ...doubts.map((doubt) => ({ result: doubt.run, text: doubtInWords(doubt) })),
       ...unfinished.slice(0, 1).map((result) => ({
         result,
         text: `${countOf(unfinished.length, 'run')} could not be completed. Run ${result.number}: ${result.record.problem}`,
       })),
     ];
     const blocks: (TestCase & { lines: string[] })[] = [
-      ...found.map(({ summary, file, command }, index) => ({
+      ...found.map(({ summary, file, command, bugReport, unusualLines }, index) => ({
         group: name,
         name: basename(file),
         problem: problemOf('failed'),
@@ -118,12 +150,16 @@ export class HuntReport {
           summary,
           `  scenario      ${file}`,
           `  run it        ${command}`,
+          `  bug report    ${bugReport}`,
           ...placesOf(findings[index]!.run),
+          ...(unusualLines.length > 0
+            ? [UNUSUAL, ...unusualLines.map((line) => `  ${formatNodeLine(line)}`)]
+            : []),
         ],
       })),
       ...problems.map(({ result, text }) => ({
         group: name,
-        name: `run ${result.number}`,
+        name: labelOf(result),
         problem: problemOf('inconclusive'),
         lines: [...text.split('\n'), ...placesOf(result)],
       })),
@@ -158,12 +194,8 @@ export class HuntReport {
     if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
   }
 
-  #sentence({ run, symptom, reruns, needsNoFault }: Finding): string {
-    const count = reruns ? `${reruns.failed} of ${countOf(reruns.of, 'rerun')}` : 'not confirmed';
-    const cause = needsNoFault
-      ? `This failure needs no fault. In a run of ${run.forMs! / 1_000} s without faults`
-      : `After ${timelineInWords(run.timeline, this.#hunt.targets)}`;
-    return printable(`${cause}, ${symptom.text} (${count}).`);
+  #sentence(finding: Finding): string {
+    return printable(findingInWords(finding, this.#hunt.targets));
   }
 
   #command(file: string): string {
@@ -180,33 +212,48 @@ export class HuntReport {
   }
 
   #tried(): string[] {
-    const { findings, results } = this.#hunt;
+    const { findings, results, targets } = this.#hunt;
     const count = (phase: string) => results.filter((each) => each.phase === phase).length;
+    const completed = results.filter(({ record }) => record.verdict !== 'inconclusive');
+    // A run can end at its failure, before its later faults.
     const kinds = Map.groupBy(
-      results.flatMap(({ record, timeline }) =>
-        record.verdict === 'inconclusive' ? [] : faultsIn(timeline),
+      completed.flatMap(({ record, timeline }) =>
+        faultsIn(timeline).filter(({ atMs }) => atMs <= (record.durationMs ?? Infinity)),
       ),
-      ({ fault }) => (cutsPower(fault) ? 'power' : fault.kind),
+      ({ kind }) => kind,
     );
+    const untried = kindsOf(targets).filter((kind) => !kinds.has(kind));
+    const adds = completed.reduce((sum, { record }) => sum + (record.metrics.acknowledged ?? 0), 0);
     const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
     const runs = `1 without faults, ${count('series')} with a series of short faults, ${count('long')} with a long fault and ${count('random')} with random timelines`;
-    const withActions = results
-      .filter(({ phase, record }) => phase !== 'baseline' && record.verdict !== 'inconclusive')
-      .filter(({ timeline }) => timeline.some((each) => 'action' in each));
+    const withActions = completed.filter(
+      ({ phase, timeline }) => phase !== 'baseline' && timeline.some((each) => 'action' in each),
+    );
     const actions = `  actions       among the faults of ${countOf(withActions.length, 'run')}`;
     const outcome = findings.length > 0 ? countOf(findings.length, 'finding') : 'No finding';
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
       : [];
-    const sparesWrites = this.#hunt.targets.arePrograms && kinds.has('crash') && !kinds.has('power');
+    const sparesWrites = targets.arePrograms && kinds.has('crash') && !kindsOf(targets).includes('power');
     return [
       `${outcome} in ${countOf(results.length, 'run')}: ${runs}.`,
       ...(faults ? [`  faults        ${faults}`] : []),
-      ...(this.#hunt.targets.plan.hunt.actions ? [actions] : []),
+      ...(untried.length > 0 ? [`  not tried     ${listed(untried)}`] : []),
+      ...(targets.plan.hunt.actions ? [actions] : []),
+      ...(targets.plan.workload ? [`  adds          ${adds} acknowledged`] : []),
       ...(sparesWrites ? [UNSYNCED] : []),
       ...advice,
     ];
   }
+}
+
+function doubtInWords({ run, symptom, runsAlone }: Hunt['doubts'][number]): string {
+  const place = run.wasOverloaded ? 'on an overloaded computer' : 'beside other runs';
+  const alone =
+    runsAlone > 0
+      ? `That did not happen in ${countOf(runsAlone, 'run')} alone.`
+      : 'The hunt ended before it ran alone.';
+  return `The result of ${labelOf(run)} is inconclusive. It failed ${place}: ${symptom.text}. ${alone}`;
 }
 
 function placesOf({ bundle, record, wasOverloaded }: TrialResult): string[] {

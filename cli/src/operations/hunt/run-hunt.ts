@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { runSizeOf } from '@skep/experiments';
-import { Hunt, type HuntPort, type Trial } from '@skep/experiments/hunt';
+import { Hunt, type HuntPort, type Trial, UsualLines } from '@skep/experiments/hunt';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { packFiles } from '../scenario/program-files.ts';
@@ -40,15 +40,17 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
       folder.unused.delete(result.bundle!);
       board.printResult(result);
     },
+    onAlarm: (alarm, isInDoubt) => board.printAlarm(alarm, isInDoubt),
     onFinding: (finding) => report.save(finding, board.note),
   };
   const hunt = new Hunt(plan, port, assignment.search);
   const board = createHuntBoard(context, hunt, assignment, jobs);
-  const report = new HuntReport(hunt, { file, text, flags, runner: runner.name });
+  const usualLines = new UsualLines();
+  const report = new HuntReport(hunt, { file, text, flags, runner: runner.name, usualLines });
 
   setMaxListeners(0, interrupts.signal);
   const workers = await runner.runs.workers(context, { flags, note: board.note }, jobs.max);
-  const runTrial = trialRunner(context, assignment, { workers, jobs, folder, board });
+  const runTrial = trialRunner(context, assignment, { workers, jobs, folder, board, usualLines });
   const noteDeletion = () => board.note('Deleting the machines. Press Ctrl-C again to stop waiting.');
   if (runner.billing) interrupts.signal.addEventListener('abort', noteDeletion);
   let isComplete = false;

@@ -1,7 +1,7 @@
 /** Performs the runs that a hunt asks for. */
 
 import { join } from 'node:path';
-import { type HuntPort, Roles, type Trial } from '@skep/experiments/hunt';
+import { type HuntPort, Roles, type Trial, UsualLines } from '@skep/experiments/hunt';
 import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -18,13 +18,15 @@ interface TrialParts {
   readonly jobs: Jobs;
   readonly folder: HuntFolder;
   readonly board: HuntBoard;
+  /** Learns the logs of the runs that pass without faults. */
+  readonly usualLines: UsualLines;
 }
 
 /** Returns a function that performs a trial on a free worker. Passed and cancelled runs leave no bundle. */
 export function trialRunner(
   context: Context,
   { file, flags, runner, planOf }: HuntAssignment,
-  { workers, jobs, folder, board }: TrialParts,
+  { workers, jobs, folder, board, usualLines }: TrialParts,
 ): HuntPort['run'] {
   const idle = [...workers];
   const running = new Map<Trial, number>();
@@ -41,6 +43,7 @@ export function trialRunner(
     const meter = new LoadMeter();
     const jobsAtStart = jobs.count;
     const roles = new Roles();
+    const lines = isBaseline || trial.timeline.length === 0 ? new UsualLines() : undefined;
     running.set(trial, 0);
     parallel.add(trial);
     const worker = idle.pop()!;
@@ -55,9 +58,10 @@ export function trialRunner(
       isShared: () => parallel.peakDuring(trial) > 1,
       watcher: {
         onSample: (sample) => roles.add(sample),
+        onLog: (_, text) => lines?.add(text),
         onProgress({ phase, atMs = 0 }) {
           running.set(trial, phase === 'starting' ? 0 : atMs);
-          meter.observe(phase);
+          meter.observe(phase, running.size);
           board.show(running);
         },
       },
@@ -71,6 +75,7 @@ export function trialRunner(
     if (path !== undefined) folder.unused.add(path);
     else if (record.verdict !== 'passed')
       throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
+    if (lines && record.verdict === 'passed') usualLines.addAll(lines);
     const { load } = meter;
     jobs.adapt(load, isBaseline, jobsAtStart);
     const wasOverloaded = runner.abilities.isLocal === true && isOverload(load);

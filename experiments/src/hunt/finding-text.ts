@@ -1,0 +1,199 @@
+/** Describes a finding: in one sentence, and as a bug report for a reader who does not know Skep. */
+import { cutsPower, programGroups } from '@skep/contract';
+import { formatLogLine } from '@skep/contract/cluster/log-lines';
+import { countOf } from '@skep/contract/words';
+import { shellCommand } from '../study/shell-command.ts';
+import type { Finding } from './hunt.ts';
+import { listed, timelineInWords } from './symptoms.ts';
+import { faultsIn, type HuntPlan, type Targets, type Timed, type TimedFault } from './targets.ts';
+import type { NodeLine } from './unusual-lines.ts';
+
+export interface ReportFacts {
+  readonly targets: Targets;
+  readonly unusualLines: readonly NodeLine[];
+  /** The command that repeats the run, in the folder of the scenario. */
+  readonly command: string;
+}
+
+const promises: Record<string, string> = {
+  recovers: 'After the faults, the nodes accept new values and answer reads again.',
+  converges: 'In the end, all nodes read the same values.',
+  integrity: 'A read returns only values that were added.',
+  durable: 'In the end, every node reads every acknowledged value.',
+  linearizable:
+    'Adds and reads are linearizable. For example, a read has every value that was acknowledged before it.',
+  ordered: 'All reads have the values in the same order, and no value twice.',
+  programs: 'No program exits by itself, and each becomes ready again after the faults.',
+  assertions: "The program's own assertions hold.",
+};
+
+const variables: Record<string, string> = {
+  SKEP_ADDRESS: "the node's IP address",
+  SKEP_DATA: "the node's data folder, which is empty at first",
+  SKEP_GENERATION: '1 at the first start of the program, 2 at the second, and so on',
+  SKEP_INDEX: "the node's position in its group, from 0",
+  SKEP_PEERS: 'the addresses of all nodes of the group',
+  SKEP_SLOT: "the node's name, which is also its host name",
+};
+
+const POWER_CUT =
+  'A power cut kills the program, and loses the writes that it has not synced to the disk. SIGKILL alone keeps them. ' +
+  'To make one, keep the data on ext4 in a loop device, and shut that down without a flush: `xfs_io -x -c shutdown FOLDER`.';
+
+const seconds = (ms: number) => `${ms / 1_000} s`;
+const fenced = (text: string, language = 'text') => `\`\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\``;
+
+/** For example "4 of 5 reruns". */
+function countInWords({ reruns, isInProgress }: Finding): string {
+  if (reruns === undefined) return 'not confirmed';
+  const count = `${reruns.failed} of ${countOf(reruns.of, 'rerun')}${isInProgress ? ' so far' : ''}`;
+  return reruns.failedOtherwise > 0
+    ? `${count}; ${reruns.failedOtherwise} more failed in another way`
+    : count;
+}
+
+/** The faults, the failure and its count. */
+export function findingInWords(finding: Finding, targets: Targets): string {
+  const { run, symptom } = finding;
+  const cause =
+    run.timeline.length === 0
+      ? `This failure needs no fault. In a run of ${seconds(run.forMs!)} without faults`
+      : `After ${timelineInWords(run.timeline, targets)}`;
+  return `${cause}, ${symptom.text} (${countInWords(finding)}).`;
+}
+
+/** For example "  12.500 store-1 | panic: …". */
+export const formatNodeLine = ({ atMs, slot, text }: NodeLine): string =>
+  formatLogLine({ atMs, text: `${slot} | ${text}` }).trimEnd();
+
+/** Says how to make a fault by hand. */
+function instructionFor({ fault, role }: TimedFault): string {
+  const nodes = role ? `the node at which the metric ${role} is 1` : listed(fault.nodes);
+  const data = 'disk' in fault && fault.disk === 'lose' ? 'an empty data folder' : 'the same data folder';
+  const time = 'forMs' in fault ? seconds(fault.forMs!) : '';
+  const restart = `Start the program again ${time ? `${time} later` : 'at once'}, with ${data}.`;
+  if (cutsPower(fault)) return `cut the power of ${nodes}. ${restart}`;
+  if (fault.kind === 'stop') return `stop the program on ${nodes} with SIGTERM. ${restart}`;
+  if (fault.kind === 'pause')
+    return `freeze the program on ${nodes} with SIGSTOP. Send SIGCONT ${time} later.`;
+  if (fault.kind === 'move') return `give ${nodes} a new IP address, without telling the program.`;
+  if (fault.kind === 'partition') {
+    const others = role
+      ? `the others of ${listed([...fault.nodes, ...fault.from!].sort())}`
+      : listed(fault.from!);
+    const ways = {
+      both: `between ${nodes} on one side and ${others} on the other`,
+      in: `from ${others} to ${nodes}`,
+      out: `from ${nodes} to ${others}`,
+    };
+    return `drop all packets ${ways[fault.way]} for ${time}.`;
+  }
+  if (fault.kind !== 'degrade') return `kill the program on ${nodes} with SIGKILL. ${restart}`;
+  if (fault.lossRate === 1) return `drop all packets among ${nodes} for ${time}.`;
+  return `drop ${Math.round(fault.lossRate! * 100)} % of the packets to and from ${nodes} for ${time}.`;
+}
+
+function setUpOf({ cluster, setup, network, workload }: HuntPlan): string[] {
+  const groups = programGroups(cluster).flatMap(({ name, count, command = [], env = {}, image }) => {
+    const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
+    const exports = Object.entries(env).map((pair) => shellCommand(['export', pair.join('=')]));
+    const line =
+      typeof command === 'string'
+        ? command
+        : command
+            .map((word) => (/^[\w./:=@,-]+$/.test(String(word)) ? word : JSON.stringify(word)))
+            .join(' ');
+    const source = image ? `, from the image \`${image}\`` : '';
+    return [
+      `Start ${countOf(count, 'node')} (${names})${source}:`,
+      ...(line ? [fenced([...exports, line].join('\n'), 'sh')] : []),
+    ];
+  });
+  if (groups.length === 0) return ['The file `scenario.yaml` beside this one describes the nodes.'];
+  const glossary = Object.entries(variables).map(([name, meaning]) => `- \`${name}\`: ${meaning}`);
+  return [
+    ...(setup ? ['Prepare the programs:', fenced(setup, 'sh')] : []),
+    ...groups,
+    'Each node has its own IP address. Its commands get these environment variables:',
+    glossary.join('\n'),
+    ...(network ? [`The network has these conditions: \`${JSON.stringify(network)}\``] : []),
+    ...(workload
+      ? [
+          `During the whole test, the nodes of ${workload.nodes} together add about ${workload.rate} values per second. ` +
+            'Each value is a new word in `SKEP_VALUE`. It is *acknowledged* if this command exits with 0:',
+          fenced(workload.add, 'sh'),
+          'Each of these nodes also reads all values, from time to time and at the end:',
+          fenced(workload.read, 'sh'),
+        ]
+      : []),
+  ];
+}
+
+function stepsOf({ run }: Finding, { plan }: Targets): string {
+  const stepFor = (each: Timed) =>
+    'fault' in each
+      ? instructionFor(each)
+      : `perform this action: \`${JSON.stringify(plan.hunt.actions![each.action])}\``;
+  const steps = [
+    'Wait until all nodes are ready. The times below count from then.',
+    ...(plan.timeline.length > 0
+      ? [
+          `Also perform the first ${plan.timeline.length} of the entries under \`timeline\` in \`scenario.yaml\`.`,
+        ]
+      : []),
+    ...run.timeline.map((each) => `At ${seconds(each.atMs)}, ${stepFor(each)}`),
+    run.timeline.length === 0
+      ? `Let the nodes run for ${seconds(run.forMs!)}, without any fault.`
+      : `Wait until the nodes are ready again, and give them ${seconds(plan.hunt.recoveryMs)} to recover.`,
+  ];
+  const list = steps.map((step, index) => `${index + 1}. ${step}`).join('\n');
+  return faultsIn(run.timeline).some(({ fault }) => cutsPower(fault)) ? `${list}\n\n${POWER_CUT}` : list;
+}
+
+function frequencyOf(finding: Finding): string {
+  const { reruns, control, run } = finding;
+  const sentences = [
+    reruns === undefined
+      ? 'We saw it with these steps, but have not counted how often they fail.'
+      : `We repeated these steps, and saw the same failure in ${countInWords(finding)}.`,
+  ];
+  if (run.timeline.length > 0 && control?.record.verdict === 'passed')
+    sentences.push(`A run of ${seconds(control.forMs!)} without these faults passed.`);
+  if (run.wasOverloaded) sentences.push('The computer was overloaded during the run shown here.');
+  return sentences.join(' ');
+}
+
+/** The text of finding.md. */
+export function findingReport(finding: Finding, { targets, unusualLines, command }: ReportFacts): string {
+  const { expectation, expected = 'met', detail } = finding.symptom.outcome;
+  const { logs, versions } = finding.run.record;
+  const blocks = [
+    `# A failure in the test "${targets.plan.name}"`,
+    findingInWords(finding, targets),
+    '## Set-up',
+    ...setUpOf(targets.plan),
+    '## Steps',
+    stepsOf(finding, targets),
+    '## Expected result',
+    promises[expectation] ?? `The measurement \`${expectation}\` is ${expected}.`,
+    '## Actual result',
+    fenced(detail),
+    '## How often',
+    frequencyOf(finding),
+  ];
+  if (unusualLines.length > 0)
+    blocks.push(
+      '## Unusual log lines',
+      'The runs without faults printed no such lines, apart from other numbers and ids. They need not be the cause. ' +
+        'The first column is the time in seconds.',
+      fenced(unusualLines.map(formatNodeLine).join('\n')),
+    );
+  blocks.push(
+    '## Files',
+    `Skep ${versions.skep}, a tool that tests distributed systems under faults, made this run. ` +
+      `Beside this file, \`report.html\` shows its timeline${logs ? ', and `merged.log` has the output of all nodes' : ''}. ` +
+      'With Skep, this command repeats the steps in the folder of the test:',
+    fenced(command, 'sh'),
+  );
+  return `${blocks.join('\n\n')}\n`;
+}
