@@ -8,6 +8,7 @@ import {
   scriptFields,
   scriptTitle,
 } from '@skep/contract';
+import { firstLineOf } from '@skep/contract/words';
 import { describeFinding, invariantOutcome } from '../verdicts/reasons.ts';
 import { allNodes, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
 
@@ -40,7 +41,7 @@ function isWrongData({ expectation, reason }: ExpectationOutcome): boolean {
 function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   const { expectation, detail, reason, notes, expected, violation } = outcome;
   if (reason === undefined)
-    return { key: expectation, text: `${expectation} failed: ${detail.split('\n')[0]}` };
+    return { key: expectation, text: `${expectation} failed: ${firstLineOf(detail)}` };
   if (reason.kind === 'assertion')
     return { key: `assertion ${reason.message}`, text: `the assertion ${detail}` };
   if (reason.kind === 'invariant')

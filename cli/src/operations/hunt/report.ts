@@ -1,7 +1,7 @@
 /** Writes the scenario file and the bug report of each finding, and reports the result of a hunt. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
-import { bundleLog, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
+import { BUNDLE_DATA, bundleLog, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { runWarnings, shellCommand } from '@skep/experiments';
 import {
@@ -260,6 +260,7 @@ function placesOf({ bundle, record, wasOverloaded }: TrialResult): string[] {
   return [
     `  report        ${join(bundle!, studyFiles.report)}`,
     ...(record.logs ? [`  log           ${join(bundle!, MERGED_LOG)}`] : []),
+    ...(record.keptData ? [`  data          ${join(bundle!, BUNDLE_DATA)}`] : []),
     ...(wasOverloaded ? [`  ! ${OVERLOAD}`] : []),
   ];
 }
