@@ -35,7 +35,7 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
   expect(read('runs/mine-hunt-process/run-2/merged.log')).toContain('fault kind=crash');
   expect(stopped.stderr).toMatch(/Found a failure in run 2: .*\n +report +\S+run-2\/report\.html/);
   expect(read('runs/mine-hunt-process/run-2/finding.md')).toMatch(
-    /node mine\.mjs.*kill the program on store-\d/s,
+    /node mine\.mjs.*kill the program on store-\d.*next\[other\]/s,
   );
 
   const program = read('mine.mjs');

@@ -1,5 +1,5 @@
 /** Describes a finding: in one sentence, and as a bug report for a reader who does not know Skep. */
-import { cutsPower, programGroups } from '@skep/contract';
+import { cutsPower, type HuntFaultKind, programGroups } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
 import { shellCommand } from '../study/shell-command.ts';
@@ -13,18 +13,41 @@ export interface ReportFacts {
   readonly unusualLines: readonly NodeLine[];
   /** The command that repeats the run, in the folder of the scenario. */
   readonly command: string;
+  /** The text of the short scripts that the commands name, by their paths. */
+  readonly scripts: ReadonlyMap<string, string>;
 }
 
-const promises: Record<string, string> = {
-  recovers: 'After the faults, the nodes accept new values and answer reads again.',
-  converges: 'In the end, all nodes read the same values.',
-  integrity: 'A read returns only values that were added.',
-  durable: 'In the end, every node reads every acknowledged value.',
-  linearizable:
+/** For each check: the failure in a few words, and the promise that it breaks. */
+const checks: Record<string, readonly [failure: string, promise: string]> = {
+  recovers: [
+    'the nodes do not recover',
+    'After the faults, the nodes accept new values and answer reads again.',
+  ],
+  converges: ['the nodes disagree', 'In the end, all nodes read the same values.'],
+  integrity: ['a read has a value that nobody added', 'A read returns only values that were added.'],
+  durable: ['acknowledged values are missing', 'In the end, every node reads every acknowledged value.'],
+  linearizable: [
+    'reads are not linearizable',
     'Adds and reads are linearizable. For example, a read has every value that was acknowledged before it.',
-  ordered: 'All reads have the values in the same order, and no value twice.',
-  programs: 'No program exits by itself, and each becomes ready again after the faults.',
-  assertions: "The program's own assertions hold.",
+  ],
+  ordered: [
+    'reads disagree about the order',
+    'All reads have the values in the same order, and no value twice.',
+  ],
+  programs: ['a program fails', 'No program exits by itself, and each becomes ready again after the faults.'],
+  assertions: ['an assertion fails', "The program's own assertions hold."],
+};
+
+const faultNames: Record<HuntFaultKind, string> = {
+  crash: 'a crash',
+  partition: 'a partition',
+  pause: 'a pause',
+  'one-way': 'a one-way partition',
+  partial: 'a partial partition',
+  loss: 'packet loss',
+  stop: 'a restart',
+  power: 'a power cut',
+  move: 'a change of address',
 };
 
 const variables: Record<string, string> = {
@@ -93,20 +116,28 @@ function instructionFor({ fault, role }: TimedFault): string {
   return `drop ${Math.round(fault.lossRate! * 100)} % of the packets to and from ${nodes} for ${time}.`;
 }
 
+/** A list gets double quotes, because its words may use variables. */
+function commandLine(command: string | readonly unknown[]): string {
+  if (typeof command === 'string') return command;
+  const quoted = (word: string) => (/^[\w./:=@,-]+$/.test(word) ? word : JSON.stringify(word));
+  return command.map(String).map(quoted).join(' ');
+}
+
 function setUpOf({ cluster, setup, network, workload }: HuntPlan): string[] {
-  const groups = programGroups(cluster).flatMap(({ name, count, command = [], env = {}, image }) => {
+  const groups = programGroups(cluster).flatMap(({ name, count, command = [], env = {}, image, ready }) => {
     const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
     const exports = Object.entries(env).map((pair) => shellCommand(['export', pair.join('=')]));
-    const line =
-      typeof command === 'string'
-        ? command
-        : command
-            .map((word) => (/^[\w./:=@,-]+$/.test(String(word)) ? word : JSON.stringify(word)))
-            .join(' ');
     const source = image ? `, from the image \`${image}\`` : '';
+    const signs = [
+      ready?.tcp && `port ${ready.tcp} accepts connections`,
+      ready?.http && `\`${ready.http}\` answers over HTTP`,
+      ready?.log && `it has printed \`${ready.log}\``,
+      ready?.command && `\`${commandLine(ready.command)}\` succeeds`,
+    ].filter((sign) => typeof sign === 'string');
     return [
       `Start ${countOf(count, 'node')} (${names})${source}:`,
-      ...(line ? [fenced([...exports, line].join('\n'), 'sh')] : []),
+      fenced([...exports, commandLine(command) || "# the image's own command"].join('\n'), 'sh'),
+      ...(ready ? [`A node is ready when ${listed(signs)}.`] : []),
     ];
   });
   if (groups.length === 0) return ['The file `scenario.yaml` beside this one describes the nodes.'];
@@ -164,20 +195,32 @@ function frequencyOf(finding: Finding): string {
 }
 
 /** The text of finding.md. */
-export function findingReport(finding: Finding, { targets, unusualLines, command }: ReportFacts): string {
+export function findingReport(finding: Finding, facts: ReportFacts): string {
+  const { targets, unusualLines, command, scripts } = facts;
   const { expectation, expected = 'met', detail } = finding.symptom.outcome;
-  const { logs, versions } = finding.run.record;
+  const { record, timeline } = finding.run;
+  const [failure, promise] = checks[expectation] ?? [
+    `${expectation} is not ${expected}`,
+    `The measurement \`${expectation}\` is ${expected}.`,
+  ];
+  const kinds = [...new Set(faultsIn(timeline).map(({ kind }) => faultNames[kind]))];
+  const { acknowledged, lost } = record.metrics;
   const blocks = [
-    `# A failure in the test "${targets.plan.name}"`,
+    `# ${targets.plan.name}: ${failure}${kinds.length > 0 ? `, after ${listed(kinds)}` : ''}`,
     findingInWords(finding, targets),
     '## Set-up',
     ...setUpOf(targets.plan),
     '## Steps',
     stepsOf(finding, targets),
     '## Expected result',
-    promises[expectation] ?? `The measurement \`${expectation}\` is ${expected}.`,
+    promise,
     '## Actual result',
     fenced(detail),
+    ...(lost
+      ? [
+          `The final reads lack ${lost} of ${acknowledged} acknowledged values. Long outputs above are shortened.`,
+        ]
+      : []),
     '## How often',
     frequencyOf(finding),
   ];
@@ -188,12 +231,22 @@ export function findingReport(finding: Finding, { targets, unusualLines, command
         'The first column is the time in seconds.',
       fenced(unusualLines.map(formatNodeLine).join('\n')),
     );
+  const files = [
+    '`report.html`: the timeline of the run',
+    ...(record.logs ? ['`merged.log`: the output of all nodes'] : []),
+    ...(targets.plan.workload ? ['`history.ndjson`: every add and read'] : []),
+    ...(record.keptData ? ['`data/`: the data folder of each node at the end'] : []),
+  ];
   blocks.push(
     '## Files',
-    `Skep ${versions.skep}, a tool that tests distributed systems under faults, made this run. ` +
-      `Beside this file, \`report.html\` shows its timeline${logs ? ', and `merged.log` has the output of all nodes' : ''}. ` +
-      'With Skep, this command repeats the steps in the folder of the test:',
+    `Skep ${record.versions.skep}, a tool that tests distributed systems under faults, made this run. Its folder has:`,
+    files.map((line) => `- ${line}`).join('\n'),
+    'With Skep, this command repeats the steps in the folder of the test:',
     fenced(command, 'sh'),
+    ...[...scripts].flatMap(([path, text]) => [
+      `The commands use \`${path}\`:`,
+      fenced(text, path.split('.').at(-1)),
+    ]),
   );
   return `${blocks.join('\n\n')}\n`;
 }

@@ -442,6 +442,19 @@ describe('a hunt', () => {
     expect(findings.map(({ reruns }) => reruns?.failed)).toEqual([5, undefined]);
   });
 
+  it('accepts a timeline that always fails, but counts its other symptoms apart', async () => {
+    const otherCrash = ({ number }: Trial) => crashOf('store-1', `panic: closed core k${number}x`);
+    const { findings, targets, trials } = await hunted(
+      (trial) =>
+        has(trial, 'crash') && (trial.phase === 'confirm' && trial.number > 2 ? otherCrash(trial) : lost),
+    );
+    expect(trials.filter(({ phase }) => phase === 'confirm')).toHaveLength(5);
+    expect(findings.map((each) => /\([^(]*\)\.$/.exec(findingInWords(each, targets))![0])).toEqual([
+      '(2 of 5 reruns; 3 more failed in another way).',
+      '(not confirmed).',
+    ]);
+  });
+
   it('keeps a failure that ends while its run is being cancelled', async () => {
     const { findings } = await hunted(
       (trial) => (has(trial, 'crash') ? lost : trial.phase === 'series' && crashOf('store-1')),
@@ -477,7 +490,14 @@ describe('a hunt', () => {
       hunt: ', faults: [power]',
     });
     const unusualLines = [{ atMs: 7_000, slot: 'store-1', text: 'Error: bad log' }];
-    const text = findingReport(findings[0]!, { targets, unusualLines, command: 'skep run found.yaml' });
+    const text = findingReport(findings[0]!, {
+      targets,
+      unusualLines,
+      command: 'skep run found.yaml',
+      scripts: new Map([['store.sh', 'exec store']]),
+    });
+    expect(text).toMatch(/^# store: client.lost is not at most 0 at all times, after a power cut\n/);
+    expect(text).toMatch(/`store.sh`:\s+`+sh\nexec store\n/);
     expect(text).toMatch(/Start 3 nodes \(store-1 to store-3\):\s+`+sh\n\.\/store\n/);
     expect(text).toMatch(/\n2\. At 2 s, cut the power of store-\d\. Start the program again 5 s later/);
     expect(text).toContain('`client.lost` is at most 0 at all times');

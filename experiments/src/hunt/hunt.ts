@@ -80,9 +80,15 @@ const MAX_INVESTIGATIONS = 3;
 /** The control runs this much longer than the failing run, which may have ended at its failure. */
 const CONTROL_MARGIN_MS = 2_000;
 
+/**
+ * The reruns that make a timeline a useful test. One bug can have many symptoms, so other failures count too, but only
+ * if the finding's own symptom has come back at least once.
+ */
+const failuresIn = ({ failed, failedOtherwise }: Reruns) => (failed === 0 ? 0 : failed + failedOtherwise);
+
 /** Whether most reruns of a finding have failed. */
 export const repeats = ({ reruns }: Finding): boolean =>
-  reruns !== undefined && reruns.failed > reruns.of / 2;
+  reruns !== undefined && failuresIn(reruns) > reruns.of / 2;
 
 const hasFailed = ({ record }: TrialResult) => record.verdict === 'failed';
 
@@ -238,7 +244,7 @@ export class Hunt {
   #offer(finding: Finding, run: TrialResult, reruns?: Reruns): void {
     if (finding.reruns !== undefined && finding.run !== run) {
       if (reruns === undefined) return;
-      const lead = reruns.failed - finding.reruns.failed || reruns.of - finding.reruns.of;
+      const lead = failuresIn(reruns) - failuresIn(finding.reruns) || reruns.of - finding.reruns.of;
       if (lead <= 0) return;
     }
     Object.assign(finding, { run, symptom: this.#shows(run, finding.symptom), reruns });
@@ -297,7 +303,7 @@ export class Hunt {
       failed,
       step.needsLuck && !this.#options.isRepeatable ? PROOFS : 0,
     );
-    return (await this.#trials.run(proofs, { endsAtOnce: (result) => !fails(result) })) === undefined;
+    return (await this.#trials.run(proofs, { endsAtOnce: (result) => !hasFailed(result) })) === undefined;
   }
 
   /** Repeats the smallest timeline. As soon as that proves unreliable, tries the one before it, and then the first. */
@@ -305,19 +311,18 @@ export class Hunt {
     const first = failing.at(-1)!;
     for (const run of new Set([...failing.slice(0, 2), first])) {
       const reruns = { failed: 0, failedOtherwise: 0, of: 0 };
-      const isReliable = () => reruns.of - reruns.failed <= MAX_MISSES;
       // Failing and passing runs take different times. Only a count in the order of their starts is fair at any moment.
       const take = (result: TrialResult) => {
         reruns.of += 1;
         if (this.#shows(result, finding.symptom)) reruns.failed += 1;
         else if (hasFailed(result)) reruns.failedOtherwise += 1;
         this.#offer(finding, run, { ...reruns });
-        return run !== first && !isReliable();
+        return run !== first && reruns.of - reruns.failed - reruns.failedOtherwise > MAX_MISSES;
       };
       await this.#trials.run(this.#trials.copies('confirm', run, this.#options.isRepeatable ? 1 : RERUNS), {
         take,
       });
-      if (isReliable()) return;
+      if (reruns.of - failuresIn(reruns) <= MAX_MISSES) return;
     }
   }
 }

@@ -11,6 +11,7 @@ import {
 import { firstLineOf } from '@skep/contract/words';
 import { describeFinding, invariantOutcome } from '../verdicts/reasons.ts';
 import { allNodes, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
+import { patternOf } from './unusual-lines.ts';
 
 export interface Symptom {
   /** Equal if the same expectation fails in the same way, and for the same crash. */
@@ -52,8 +53,8 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   }
   if (reason.kind === 'program') {
     const { crash } = reason;
-    // The same crash can have other addresses and numbers in each run.
-    const pattern = crash?.replace(/0x\w+|\b\d+/g, '');
+    // The same crash can have other addresses, numbers and ids in each run.
+    const pattern = crash && patternOf(crash);
     const key = [prefixOf(violation?.slot ?? ''), reason.cause, reason.ending, pattern].join(' ');
     // The message goes on with advice and the log, which are too long to show.
     const [headline] = reason.message.replace('The', 'the').split('. It');

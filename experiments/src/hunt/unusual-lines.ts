@@ -19,7 +19,7 @@ const urgencies = [
 ];
 
 /** Numbers and ids differ between runs, and so do their counts in a list. An id may also have only hex letters. */
-function patternOf(text: string): string {
+export function patternOf(text: string): string {
   return text
     .replace(/\w+/g, (word) => (/\d|^[a-f]{6,}$/i.test(word) ? '#' : word))
     .replace(/#(\W*#)+/g, '#')

@@ -25,6 +25,7 @@ export class LoggedFault {
   id: string | undefined;
   /** How long it lasts on each of its nodes. That is the planned time, until something shows another one. */
   readonly #lengthsMs: Map<string, number>;
+  readonly #startsMs = new Map<string, number>();
 
   constructor(fault: Fault, kind: string, atMs: number, nodes: readonly NodeView[]) {
     this.fault = fault;
@@ -48,6 +49,16 @@ export class LoggedFault {
   /** The time from which the cluster can recover. */
   get endMs(): number {
     return this.atMs + faultDurationMs({ kind: this.fault.kind, forMs: this.forMs });
+  }
+
+  /** When it took effect on one of its nodes. That is `atMs`, unless the node's program has reported a later time. */
+  startOn(slot: string): number {
+    return this.#startsMs.get(slot) ?? this.atMs;
+  }
+
+  /** Records that the program of this node is down or frozen. Only the first call for a node counts. */
+  takeEffect(slot: string, atMs: number): void {
+    if (!this.#startsMs.has(slot)) this.#startsMs.set(slot, atMs);
   }
 
   /** Its end on one of its nodes. */
@@ -101,6 +112,8 @@ export class FaultLog {
       const cancelled = this.#faults.find(({ id }) => id === data.fault);
       for (const node of cancelled?.fault.nodes ?? []) cancelled!.shorten(node, atMs);
     }
+    if (kind === 'program-stopped' || kind === 'program-paused')
+      this.lastProcessFault(slot, atMs)?.takeEffect(slot, atMs);
     // A program comes back late if its fault took effect late.
     if (kind === 'program-started' || kind === 'program-resumed')
       this.lastProcessFault(slot, atMs)?.extend(slot, atMs);

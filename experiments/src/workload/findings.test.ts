@@ -1,4 +1,4 @@
-import { WorkloadPlan } from '@skep/contract';
+import { type JournalEvent, WorkloadPlan } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../observe/fault-log.ts';
 import { historyOf } from '../testing/histories.ts';
@@ -159,6 +159,14 @@ it.each([
   [['linearizable'], { durable: 'lost', linearizable: 'stale' }],
 ])('judges a loss with the promises %j', (promises, expected) => {
   expect(problemsOf(evidenceOf(promises, withLoss))).toEqual(expected);
+});
+
+it('does not say that a node was down before its power cut took effect', () => {
+  const log = new FaultLog();
+  log.begin({ kind: 'crash', nodes: ['store-2'], power: true, forMs: 5_000 }, [], 2_500);
+  log.takeEvent({ kind: 'program-stopped', slot: 'store-2', data: {} } as JournalEvent, 3_400);
+  const detail = detailOf({ ...evidenceOf(['durable'], withLoss), faults: log.all }, 'durable');
+  expect(detail).toMatch(/at [\d.]+ s\. No node has it\. store-2 lost power at 3\.4 s\./);
 });
 
 it('names the power cut after a lost add, and counts no stale read for it', () => {

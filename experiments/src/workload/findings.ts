@@ -66,7 +66,10 @@ const faultPhrases: Record<string, string> = {
 function during({ slot, beganMs, endedMs }: Add | Read, { faults }: Evidence): string {
   const hit = faults.find(
     (each) =>
-      each.fault.kind in faultPhrases && each.hits(slot) && each.atMs < endedMs && beganMs < each.endOn(slot),
+      each.fault.kind in faultPhrases &&
+      each.hits(slot) &&
+      each.startOn(slot) < endedMs &&
+      beganMs < each.endOn(slot),
   );
   return hit === undefined ? '' : `, while it was ${faultPhrases[hit.fault.kind]}`;
 }
@@ -98,7 +101,9 @@ function describeFates(adds: readonly Add[], { absent, faults }: Evidence): stri
 /** Names the first power cut that can have hit these adds. */
 function describePowerCut([first]: readonly Add[], { faults }: Evidence): string {
   const cut = faults.find(({ fault, atMs }) => cutsPower(fault) && atMs + FAULT_DELAY_MS > first!.beganMs);
-  return cut === undefined ? '' : ` ${named(cut.fault.nodes)} lost power at ${time(cut.atMs)}.`;
+  if (cut === undefined) return '';
+  const { nodes } = cut.fault;
+  return ` ${named(nodes)} lost power at ${time(Math.max(...nodes.map((slot) => cut.startOn(slot))))}.`;
 }
 
 /** Says so if a node lacked more of the `wanted` values in its first final read than in its last one. */

@@ -1,7 +1,14 @@
 /** Writes the scenario file and the bug report of each finding, and reports the result of a hunt. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join, relative } from 'node:path';
-import { BUNDLE_DATA, bundleLog, MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
+import {
+  BUNDLE_DATA,
+  bundleLog,
+  MERGED_LOG,
+  studyFiles,
+  type Verdict,
+  workloadCommands,
+} from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { runWarnings, shellCommand } from '@skep/experiments';
 import {
@@ -25,6 +32,7 @@ import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { placeOptions } from '../../runners/interface/flags.ts';
 import { saving } from '../run/saving.ts';
+import { namedFiles } from '../scenario/program-files.ts';
 import { labelOf } from './hunt-board.ts';
 import type { HuntFlags } from './options.ts';
 
@@ -38,6 +46,7 @@ interface Source {
 }
 
 const BUG_REPORT = 'finding.md';
+const MAX_SCRIPT_BYTES = 16 * 1024;
 
 const OVERLOAD =
   'This computer was overloaded during that run, which can cause a failure. Repeat it on an idle one.';
@@ -90,10 +99,27 @@ export class HuntReport {
       writeFileSync(path, header + scenarioWith(text, targets.plan, run));
       writeFileSync(
         bugReport,
-        findingReport(finding, { targets, command, unusualLines: this.#unusualLines(run) }),
+        findingReport(finding, {
+          targets,
+          command,
+          unusualLines: this.#unusualLines(run),
+          scripts: this.#scripts(),
+        }),
       );
     });
     if (isNew) note(`  bug report    ${bugReport}`);
+  }
+
+  /** Only scripts go into a bug report. Other files that a command names may be keys or hold passwords. */
+  #scripts(): Map<string, string> {
+    const { plan } = this.#hunt.targets;
+    const folder = dirname(this.#source.file);
+    const commands = [...Object.values(plan.cluster.groups ?? {}), ...workloadCommands(plan)];
+    const paths = namedFiles(folder, commands).filter(
+      (path) =>
+        /\.(sh|py|[cm]?js|ts|rb|pl|lua)$/.test(path) && statSync(join(folder, path)).size <= MAX_SCRIPT_BYTES,
+    );
+    return new Map(paths.map((path) => [path, readFileSync(join(folder, path), 'utf8')]));
   }
 
   #unusualLines({ bundle, record }: TrialResult): NodeLine[] {
