@@ -54,14 +54,42 @@ function helpTexts(parent: Command, prefix: string): { name: string; help: strin
 /** An option in a help text: its flags, and its description over one or more lines. */
 const OPTION = /^ {2}(-\S+(?: \S+)*) {2,}(.*(?:\n {6,}.*)*)\n/gm;
 const MIN_COMMON = 4;
+/** The list of subcommands in a help text. The page omits it, because each subcommand has its own section. */
+const SUBCOMMANDS = /^Commands:\n(?: .*\n)+\n*/m;
+const CONSECUTIVE_OPTIONS = new RegExp(`(?:${OPTION.source})+`, 'gm');
+const MIN_REPEATED = 3;
+
+const itemOf = (flags: string, description: string) => `${code(flags)}: ${description.replace(/\s+/g, ' ')}`;
+
+/**
+ * Replaces a series of options with their names, if one earlier command has described them all in the same words.
+ * `describedBy` has the first command of each option, and this function adds the new options to it.
+ */
+function referToEarlier(name: string, help: string, describedBy: Map<string, string>): string {
+  return help.replace(CONSECUTIVE_OPTIONS, (block) => {
+    const series: { command: string; flags: string[]; text: string }[] = [];
+    for (const [text, flags, description] of block.matchAll(OPTION)) {
+      const item = itemOf(flags!, description!);
+      if (!describedBy.has(item)) describedBy.set(item, name);
+      const command = describedBy.get(item)!;
+      if (series.at(-1)?.command !== command) series.push({ command, flags: [], text: '' });
+      series.at(-1)!.flags.push(/--\S+/.exec(flags!)![0]);
+      series.at(-1)!.text += text;
+    }
+    const texts = series.map(({ command, flags, text }) => {
+      if (command === name || flags.length < MIN_REPEATED) return text;
+      return `${wrap(`As in ${command}: ${flags.join(', ')}`, '  ')}\n`;
+    });
+    return texts.join('');
+  });
+}
 
 /** Describes an option once if many commands have it. Each command then only names it. */
 function commandSections(program: Command): string {
   const commands = helpTexts(program, 'skep');
-  const itemOf = (flags: string, description: string) =>
-    `${code(flags)}: ${description.replace(/\s+/g, ' ')}`;
   const all = commands.flatMap(({ help }) => [...help.matchAll(OPTION)].map(([, a, b]) => itemOf(a!, b!)));
   const common = new Set(all.filter((item) => all.filter((each) => each === item).length >= MIN_COMMON));
+  const describedBy = new Map<string, string>();
   const sections = commands.map(({ name, help }) => {
     const names: string[] = [];
     const own = help.replace(OPTION, (option, flags: string, description: string) => {
@@ -69,7 +97,8 @@ function commandSections(program: Command): string {
       if (!flags.includes('--help')) names.push(code(/--\S+/.exec(flags)));
       return '';
     });
-    const text = `### ${name}\n\n${codeBlock(own.replace(/\nOptions:\n(?! )/, ''))}`;
+    const short = referToEarlier(name, own, describedBy).replace(SUBCOMMANDS, '');
+    const text = `### ${name}\n\n${codeBlock(short.replace(/\nOptions:\n(?! )/, ''))}`;
     return names.length === 0 ? text : `${text}\n\n[Common options](#common-options): ${names.join(', ')}`;
   });
   return ['### Common options', [...common].map((item) => wrap(item, '- ')).join('\n'), ...sections].join(
