@@ -1,0 +1,3 @@
+name: lab
+bootstrap: 3
+peers: 0
