@@ -67,6 +67,16 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   await skep('fault', '{kind: partition, nodes: app-2, for: 5m}');
   await tab.sees('h1', 'app-2 is cut off.');
   await tab.sees('.rows rect title', 'app-2: cut off');
+  await tab.sees('.overlay text', 'cut off, delayMs');
+  const overflowing = await tab.page.$eval('.overlay svg', (svg) => {
+    const frame = svg.getBoundingClientRect();
+    const labels = [...svg.querySelectorAll('text')].filter((label) => {
+      const { left, right } = label.getBoundingClientRect();
+      return left < frame.left || right > frame.right;
+    });
+    return labels.map((label) => label.textContent);
+  });
+  expect(overflowing).toEqual([]);
 
   const scenario = {
     name: 'apps',

@@ -58,7 +58,10 @@ function Overlay({ player }: { player: Player }) {
   const nodes = programsOf(moment);
   const outages = outagesAt(moment, player.recording);
   const steps = nodes.length + (groups.length > 1 ? groups.length / 2 : 0);
-  const [across, down] = [Math.min(width / 2 - 70, 2.6 * height), height / 2 - 36];
+  const hasLongLabels = width >= 600 && nodes.length <= 12;
+  // The leftmost and the rightmost node have their labels beside them.
+  const margin = hasLongLabels ? 170 : 70;
+  const [across, down] = [Math.min(width / 2 - margin, 2.6 * height), height / 2 - 36];
   const radius = Math.max(2, Math.min(13, (1.1 * (across + down)) / steps / 2));
   const places = new Map(
     nodes.map((node, place) => {
@@ -120,7 +123,7 @@ function Overlay({ player }: { player: Player }) {
                 >
                   {node.slot}
                   <tspan x="0" dy="12">
-                    {width < 480 || nodes.length > 12 ? (outage ?? node.reading) : word}
+                    {hasLongLabels ? word : (outage ?? node.reading)}
                   </tspan>
                 </text>
               )}
