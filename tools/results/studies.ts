@@ -148,6 +148,13 @@ export const studies: Readonly<Record<string, Study>> = {
     text: `The control API runs in its own process, with SQLite and TLS. 10,000 synthetic agents report a download,
       while a client repeats the calls of an open dashboard.`,
   },
+  jobs: {
+    class: 'benchmarks',
+    args: [],
+    text: `A study of eight light runs on Kubernetes, with four jobs and then with one. Each run has three nodes that
+      only sleep. The cluster is that of the tests, so all pods share one computer. The last line is an estimate from
+      the control API's load, and not a measurement.`,
+  },
   network: {
     class: 'benchmarks',
     args: [],
