@@ -59,9 +59,12 @@ const variables: Record<string, string> = {
   SKEP_SLOT: "the node's name, which is also its host name",
 };
 
-const POWER_CUT =
-  'A power cut kills the program, and loses the writes that it has not synced to the disk. SIGKILL alone keeps them. ' +
-  'To make one, keep the data on ext4 in a loop device, and shut that down without a flush: `xfs_io -x -c shutdown FOLDER`.';
+const POWER_CUT = `A power cut loses the writes that the program has not synced. SIGKILL alone keeps them. To make one:
+
+- Keep each node's data folder on ext4 in a loop device. Run \`sync\` once when all nodes are ready.
+- At the cut, drop all packets of the node, and kill its program with SIGKILL.
+- Run \`xfs_io -x -c shutdown FOLDER\`, which ends the file system without a flush. Unmount it, and mount it again.
+- Let the packets pass again when you start the program.`;
 
 const seconds = (ms: number) => `${ms / 1_000} s`;
 const fenced = (text: string, language = 'text') => `\`\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\``;
@@ -228,7 +231,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     blocks.push(
       '## Unusual log lines',
       'The runs without faults printed no such lines, apart from other numbers and ids. They need not be the cause. ' +
-        'The first column is the time in seconds.',
+        'Errors come first, and the first column is the time in seconds.',
       fenced(unusualLines.map(formatNodeLine).join('\n')),
     );
   const files = [

@@ -247,7 +247,7 @@ describe('a hunt', () => {
 
   /** `subject` returns the failure of a run, if any. */
   async function hunted(
-    subject: (trial: Trial) => ExpectationOutcome | false,
+    subject: (trial: Trial) => ExpectationOutcome | ExpectationOutcome[] | false,
     { jobs = 1, hunt: settings, affordable = Infinity, facts, takesMs, ...options }: Options = {},
   ) {
     const study = studyOf(programs(settings));
@@ -263,7 +263,7 @@ describe('a hunt', () => {
       const record: RunRecord = {
         ...inconclusiveRecord(study, study.runs[0]!, ''),
         verdict: failure ? 'failed' : 'passed',
-        expectations: failure ? [failure] : [],
+        expectations: failure ? [failure].flat() : [],
         durationMs: 30_000,
         wasShared: jobs > 1 && !options.isRepeatable && trial.phase !== 'alone',
       };
@@ -432,6 +432,15 @@ describe('a hunt', () => {
     expect(runsBeforeAlarms[0]).toBe(2);
     expect(doubts).toEqual([]);
     expect(findings).toMatchObject([{ reruns: { failed: 5 } }]);
+  });
+
+  it('does not dismiss an alarm whose symptom comes second in the run alone', async () => {
+    const late = { ...lost, violation: { atMs: 9_000 } };
+    const { findings, doubts } = await hunted(
+      (trial) => has(trial, 'crash') && (trial.phase === 'alone' ? [ofWorkload('durable'), late] : late),
+      { ...overloaded, runs: 2 },
+    );
+    expect([findings.map(({ symptom }) => symptom.outcome), doubts]).toEqual([[late], []]);
   });
 
   it('keeps both findings if the control fails in another way', async () => {

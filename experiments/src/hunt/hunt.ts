@@ -167,13 +167,14 @@ export class Hunt {
     }
     // The later failures of a run often follow from its first one, so they count only if that one is in doubt.
     const symptoms = symptomsOf(run.record, this.targets);
-    const symptom = symptoms.find((each) => !this.#isInDoubt(run, each)) ?? symptoms[0];
+    const awaited = run.phase === 'alone' ? this.#shows(run, this.#current!.symptom) : undefined;
+    const symptom = awaited ?? symptoms.find((each) => !this.#isInDoubt(run, each)) ?? symptoms[0];
     if (symptom === undefined || run.phase === 'baseline') return;
     const alarm = { run, symptom, foundInRun: isSearch(run) ? run.number : this.#current!.foundInRun };
     const known = this.#findingOf(symptom);
     if (known !== undefined) {
       if (isSearch(run) && !repeats(known) && known.alarms <= MAX_INVESTIGATIONS) this.#waiting.push(alarm);
-    } else if (isSearch(run) || shown.length === 0) this.#raise(alarm);
+    } else if (isSearch(run) || awaited || shown.length === 0) this.#raise(alarm);
   }
 
   #raise(alarm: Alarm): void {
