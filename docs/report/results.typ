@@ -359,8 +359,9 @@ as the failure remains. It then repeats the smallest timeline five times.
 
 We tried it on five programs whose failures we already knew (@found), but named no fault. For the first three, we wrote a client
 and a rule after reading the public report. Their controls, with a newer version or another setting, raised no alarm. The other
-two need only the workload. The hunt found all five, and each failure appeared in all five repeats. A hunt can also cut a
-node's power or change its address, but these hunts did not.
+two need only the workload. The hunt found all five, and each failure appeared in at least four of five repeats. A sixth hunt also cut
+the power and changed addresses. It found a failure in autobase, a library for logs with several writers. That failure has
+several symptoms and does not appear in every run, and we found no promise that autobase survives power cuts.
 
 #figure(
   sheet(
@@ -370,6 +371,7 @@ node's power or change its address, but these hunts did not.
     [memberlist], [Known limitation: a member never rejoins @memberlist-issue], [One member is cut off],
     [Redis Sentinel], [By design: it loses acknowledged writes], [The primary is cut off],
     [PySyncObj 0.3.17], [Bug without a public report: it loses acknowledged writes], [A series of partitions],
+    [autobase 7.28.1], [No public report: a writer crashes or hangs], [One power cut],
   ),
   caption: [The failures that the hunts in `examples/` find.],
 ) <found>
