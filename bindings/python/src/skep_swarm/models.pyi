@@ -651,6 +651,8 @@ class RunRecordFault(TypedDict):
     kind: str
     nodes: list[str]
     forMs: float
+    cutsPower: NotRequired[Literal[True]]
+    losesDisk: NotRequired[Literal[True]]
     madeWith: NotRequired[list[str]]
 
 
@@ -1552,6 +1554,7 @@ class RunRecord(TypedDict):
     kernel: NotRequired[KernelFacts]
     overflowed: NotRequired[list[SlotName]]
     logs: NotRequired[list[SlotName]]
+    keptData: NotRequired[list[SlotName]]
     instances: NotRequired[dict[str, InstanceCounters]]
     faults: list[RunRecordFault]
     redeployments: list[RunRecordRedeployment]
