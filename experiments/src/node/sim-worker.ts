@@ -41,8 +41,8 @@ export interface SimWorkerOptions {
 }
 
 const KEPT_ERROR_CHARS = 16_384;
-/** An interrupted process has this long to send its results so far. */
-const INTERRUPT_MS = 2_000;
+/** An interrupted process has this long to send its results so far. On a busy computer, that takes some seconds. */
+const INTERRUPT_MS = 10_000;
 
 export class SimWorker {
   readonly #options: SimWorkerOptions;
