@@ -13,6 +13,7 @@ ENV NODE_USE_SYSTEM_CA=1
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends tini busybox-static >/dev/null
 WORKDIR /source
 COPY package.json package-lock.json ./
+COPY host/package.json host/
 COPY p2p-core/package.json p2p-core/
 COPY contract/package.json contract/
 COPY node-agent/package.json node-agent/

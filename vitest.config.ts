@@ -10,7 +10,7 @@ const notSources = ['**/node_modules/**', '**/dist/**'];
 const projects = {
   smoke: ['test/smoke/*.test.ts'],
   system: [
-    testsIn('test/api,test/aws,test/chaos,test/check,test/cli,test/containers'),
+    testsIn('test/api,test/aws,test/chaos,test/conformance,test/cli,test/containers'),
     testsIn('test/dashboard,test/engine,test/fuzz,test/kernel,test/packages,test/server'),
   ],
   interop: ['test/interop/**/*.test.ts'],

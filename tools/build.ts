@@ -26,7 +26,7 @@ const commandPrograms = {
   skep: 'skep/command-line',
   supervisor: 'skep/supervisor',
   'sim-worker': 'skep/sim-worker',
-  'check-worker': '@skep/check/worker',
+  'check-worker': '@skep/conformance/worker',
 };
 
 const pathOf = (specifier: string) => fileURLToPath(import.meta.resolve(specifier));

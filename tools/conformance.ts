@@ -5,7 +5,7 @@
 import { execSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cases, explain, type Judged } from '@skep/check';
+import { cases, explain, type Judged } from '@skep/conformance';
 
 const root = join(import.meta.dirname, '..');
 const page = join(root, 'docs/results/conformance.md');
@@ -56,7 +56,7 @@ const labels = [
   'Case | Level',
   '--- | ---',
   'Version | ',
-  ...cases.map(({ id, level }) => `[${id}](../../check/src/cases/${id}.ts) | ${level}`),
+  ...cases.map(({ id, level }) => `[${id}](../../conformance/src/cases/${id}.ts) | ${level}`),
   'Duration of the check | ',
 ];
 const table = labels.map((label, row) => `| ${label} | ${columns.map((cells) => cells[row]).join(' | ')} |`);

@@ -38,11 +38,11 @@ const SAVED_MANIFEST = 'package.source.json';
 const engines = { node: '>=24' };
 
 /**
- * Workspaces that a package must share with the user's code. A simulated Host throws p2p-core's errors, and
+ * Workspaces that a package must share with the user's code. A simulated Host throws `HostError`, and
  * `instanceof` would fail with two copies. These are not declared as peer dependencies, because npm would
  * look for a missing peer on the registry.
  */
-const installedByUser: Record<string, string[]> = { '@skep/sim': ['@skep/p2p-core'] };
+const installedByUser: Record<string, string[]> = { '@skep/sim': ['@skep/host', '@skep/p2p-core'] };
 
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 const writeJson = (path: string, value: unknown) =>
@@ -77,11 +77,32 @@ async function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable
     compile(workspace, resolve(OUTPUT, name === manifest.name ? '.' : `node_modules/${name}`));
   }
   const exports = compiledPaths(manifest.exports, OUTPUT);
+  if (manifest.name === '@skep/p2p-core') {
+    forwardHost(`${OUTPUT}internal/host`, '@skep/host');
+    exports['./internal/*'] = `${OUTPUT}internal/*/index.js`;
+  }
+  if (manifest.name === '@skep/sim')
+    forwardHost(`${OUTPUT}node_modules/@skep/host`, '@skep/p2p-core/internal/host');
   if (manifest.name === '@skep/infra') {
     await addDeploymentFiles();
     exports['./cdk.json'] = `${OUTPUT}cdk.json`;
   }
   return { exports };
+}
+
+/**
+ * Writes a package to `folder` that has the entry points of `@skep/host`, and re-exports each one from `source`.
+ * The packed simulator uses two of them to reach the copy of the Host that is inside the packed p2p-core.
+ */
+function forwardHost(folder: string, source: string): void {
+  const entries = Object.keys(compiledPaths(readJson(join(root, 'host/package.json')).exports, './'));
+  for (const entry of entries) {
+    mkdirSync(join(folder, entry), { recursive: true });
+    for (const file of ['index.js', 'index.d.ts'])
+      writeFileSync(join(folder, entry, file), `export * from '${join(source, entry)}';\n`);
+  }
+  const exports = { '.': './index.js', './*': './*/index.js' };
+  writeJson(join(folder, 'package.json'), { type: 'module', exports });
 }
 
 function restore(): void {

@@ -1,6 +1,6 @@
 /** The list of commands. To start quickly, `skep` loads only the module of the requested command. */
 
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { Command } from 'commander';
 import type { Perform } from './basics/context.ts';
 import { EXIT_CODE_HELP } from './basics/exit-codes.ts';

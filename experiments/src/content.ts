@@ -1,7 +1,7 @@
 /** The content of an experiment, and the interface through which runners create it. */
 import type { ClusterView, ContentPlan } from '@skep/contract';
-import { toBase64, toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
+import { toBase64, toHex } from '@skep/host/bytes';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { torrentPeers } from './selectors.ts';
 

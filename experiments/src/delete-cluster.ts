@@ -1,6 +1,6 @@
 import { type ApiClient, ApiError, type ClusterView } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 export interface DeletionOptions {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 /** Content for real machines. Each seeder generates its own copy, so no runner has to transfer a file. */
 import type { ApiClient, ContentPlan, NodeView } from '@skep/contract';
-import { generateFile, type Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { generateFile, type Host } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { type ContentPort, describeContent, type ExperimentContent } from './content.ts';
 import { Subject } from './subject.ts';
 

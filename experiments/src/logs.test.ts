@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { expect, it, onTestFinished } from 'vitest';
 import { LogFollower } from './logs.ts';
 import { BundleWriter } from './node/bundle-writer.ts';

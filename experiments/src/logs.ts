@@ -1,8 +1,8 @@
 /** Follows the logs of a cluster's nodes. Launchers return only the end of a log, so each read overlaps the last. */
 import { type ApiClient, MAX_LOG_BYTES, type MachineId } from '@skep/contract';
 import { agentLinesOf, type LogLine } from '@skep/contract/cluster/log-lines';
-import type { Clock } from '@skep/p2p-core/host';
-import { KeyedQueue, Semaphore } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { KeyedQueue, Semaphore } from '@skep/host/timing';
 
 const FIRST_TAIL_BYTES = 8_192;
 /** The lines of an agent have numbers, so this many characters occur only once in its log. */

@@ -10,9 +10,8 @@ import {
   type NodeView,
   nodesHitIn,
 } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Compute } from '@skep/p2p-core/host';
-import { log } from '@skep/p2p-core/host';
+import { type Compute, log } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 
 export function drawBySeed(compute: Pick<Compute, 'hash'>, seed: string): Draw {
   const encoder = new TextEncoder();

@@ -1,6 +1,6 @@
 /** Opens the deployment's DynamoDB table, which holds the control API's store and the launch rows. */
 import { createDynamoDbClient, DynamoDbStore } from '@skep/control-api/stores';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { LaunchAgreements } from './launches/agreement.ts';
 
 export function deploymentTable(host: Host, table: string) {

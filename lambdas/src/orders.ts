@@ -4,9 +4,9 @@
  */
 import { Order, tableKeys } from '@skep/contract';
 import type { Json, Store } from '@skep/control-api';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Clock, Random } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock, Random } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 
 export interface OrderComponents {
   readonly clock: Clock;

@@ -3,9 +3,9 @@
  * agents never load the attacks.
  */
 import type { AttackConfig } from '@skep/contract';
+import type { Host } from '@skep/host';
 import type { Node, NodeOptions } from '@skep/p2p-core';
 import { createAttacker } from '@skep/p2p-core/attacks';
-import type { Host } from '@skep/p2p-core/host';
 import type { Service } from './services/service.ts';
 
 /** Starts the node, and returns it with the service that tells it its targets. Rejects like `createNode`. */

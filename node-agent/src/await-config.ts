@@ -2,8 +2,8 @@
  * Lets a container start before it is assigned to a slot. The container polls for its configuration file.
  * Meanwhile, a file named `waiting` in the same directory shows that the container is available.
  */
-import type { Clock, Files } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock, Files } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 const POLL_MS = 100;
 const MAX_CONFIG_BYTES = 1_000_000;

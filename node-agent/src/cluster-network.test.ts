@@ -1,4 +1,4 @@
-import { spareAddress } from '@skep/p2p-core/host';
+import { spareAddress } from '@skep/host';
 import { expect, it } from 'vitest';
 import { clusterAddressGroups } from './cluster-network.ts';
 

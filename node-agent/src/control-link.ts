@@ -10,10 +10,10 @@ import { createClient } from '@skep/contract/api/client';
 import { Problem } from '@skep/contract/api/problem';
 import { LAMPORT_HEADER, lamportOf } from '@skep/contract/events/lamport';
 import { messageOf } from '@skep/contract/unknown-values';
-import { toHex as hex } from '@skep/p2p-core/bytes';
-import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
+import type { Files, Host, Random, Timer } from '@skep/host';
+import { toHex as hex } from '@skep/host/bytes';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type { LamportClock } from '@skep/p2p-core/ring';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 
 /** The reason why a link stopped without a call to `close`. See `AgentEnd`. */
 export type LinkEnd = 'over' | 'orphaned' | 'refused';

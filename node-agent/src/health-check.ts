@@ -8,7 +8,7 @@ import { AgentConfig } from '@skep/contract/cluster/agent';
  * HTTP at SKEP_LOCAL_LISTEN, SKEP_LISTEN or 127.0.0.1:7700, in that order of preference.
  */
 import { messageOf } from '@skep/contract/unknown-values';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 
 const TIMEOUT_MS = 4_000;
 

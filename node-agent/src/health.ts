@@ -2,7 +2,7 @@
 
 import type { Report } from '@skep/contract';
 import { METRICS_CONTENT_TYPE, MetricsText } from '@skep/contract/api/metrics-text';
-import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
+import type { Address, Host, HttpServer } from '@skep/host';
 
 export interface HealthSource {
   readonly slot: string;

@@ -1,5 +1,5 @@
 /** The agent's log, with one JSON object per line. The numbers of the lines show a reader what is missing. */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 

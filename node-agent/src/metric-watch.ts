@@ -3,8 +3,8 @@
  * its bounds, and they emit an event for each value that crosses one.
  */
 import type { NodeEvent, OwnValue, Watches } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import { TokenBucket } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { TokenBucket } from '@skep/host/timing';
 
 /** Per metric. Without this limit, a value that keeps crossing a bound would fill the journal. */
 const crossingLimit = { perSecond: 2, burst: 40 };

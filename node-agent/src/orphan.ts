@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AgentConfig } from '@skep/contract';
-import { isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
+import { isAlive, type ProcessIdentity } from '@skep/host/process-identity';
 
 /** Each of these files holds the pid and start time of a process that uses the cluster's directory. */
 const identityFiles = new Set(['machine.json', 'owner.json']);

@@ -2,8 +2,8 @@ import type { TorrentDetail, UploadQueue } from '@skep/contract';
 import { Address } from '@skep/contract/cluster/identity';
 import { encodePieceMap } from '@skep/contract/cluster/piece-map';
 import { MAX_QUEUED_PER_NODE, MAX_SOURCES_PER_NODE } from '@skep/contract/cluster/swarm-detail';
+import { formatAddress } from '@skep/host';
 import type { Node, Torrent } from '@skep/p2p-core';
-import { formatAddress } from '@skep/p2p-core/host';
 
 /** The pieces and fastest senders of these torrents. Skips the torrents that the node does not have. */
 export function torrentDetails(

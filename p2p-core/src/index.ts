@@ -1,7 +1,50 @@
+export {
+  type Address,
+  type ByteStream,
+  type Clock,
+  type Compute,
+  type ConnectOptions,
+  type Content,
+  type ContentFile,
+  type ContentLayout,
+  type CreateOptions,
+  digestBytes,
+  type FileEntry,
+  type FileLock,
+  type FileStat,
+  type Files,
+  type HashAlgorithm,
+  type Host,
+  HostError,
+  type HostErrorCode,
+  type Http,
+  type HttpHandler,
+  type HttpInit,
+  type HttpServer,
+  type HttpServerOptions,
+  type NameRules,
+  type Network,
+  type OutgoingBlock,
+  overStream,
+  type Payload,
+  type PieceAlgorithm,
+  type PieceBuffer,
+  type PlainResponse,
+  type Protection,
+  type Random,
+  type ServerIdentity,
+  type StreamHandler,
+  type TcpConnection,
+  type TcpHandler,
+  type TcpListener,
+  type Timer,
+  type Transport,
+  type UdpHandler,
+  type UdpSocket,
+  withNetwork,
+  withTransport,
+} from '@skep/host';
 export type { EncryptionPolicy } from './encryption/connector.ts';
-export type { PieceAlgorithm } from './host/host.ts';
-export * from './host/host.ts';
-export * from './host/transport.ts';
 export * from './node.ts';
 export type { TransportPolicy } from './peer-port.ts';
 export type { PortMappingState, PortMappingStatus } from './port-mapping/index.ts';

@@ -10,7 +10,19 @@
  * A node's torrents share its port (TCP, and UDP for the DHT and uTP), peer id, rate limits, reputation and DHT.
  */
 
-import { concatBytes, fromHex, toHex } from './bytes.ts';
+import {
+  type Address,
+  addressFamily,
+  type Host,
+  reachOf,
+  type TcpConnection,
+  type TcpHandler,
+  type Timer,
+} from '@skep/host';
+import { concatBytes, fromHex, toHex } from '@skep/host/bytes';
+import { type MemoryBudget, memoryBudget } from '@skep/host/memory-budget';
+import { TokenBucket } from '@skep/host/timing';
+import { version } from '@skep/host/version';
 import { createDht, type Dht, type DhtOptions } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
@@ -19,9 +31,6 @@ import { SavedDht } from './discovery/saved-dht.ts';
 import { AnnounceLimit } from './discovery/tracker/announce-limit.ts';
 import { trackerSource, trackerTiers } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
-import { addressFamily, reachOf } from './host/address.ts';
-import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
-import { type MemoryBudget, memoryBudget } from './memory-budget.ts';
 import { type Metainfo, parseMagnet, type TorrentInfo } from './metainfo/index.ts';
 import { wireHashOf } from './metainfo/info.ts';
 import { PeerPort, type TransportPolicy } from './peer-port.ts';
@@ -29,7 +38,6 @@ import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
 import { type ReputationPolicyName, reputationPolicies } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
-import { TokenBucket } from './timing/token-bucket.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { builtInExtensions } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
@@ -44,7 +52,6 @@ import { type FileFilter, filterOf } from './torrent/storage/selection.ts';
 import { Torrent } from './torrent/torrent.ts';
 import type { Policies } from './torrent/torrent-options.ts';
 import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
-import { version } from './version.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
 export interface NodeOptions extends Policies {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { withNetwork } from '@skep/host';
 import { expect, test } from 'vitest';
-import { withNetwork } from './host/transport.ts';
 import type { Node, NodeOptions } from './node.ts';
 import { digests, isDone, LocalSwarm } from './testing/local-swarm.ts';
 

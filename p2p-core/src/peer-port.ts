@@ -9,9 +9,10 @@ import {
   type TcpListener,
   type UdpHandler,
   type UdpSocket,
-} from './host/host.ts';
-import { withNetwork, withTransport } from './host/transport.ts';
-import { type MemoryBudget, memoryBudget } from './memory-budget.ts';
+  withNetwork,
+  withTransport,
+} from '@skep/host';
+import { type MemoryBudget, memoryBudget } from '@skep/host/memory-budget';
 import { UtpSocket } from './utp/socket.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
+import { withTransport } from '@skep/host';
 import { expect, test } from 'vitest';
-import { cipherTransport, pipeTransports } from './host/compliance/transports.ts';
-import { withTransport } from './host/transport.ts';
+import { cipherTransport, pipeTransports } from '../../host/src/compliance/transports.ts';
 import { digests, isDone, LocalSwarm } from './testing/local-swarm.ts';
 
 const swarm = new LocalSwarm();

@@ -9,7 +9,7 @@
  */
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { openDeployment } from '@skep/control-api/deployment';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { type Environment, required } from './environment.ts';
 import type { Home } from './home.ts';
 import { DEFAULT_METADATA_URL, updateDnsRecord } from './private-name.ts';

@@ -6,9 +6,9 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { serverIdentity } from '@skep/control-api/certificate';
 import { SqliteStore } from '@skep/control-api/stores/sqlite';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { identifyProcess } from '@skep/host/process-identity';
 import { type Environment, stateDirectoryIn } from './environment.ts';
 import type { Home } from './home.ts';
 

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { jsonOf } from '@skep/contract/unknown-values';
-import { type Address, parseAddress } from '@skep/p2p-core/host';
+import { type Address, parseAddress } from '@skep/host';
 import type * as z from 'zod';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

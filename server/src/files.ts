@@ -3,8 +3,8 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { FileComponents } from '@skep/control-api';
 import { Gateway, Seedbox, Uploads } from '@skep/control-api/seedbox';
-import type { Host } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import type { Host } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import * as z from 'zod';
 import { type Environment, jsonIn, stateDirectoryIn } from './environment.ts';
 

@@ -4,7 +4,7 @@
  */
 
 import type { Journal, Store } from '@skep/control-api';
-import type { ServerIdentity } from '@skep/p2p-core/host';
+import type { ServerIdentity } from '@skep/host';
 
 export interface Home {
   readonly store: Store & Journal;

@@ -14,8 +14,8 @@ import {
   type HttpServer,
   isLoopback,
   type ServerIdentity,
-} from '@skep/p2p-core/host';
-import type { NodeHost } from '@skep/p2p-core/host/node';
+} from '@skep/host';
+import type { NodeHost } from '@skep/host/node';
 
 /** The TLS identity and request handler for machines and other remote clients. */
 export interface TlsEndpoint {

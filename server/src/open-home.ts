@@ -1,4 +1,4 @@
-import type { NodeHost } from '@skep/p2p-core/host/node';
+import type { NodeHost } from '@skep/host/node';
 import { openDirectory } from './directory-home.ts';
 import type { Environment } from './environment.ts';
 import type { Home } from './home.ts';

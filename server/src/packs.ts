@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { PackStore } from '@skep/control-api';
 import type { Archive } from '@skep/experiments/node';
-import { KeyedQueue } from '@skep/p2p-core/timing';
+import { KeyedQueue } from '@skep/host/timing';
 import { readEntries, sha256Of, withinLimit } from './pack-entries.ts';
 
 /** Leaves a command time to send its other packs, and to create the cluster that needs them. */

@@ -3,8 +3,8 @@
  * points this record at its own instance.
  */
 import { ChangeResourceRecordSetsCommand, type Route53Client } from '@aws-sdk/client-route-53';
-import { addressFamily, type Host, HostError } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { addressFamily, type Host, HostError } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 export interface PrivateNameComponents {
   readonly host: Pick<Host, 'clock' | 'http'>;

@@ -7,8 +7,8 @@ import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { serverIdentity } from '@skep/control-api/certificate';
-import type { HttpServer, ServerIdentity } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import type { HttpServer, ServerIdentity } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, expect, it } from 'vitest';
 
 const LOOPBACK = '127.0.0.1';

@@ -17,8 +17,8 @@ import {
   type SlotAddresses,
   type Studies,
 } from '@skep/control-api';
-import type { HttpHandler } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { HttpHandler } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { Fleet, fleetPresets, type SimHost, SimLauncher, SimWorld } from '@skep/sim';
 import { Gateway } from '../../control-api/src/seedbox/gateway.ts';
 import { Seedbox } from '../../control-api/src/seedbox/seedbox.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Endpoint, type EndpointName, endpoints } from '@skep/contract';
 import { parameterExamples } from '@skep/contract/openapi/examples';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { ADMIN_TOKEN } from './fixture.ts';
 import { finishedStudies, Target } from './target.ts';
 

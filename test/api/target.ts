@@ -15,7 +15,7 @@ import { examples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
 import { HISTORY_FILE } from '@skep/contract/study/history';
 import { StudyService } from '@skep/experiments/node';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { ADMIN_TOKEN, createFixture, type Fixture, remote } from './fixture.ts';
 
 /** Longer than any long poll, in virtual time. */

@@ -3,19 +3,31 @@ import type { IConfiguration, IForbiddenRuleType } from 'dependency-cruiser';
 
 /** The workspaces that each workspace may import. */
 export const allowedImports: Readonly<Record<string, readonly string[]>> = {
-  'p2p-core': [],
-  contract: ['p2p-core'],
-  'node-agent': ['p2p-core', 'contract'],
-  'control-api': ['p2p-core', 'contract'],
-  experiments: ['p2p-core', 'contract'],
+  host: [],
+  'p2p-core': ['host'],
+  contract: ['host', 'p2p-core'],
+  'node-agent': ['host', 'p2p-core', 'contract'],
+  'control-api': ['host', 'p2p-core', 'contract'],
+  experiments: ['host', 'p2p-core', 'contract'],
   dashboard: ['contract'],
-  server: ['p2p-core', 'contract', 'control-api', 'experiments'],
-  sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
+  server: ['host', 'contract', 'control-api', 'experiments'],
+  // The simulator must create nodes through the agent, as production does, so it may not import p2p-core.
+  sim: ['host', 'contract', 'node-agent', 'control-api', 'experiments'],
   playground: ['contract', 'dashboard', 'sim'],
-  lambdas: ['p2p-core', 'contract', 'control-api'],
+  lambdas: ['host', 'contract', 'control-api'],
   infra: ['contract', 'lambdas'],
-  check: ['p2p-core', 'contract', 'node-agent'],
-  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim', 'check'],
+  conformance: ['host', 'p2p-core', 'contract', 'node-agent'],
+  cli: [
+    'host',
+    'p2p-core',
+    'contract',
+    'node-agent',
+    'control-api',
+    'experiments',
+    'server',
+    'sim',
+    'conformance',
+  ],
 };
 
 /** Matches tests and their helpers, which may import anything. */
@@ -23,7 +35,7 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
-  '^p2p-core/src/host/(node|sqlite)/',
+  '^host/src/(node|sqlite)/',
   '^node-agent/src/(main|orphan|health-check|programs/(node|image)-programs|strategy/sandbox)\\.ts$',
   '^node-agent/src/(kernel/connect|instance-counters|programs/(unpack|python-scripts))\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
@@ -34,7 +46,7 @@ export const directIo = [
   '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
   '^lambdas/src/node-containers\\.ts$',
-  '^check/src/(worker|process-group)\\.ts$',
+  '^conformance/src/(worker|process-group)\\.ts$',
   '^(infra|cli|server|dashboard/src|playground/src)/',
 ].join('|');
 
@@ -97,13 +109,14 @@ const forbidden: IForbiddenRuleType[] = [
     to: { dependencyTypes: ['core'] },
   },
   {
-    // The simulator must create nodes through the agent, as production does.
-    name: 'no-protocols-in-sim',
+    name: 'no-real-host-in-sim',
     from: { ...product, path: '^sim/' },
-    to: {
-      path: '^p2p-core/',
-      pathNot: '^p2p-core/src/(bytes|timing/index|host/(shaped/|sqlite/|compliance/)?index)\\.ts$',
-    },
+    to: { path: '^host/src/node/' },
+  },
+  {
+    name: 'programs-need-no-protocols',
+    from: { ...product, path: '^(node-agent/src/(programs|kernel)|experiments/src/(hunt|workload))/' },
+    to: { path: '^p2p-core/' },
   },
   {
     // The rest of experiments imports the verdicts, so an import in the other direction would close a cycle.

@@ -59,7 +59,7 @@ it('each rule finds a violation', () => {
       'import-workspaces-by-name',
       'unresolved',
       'node-modules-only-in-hosts',
-      'no-protocols-in-sim',
+      'layer-sim',
       'verdicts-stand-alone',
       'no-cycles-between-folders',
     ]),

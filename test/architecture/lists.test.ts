@@ -1,6 +1,7 @@
 /** Compares the lists that we keep by hand with the code, so that an outdated list cannot spoil a long run. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { currentBuild, root } from '../../tools/current-build.ts';
 import { builtFiles } from './built-files.ts';
@@ -12,7 +13,9 @@ function namesOf(path: string): string[] {
   return [
     ...matches(/^export (?:async |abstract )?(?:class|const|function\*?|interface|type) (\w+)/gm),
     ...matches(/^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => list.match(/\w+(?=\s*(,|$))/g)!),
-    ...matches(/^export (?:type )?\* from '(.*)'/gm).flatMap((other) => namesOf(join(dirname(path), other))),
+    ...matches(/^export (?:type )?\* from '(.*)'/gm).flatMap((other) =>
+      namesOf(createRequire(path).resolve(other)),
+    ),
   ];
 }
 

@@ -1,7 +1,7 @@
 /** Checks the manifests of the packages, and what `npm ci` runs. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { expect, it } from 'vitest';
 import { versionConflicts } from '../../tools/release.ts';
 
@@ -14,7 +14,9 @@ const locked: [string, { hasInstallScript?: true; deprecated?: string }][] = Obj
 it('only the packages that users install have a version, and it is the same', () => {
   for (const folder of ['.', ...workspaces]) {
     const manifest = JSON.parse(read(`${folder}/package.json`));
-    expect(manifest.version, folder).toBe(manifest.scripts?.prepack && version);
+    // The code reads Skep's version from host/package.json.
+    const hasVersion = folder === 'host' || manifest.scripts?.prepack !== undefined;
+    expect(manifest.version, folder).toBe(hasVersion ? version : undefined);
   }
 });
 

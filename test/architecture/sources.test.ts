@@ -43,8 +43,8 @@ it.each(['Date.now()', 'setTimeout(tick, 1)', 'await fetch(url)', 'process.env.H
   },
 );
 
-it('the contract imports only types from p2p-core', () => {
-  const importsCode = (path: string) => /^(import|export) (?!type )[^;]*'@skep\/p2p-core/m.test(read(path));
+it('the contract imports only types from other workspaces', () => {
+  const importsCode = (path: string) => /^(import|export) (?!type )[^;]*'@skep\//m.test(read(path));
   expect(sources.filter((path) => path.startsWith('contract/') && importsCode(path))).toEqual([]);
 });
 

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeLauncher } from '@skep/control-api/launcher-compliance';
 import { AwsLauncher } from '@skep/control-api/launchers/aws';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { type MotoAccount, MotoDeployment, startMotoAccount } from './deployment-on-moto.ts';
 

@@ -24,7 +24,7 @@ import { type AgentConfig, type ApiClient, ClusterSpec, createApiClient, tableKe
 import type { Json } from '@skep/control-api';
 import { identityOf } from '@skep/control-api/identity';
 import { DynamoDbStore } from '@skep/control-api/stores';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { currentBuild } from '../../tools/current-build.ts';
 import { until } from '../chaos/waiting.ts';

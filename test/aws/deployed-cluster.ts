@@ -29,7 +29,7 @@ import {
   parseMachineId,
   tagKeys,
 } from '@skep/contract';
-import type { NodeHost } from '@skep/p2p-core/host/node';
+import type { NodeHost } from '@skep/host/node';
 import Docker from 'dockerode';
 import type * as z from 'zod';
 import { until } from '../chaos/waiting.ts';

@@ -3,7 +3,7 @@ import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { JOURNAL_CAPACITY, StoreError, type Write } from '@skep/control-api';
 import { describeStore, event } from '@skep/control-api/store-compliance';
 import { DynamoDbStore } from '@skep/control-api/stores';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Emulator } from './emulator.ts';
 import { startMiniStack } from './ministack.ts';

@@ -4,7 +4,7 @@ import { createApiClient } from '@skep/contract';
 import { createControlApi } from '@skep/control-api';
 import { DynamoDbStore } from '@skep/control-api/stores';
 import { MemoryLauncher } from '@skep/control-api/testing';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it } from 'vitest';
 import { until } from '../chaos/waiting.ts';
 import { startMiniStack } from './ministack.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { serverIdentity } from '@skep/control-api/certificate';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, expect, it } from 'vitest';
 
 const python = join(import.meta.dirname, '.emulators/bin/python');

@@ -18,8 +18,8 @@ import {
   ElasticLoadBalancingV2Client,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { tagKeys } from '@skep/contract';
+import { createNodeHost } from '@skep/host/node';
 import { type OwnDeployment, reap } from '@skep/lambdas/reap';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type MotoAccount, startMotoAccount } from './deployment-on-moto.ts';
 

@@ -1,7 +1,7 @@
 /** The gate's deployment on an emulated account (see README.md). */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { DeployedCluster } from './deployed-cluster.ts';

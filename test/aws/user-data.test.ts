@@ -10,9 +10,9 @@ import {
   withSlotHost,
 } from '@skep/control-api';
 import { MemoryLauncher } from '@skep/control-api/testing';
+import type { HttpServer } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { renderNodeUserData } from '@skep/lambdas/user-data';
-import type { HttpServer } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { askFreezer } from '../../control-api/src/launchers/aws/freezer.ts';

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { signalProcess } from '@skep/p2p-core/process-identity';
+import { signalProcess } from '@skep/host/process-identity';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ChaosCluster } from './cluster.ts';
 import { shareContent } from './content.ts';

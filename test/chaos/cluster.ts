@@ -27,13 +27,8 @@ import {
   parseMachineId,
   type RedeploymentView,
 } from '@skep/contract';
-import { createNodeHost, type NodeHost } from '@skep/p2p-core/host/node';
-import {
-  identifyProcess,
-  isAlive,
-  type ProcessIdentity,
-  signalProcess,
-} from '@skep/p2p-core/process-identity';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import type * as z from 'zod';
 import { currentBuild } from '../../tools/current-build.ts';
 import { type MachineProcess, machinesBelow } from './processes.ts';

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ChaosCluster } from './cluster.ts';
 

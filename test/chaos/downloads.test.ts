@@ -10,7 +10,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
-import { signalProcess } from '@skep/p2p-core/process-identity';
+import { signalProcess } from '@skep/host/process-identity';
 import { afterEach, expect, test } from 'vitest';
 import { testSeed } from '../setup/seed.ts';
 import { ChaosCluster } from './cluster.ts';

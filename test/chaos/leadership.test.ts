@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { NodeView } from '@skep/contract';
 import { findFreePorts } from '@skep/control-api/launchers';
-import { isAlive } from '@skep/p2p-core/process-identity';
+import { isAlive } from '@skep/host/process-identity';
 import { afterEach, describe, expect, it } from 'vitest';
 import { copyLiveFolder } from '../../p2p-core/src/testing/copy-live-folder.ts';
 import { ChaosCluster, type Spec } from './cluster.ts';

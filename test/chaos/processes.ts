@@ -1,7 +1,7 @@
 /** Finds running agents in /proc by their environment variables. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
-import { identifyProcess, type ProcessIdentity } from '@skep/p2p-core/process-identity';
+import { identifyProcess, type ProcessIdentity } from '@skep/host/process-identity';
 
 export interface MachineProcess {
   readonly slot: string;

@@ -17,7 +17,7 @@ import {
   type SlotRow,
 } from '@skep/control-api/decisions';
 import { findFreePorts, ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { currentBuild } from '../../tools/current-build.ts';
 
 // The control API runs from its sources here, but it still needs the agent and the pages of the build.

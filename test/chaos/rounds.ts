@@ -3,8 +3,8 @@
  * healing phases and checks the result against the process list.
  */
 import type { NodeView, RedeploymentView } from '@skep/contract';
-import { fromHex } from '@skep/p2p-core/bytes';
-import { isAlive, type ProcessIdentity, signalProcess } from '@skep/p2p-core/process-identity';
+import { fromHex } from '@skep/host/bytes';
+import { isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { lookUpThrough } from 'skep/operations/demo/lookup';
 import { type Phases, type ProcessFault, phasesOf } from '../../tools/bench/healing/processes.ts';
 import { ChaosCluster, type Leftovers, type Spec, showsActivityOf } from './cluster.ts';

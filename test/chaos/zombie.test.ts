@@ -2,8 +2,8 @@
  * A zombie is a paused machine that the launcher cannot stop, and that resumes after it was replaced. The
  * cluster must ignore it, and it must exit on its own.
  */
-import { fromHex } from '@skep/p2p-core/bytes';
-import { isAlive } from '@skep/p2p-core/process-identity';
+import { fromHex } from '@skep/host/bytes';
+import { isAlive } from '@skep/host/process-identity';
 import { lookUpThrough } from 'skep/operations/demo/lookup';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ChaosCluster, showsActivityOf } from './cluster.ts';

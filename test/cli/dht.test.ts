@@ -2,10 +2,10 @@
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { formatAddress } from '@skep/host';
+import { fromHex, toHex } from '@skep/host/bytes';
+import { createNodeHost } from '@skep/host/node';
 import { createNode } from '@skep/p2p-core';
-import { fromHex, toHex } from '@skep/p2p-core/bytes';
-import { formatAddress } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { runCli } from 'skep/testing';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';

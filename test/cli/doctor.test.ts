@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess } from '@skep/host/process-identity';
 import { runCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 

@@ -2,8 +2,8 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createNodeHost } from '@skep/host/node';
 import { createNode } from '@skep/p2p-core';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { runCli } from 'skep/testing';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';

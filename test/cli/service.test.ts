@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createApiClient } from '@skep/contract';
-import { signalProcess } from '@skep/p2p-core/process-identity';
+import { signalProcess } from '@skep/host/process-identity';
 import { runCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { processesWith } from '../chaos/processes.ts';

@@ -4,7 +4,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node
 import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, bundleFiles, createApiClient } from '@skep/contract';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess } from '@skep/host/process-identity';
 import { readDaemonRecord } from 'skep/api/records';
 import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';

@@ -3,7 +3,7 @@ import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { release, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RunRecord } from '@skep/contract';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess } from '@skep/host/process-identity';
 import { runCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { productImage } from './image.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ComposeLauncher } from '../../control-api/src/launchers/compose/launcher.ts';
 import { DockerEngine } from '../../control-api/src/launchers/docker/engine.ts';

@@ -55,6 +55,7 @@ const unneededPaths = [
 /** The files and workspaces that determine the image's content. */
 const sources = ['package.json', 'package-lock.json', '.dockerignore', 'Dockerfile', 'tools/build.ts'];
 const workspaces = [
+  'host',
   'p2p-core',
   'contract',
   'node-agent',

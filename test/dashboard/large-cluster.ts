@@ -3,7 +3,7 @@ import { encodePieceMap } from '@skep/contract';
 import { createPages } from '@skep/control-api';
 import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN } from '@skep/control-api/testing';
 import { buildDashboard } from '@skep/dashboard';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import type { Page } from 'puppeteer-core';
 import { isFirefox, type Tab } from './browser.ts';
 

@@ -18,8 +18,8 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type Address, HostError } from '@skep/host';
 import { describe, expect, test } from 'vitest';
-import { type Address, HostError } from '../../p2p-core/src/host/host.ts';
 import { createMetainfo, type Metainfo } from '../../p2p-core/src/metainfo/index.ts';
 import type { AddOptions, Node } from '../../p2p-core/src/node.ts';
 import { copyLiveFolder } from '../../p2p-core/src/testing/copy-live-folder.ts';

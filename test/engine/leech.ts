@@ -2,8 +2,8 @@
  * Downloads one torrent and prints its progress as JSON lines. resume.test.ts starts and kills this process.
  */
 import { readFileSync } from 'node:fs';
+import { createNodeHost } from '@skep/host/node';
 import { createNode } from '@skep/p2p-core';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { parseMetainfo } from '@skep/p2p-core/metainfo';
 
 const [torrentFile, contentRoot, dataDirectory, peerPort, rate] = process.argv.slice(2) as [

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { join } from 'node:path';
+import { toHex } from '@skep/host/bytes';
 import { createNode, type Host, type Network } from '@skep/p2p-core';
-import { toHex } from '@skep/p2p-core/bytes';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { encodeHandshake } from '@skep/p2p-core/wire';
 import { SimWorld } from '@skep/sim';

@@ -9,8 +9,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { createNodeHost } from '@skep/host/node';
 import { createNode } from '@skep/p2p-core';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { afterEach, expect, test } from 'vitest';
 

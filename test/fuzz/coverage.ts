@@ -21,7 +21,7 @@ export class Coverage {
     const { result } = await this.#session.post('Profiler.takePreciseCoverage');
     let hasGrown = false;
     for (const { url, functions } of result) {
-      if (!/^file:.*\/(p2p-core\/src|planted)/.test(url)) continue;
+      if (!/^file:.*\/(host\/src|p2p-core\/src|planted)/.test(url)) continue;
       for (const { ranges } of functions) {
         const { startOffset: base, endOffset, count } = ranges[0]!;
         if (count === 0) continue;

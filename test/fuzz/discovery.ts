@@ -1,7 +1,7 @@
 /** Fuzz targets for the DHT, trackers, local discovery and routers. */
 import assert from 'node:assert/strict';
-import { concatBytes } from '@skep/p2p-core/bytes';
-import type { Address, Host, HttpHandler, UdpHandler } from '@skep/p2p-core/host';
+import type { Address, Host, HttpHandler, UdpHandler } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { createDht } from '../../p2p-core/src/discovery/dht/index.ts';
 import { decodeKrpc, encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
 import { readItem } from '../../p2p-core/src/discovery/dht/storage/item.ts';

@@ -1,7 +1,7 @@
 /** Fuzz targets for the messages of ring and index nodes, and for a node's saved state. */
 import assert from 'node:assert/strict';
-import { concatBytes } from '@skep/p2p-core/bytes';
-import type { Files } from '@skep/p2p-core/host';
+import type { Files } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { reputationPolicies } from '../../p2p-core/src/reputation/policies/index.ts';
 import { Reputation } from '../../p2p-core/src/reputation/reputation.ts';
 import { createDatagramCodec } from '../../p2p-core/src/ring/messages.ts';

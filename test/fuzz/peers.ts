@@ -1,7 +1,7 @@
 /** Fuzz targets for the bytes that peers send. */
 import assert from 'node:assert/strict';
-import { concatBytes } from '@skep/p2p-core/bytes';
-import type { Address, TcpConnection, TcpHandler } from '@skep/p2p-core/host';
+import type { Address, TcpConnection, TcpHandler } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { parseMetainfo } from '@skep/p2p-core/metainfo';
 import * as wire from '@skep/p2p-core/wire';
 import { Connector, type Endpoint } from '../../p2p-core/src/encryption/connector.ts';

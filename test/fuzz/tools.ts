@@ -1,7 +1,7 @@
 /** Helpers for the table of decoders. */
 import assert from 'node:assert/strict';
-import type { Address, Host } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import type { Address, Host } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { type EncodableValue, encodeBencode } from '@skep/p2p-core/wire';
 
 /** A Host without chance, so that an input always has the same effect. */

@@ -1,7 +1,7 @@
 /** Fuzz targets for bencode, .torrent files and magnet links. */
 import assert from 'node:assert/strict';
-import { encodeFileName } from '@skep/p2p-core/bytes';
-import type { Files, NameRules } from '@skep/p2p-core/host';
+import type { Files, NameRules } from '@skep/host';
+import { encodeFileName } from '@skep/host/bytes';
 import {
   encodeMetainfo,
   fitToDisk,

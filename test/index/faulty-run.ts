@@ -2,8 +2,9 @@
  * One seeded run of 2 to 5 index nodes. In each round, seeds announce torrents while random faults strike. Then the
  * seeds leave, so that they cannot repair anything, and the faults end. The invariants must hold 10 s later.
  */
-import { equalBytes } from '@skep/p2p-core/bytes';
-import { type Host, RandomStream, randomInt } from '@skep/p2p-core/host';
+
+import { type Host, RandomStream, randomInt } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import type { TorrentInfo } from '@skep/p2p-core/metainfo';
 import { searchIndex, startAnnouncer } from '@skep/p2p-core/search';
 import { decodeHashes, infoNamed, seeded } from '@skep/p2p-core/search/testing';

@@ -1,5 +1,5 @@
 /** Bugs that the invariants must find. Each one decorates the Host of every index node. */
-import type { Database, Host } from '@skep/p2p-core/host';
+import type { Database, Host } from '@skep/host';
 import { decodeChanges } from '@skep/p2p-core/search/testing';
 import { withDatabase, withExchanges, withHandler } from './world.ts';
 

@@ -1,7 +1,8 @@
 /** A simulated machine that runs an index node, with the means to damage it and to look inside. */
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Address, Database, Host, SqlStatement } from '@skep/p2p-core/host';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
+
+import type { Address, Database, Host, SqlStatement } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { ShapedHost } from '@skep/host/shaped';
 import { type IndexNode, startIndexNode } from '@skep/p2p-core/search';
 import type { SimHost } from '@skep/sim';
 import { partsOf } from '../../sim/src/cluster/watched-host.ts';

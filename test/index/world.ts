@@ -1,5 +1,5 @@
 /** Helpers for index nodes in the simulator. */
-import type { Address, Database, Host, HttpHandler } from '@skep/p2p-core/host';
+import type { Address, Database, Host, HttpHandler } from '@skep/host';
 import type { TorrentInfo } from '@skep/p2p-core/metainfo';
 import { openIndexStore, startIndexNode } from '@skep/p2p-core/search';
 import { encodeRows, rowOf } from '@skep/p2p-core/search/testing';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { chooseApi } from '../../node-agent/src/clients/daemon.ts';
 import { adapters } from '../../node-agent/src/clients/index.ts';

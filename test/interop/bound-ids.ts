@@ -4,9 +4,9 @@
  */
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatAddress } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { createDht, isBoundTo, type Pong } from '@skep/p2p-core/discovery/dht';
-import { formatAddress } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { LibtorrentDht } from './libtorrent-dht.ts';
 
 const ip = (command: string) => execFileSync('ip', command.split(' '), { encoding: 'utf8' });

@@ -4,7 +4,8 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { fromHex, toHex } from '@skep/p2p-core/bytes';
+import { fromHex, toHex } from '@skep/host/bytes';
+import { createNodeHost } from '@skep/host/node';
 import {
   createDht,
   type Dht,
@@ -15,7 +16,6 @@ import {
   signItem,
   targetOf,
 } from '@skep/p2p-core/discovery/dht';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { encodeBencode } from '@skep/p2p-core/wire';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { LibtorrentDht } from './libtorrent-dht.ts';

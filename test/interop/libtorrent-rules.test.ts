@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { toHex } from '@skep/p2p-core/bytes';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { toHex } from '@skep/host/bytes';
+import { createNodeHost } from '@skep/host/node';
 import { MetainfoError, parseMagnet, parseMetainfo, sizeOf } from '@skep/p2p-core/metainfo';
 import { BencodeError, decodeBencode } from '@skep/p2p-core/wire';
 import { beforeAll, describe, expect, test } from 'vitest';

@@ -4,9 +4,9 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
+import { createNodeHost } from '@skep/host/node';
 import { announce, scrape } from '@skep/p2p-core/discovery/tracker';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, afterEach, expect, test } from 'vitest';
 
 const host = createNodeHost();

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import {
   createMetainfo,
   encodeMetainfo,

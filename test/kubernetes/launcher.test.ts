@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { containerName } from '../../control-api/src/launchers/docker/naming.ts';
 import {

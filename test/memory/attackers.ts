@@ -1,9 +1,8 @@
 /** Hostile peers that fill every memory limit of a node. Each has its own loopback address. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Address, TcpConnection } from '@skep/p2p-core/host';
-import { createNodeHost, type NodeHost } from '@skep/p2p-core/host/node';
-import { withTransport } from '../../p2p-core/src/host/transport.ts';
+import { type Address, type TcpConnection, withTransport } from '@skep/host';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
 import {
   decodeMetadataMessage,
   encodeMetadataMessage,

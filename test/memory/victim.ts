@@ -4,10 +4,10 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { HeldMemory } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { createNode, type Torrent } from '@skep/p2p-core';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { parseMetainfo } from '@skep/p2p-core/metainfo';
-import { HeldMemory } from '../../p2p-core/src/host/held-memory.ts';
 import { PieceBudget } from '../../p2p-core/src/torrent/download/piece-budget.ts';
 import { LongQueues } from '../../p2p-core/src/torrent/upload/request-queue.ts';
 import { downloads, magnets, seeds } from './torrents.ts';

@@ -1,5 +1,5 @@
-import { fromHex, toHex } from '@skep/p2p-core/bytes';
-import type { Compute } from '@skep/p2p-core/host';
+import type { Compute } from '@skep/host';
+import { fromHex, toHex } from '@skep/host/bytes';
 import {
   HEADER_BYTES,
   KEY_NAME_BYTES,

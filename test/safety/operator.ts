@@ -4,8 +4,8 @@
  * responses, because faults can lose them.
  */
 import { type ApiClient, ApiError, ClusterSpec, type Role, type SlotName } from '@skep/contract';
-import { HostError } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { HostError } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import type { ClusterWorld } from '@skep/sim';
 
 interface Recreation {

@@ -1,5 +1,5 @@
 /** Planted faults that rewrite ring datagrams at the agents' sockets. */
-import type { Host, Network } from '@skep/p2p-core/host';
+import type { Host, Network } from '@skep/host';
 import { partsOf } from '@skep/sim';
 import { leaderClaimIn } from '../../sim/src/cluster/ring-datagrams.ts';
 import { Forger } from './forger.ts';

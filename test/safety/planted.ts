@@ -4,7 +4,7 @@
  * switches.
  */
 import type { Journal, Launcher, LaunchRequest, RedeploymentRow, Store, Write } from '@skep/control-api';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { type ClusterWorld, type Fleet, partsOf, type WorldHooks } from '@skep/sim';
 import {
   acceptsAnyCredential,

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient } from '@skep/contract';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess } from '@skep/host/process-identity';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { currentBuild } from '../../tools/current-build.ts';
 

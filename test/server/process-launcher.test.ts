@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { describe, expect, it } from 'vitest';
 import { ProcessLauncher } from '../../control-api/src/launchers/process/launcher.ts';
 import { rotateLog } from '../../control-api/src/launchers/process/logs.ts';

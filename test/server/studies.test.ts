@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type ApiClient, createApiClient, studyEndpoints } from '@skep/contract';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess } from '@skep/host/process-identity';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { currentBuild } from '../../tools/current-build.ts';
 import { expectSeparateRuns, SEPARATE_RUNS } from './separate-runs.ts';

@@ -1,8 +1,8 @@
 /** A simulated swarm with attackers, without agents or a control API. Honest nodes do the measuring. */
 import { attacksWithoutEnd } from '@skep/contract';
+import { type Address, shuffle } from '@skep/host';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { type AttackOptions, createAttacker } from '@skep/p2p-core/attacks';
-import { type Address, shuffle } from '@skep/p2p-core/host';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { type SimHost, SimWorld } from '@skep/sim';
 

@@ -1,7 +1,8 @@
 /** Each behaviour must have its effect on a victim without the matching defence, or a limit proves nothing. */
+
+import { isSpareAddress } from '@skep/host';
 import { createNode, type NodeOptions } from '@skep/p2p-core';
 import { type Behaviour, behaviours, createAttacker } from '@skep/p2p-core/attacks';
-import { isSpareAddress } from '@skep/p2p-core/host';
 import { decodeCredit, SK_CREDIT, subnetOf } from '@skep/p2p-core/reputation';
 import { SimWorld } from '@skep/sim';
 import { describe, expect, test } from 'vitest';

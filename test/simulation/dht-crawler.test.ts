@@ -1,7 +1,8 @@
 /** Tests the crawler in simulated DHTs with lost datagrams, dead nodes and liars. */
+
+import { encodeCompactAddress } from '@skep/host';
 import { createNode } from '@skep/p2p-core';
 import { createDht } from '@skep/p2p-core/discovery/dht';
-import { encodeCompactAddress } from '@skep/p2p-core/host';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { type CrawlOptions, crawlDht } from '@skep/p2p-core/search';
 import { decodeBencode, dictOf, encodeBencode, textOf } from '@skep/p2p-core/wire';

@@ -1,6 +1,7 @@
 /** Tests the eclipse of one key in a simulated DHT of 40 honest nodes. */
+
+import { toHex } from '@skep/host/bytes';
 import { createAttacker } from '@skep/p2p-core/attacks';
-import { toHex } from '@skep/p2p-core/bytes';
 import { createDht, type Dht } from '@skep/p2p-core/discovery/dht';
 import { SimWorld } from '@skep/sim';
 import { describe, expect, it } from 'vitest';

@@ -2,11 +2,12 @@
  * The swarm on which the reputation's limits are checked: 3 seeds and 40 leeches with 4 regular upload slots
  * each. Every node has its own /24, and leeches leave when they are done.
  */
+
+import { sleep } from '@skep/host/timing';
 import { createNode, type Node } from '@skep/p2p-core';
 import { createAttacker } from '@skep/p2p-core/attacks';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import type { ReputationPolicyName } from '@skep/p2p-core/reputation';
-import { sleep } from '@skep/p2p-core/timing';
 import { SimWorld } from '@skep/sim';
 
 const SEEDS = 3;

@@ -1,6 +1,6 @@
 /** Tests adding and removing ring members, with and without concurrent failures. */
 import { type ApiClient, ApiError } from '@skep/contract';
-import type { HostError } from '@skep/p2p-core/host';
+import type { HostError } from '@skep/host';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 

@@ -1,12 +1,12 @@
 /** uTP (BEP 29) on simulated networks: the guarantees of a stream, congestion control and hostile packets. */
-import { concatBytes } from '@skep/p2p-core/bytes';
-import type { Address, Host } from '@skep/p2p-core/host';
+
+import { type Address, type Host, withNetwork, withTransport } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
+import type { WorldTest } from '@skep/host/compliance';
 import { describe, expect, test } from 'vitest';
-import type { WorldTest } from '../../p2p-core/src/host/compliance/index.ts';
-import { describeTcp } from '../../p2p-core/src/host/compliance/network.ts';
-import { describeDataPath } from '../../p2p-core/src/host/compliance/payload.ts';
-import { Probe, pattern } from '../../p2p-core/src/host/compliance/probe.ts';
-import { withNetwork, withTransport } from '../../p2p-core/src/host/transport.ts';
+import { describeTcp } from '../../host/src/compliance/network.ts';
+import { describeDataPath } from '../../host/src/compliance/payload.ts';
+import { Probe, pattern } from '../../host/src/compliance/probe.ts';
 import {
   DATA,
   decodePacket,

@@ -1,6 +1,6 @@
 /** `npm run soak -- interop` runs every cell of the matrix in test/interop/matrix/. */
 import { parseArgs } from 'node:util';
-import { forEachLimit } from '@skep/p2p-core/timing';
+import { forEachLimit } from '@skep/host/timing';
 import { openTestNetwork } from '../interop/clients/network.ts';
 import { allCells, type Cell, nameOf, obstacleOf } from '../interop/matrix/cells.ts';
 import { runCell } from '../interop/matrix/run-cell.ts';

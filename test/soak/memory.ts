@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { DEFAULT_MEMORY_BYTES, memoryBudget } from '@skep/p2p-core/memory-budget';
+import { DEFAULT_MEMORY_BYTES, memoryBudget } from '@skep/host/memory-budget';
 import { Attackers } from '../memory/attackers.ts';
 import { MiB } from '../memory/torrents.ts';
 import type { Measurement } from '../memory/victim.ts';

@@ -18,7 +18,7 @@ import {
   TeardownAnswer,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { AwsAccount } from 'skep/runners/aws/account';
 import { parseContext } from 'skep/runners/aws/app-context';
 import { runCdk } from 'skep/runners/aws/cdk';

@@ -1,7 +1,7 @@
 /** The acceptance run's one file. People attach it to issues, so it must not contain secrets. */
 import { writeFileSync } from 'node:fs';
 import { messageOf } from '@skep/contract/unknown-values';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 
 interface Step {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** Checks this computer, and installs the programs and the image that the emulated account needs. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { isOffline } from '@skep/p2p-core/host/node';
+import { isOffline } from '@skep/host/node';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE, productImage } from '../../test/containers/image.ts';
 
 export interface AwsCli {

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { setDefaultCACertificates } from 'node:tls';
 import { parseArgs } from 'node:util';
 import { type AgentConfig, createApiClient, peerReportIntervalMs } from '@skep/contract';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { LENGTH_BYTES, PIECES, SyntheticAgent } from './control-api/agent.ts';
 import { cpuSecondsOf, median, peakMegabytesOf } from './measure.ts';
 

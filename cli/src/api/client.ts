@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { type ApiClient, createApiClient, type Fetch, hasEnded } from '@skep/contract';
+import { HostError, type HttpInit } from '@skep/host';
 import type { Host } from '@skep/p2p-core';
-import { HostError, type HttpInit } from '@skep/p2p-core/host';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
 import { readDaemonRecord } from './records.ts';

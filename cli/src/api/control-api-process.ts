@@ -5,14 +5,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { jsonOf } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/p2p-core/host';
-import {
-  identifyProcess,
-  isAlive,
-  type ProcessIdentity,
-  signalProcess,
-} from '@skep/p2p-core/process-identity';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import { type ExitCode, exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';

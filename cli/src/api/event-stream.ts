@@ -3,8 +3,8 @@
  * control API does not lose or repeat events.
  */
 import { type ApiClient, ApiError, ClusterEvent, EventStreamParser, isForPeople } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 export interface FollowOptions {
   readonly api: ApiClient;

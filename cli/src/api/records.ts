@@ -1,7 +1,7 @@
 /** The files in the state directory that say where a running control API is. */
 
 import { join } from 'node:path';
-import { isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
+import { isAlive, type ProcessIdentity } from '@skep/host/process-identity';
 import * as z from 'zod';
 import { readOrEmpty, readRecord } from '../basics/private-files.ts';
 

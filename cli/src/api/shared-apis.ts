@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess } from '@skep/host/process-identity';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
 import { writePrivately } from '../basics/private-files.ts';

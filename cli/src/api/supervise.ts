@@ -1,6 +1,6 @@
 /** The one restart loop for local control APIs: the daemon, a service's daemon, and that of a demo or run. */
-import type { Clock } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { describeFailure } from '../basics/failure.ts';
 import { keepBuild } from '../basics/programs.ts';
 

@@ -2,8 +2,8 @@ import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import type { ApiClient, Packs } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
-import { toBase64, toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
+import { toBase64, toHex } from '@skep/host/bytes';
 
 /** Sends a file to a control API. Resolves with the source for `importTorrent`. */
 export async function uploadFile(host: Host, api: ApiClient, file: string, onPart: (sent: number) => void) {

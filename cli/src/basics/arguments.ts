@@ -1,8 +1,7 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
 import { rates, sizes } from '@skep/contract/scenario/units';
-import type { Address } from '@skep/p2p-core/host';
-import { parseAddress } from '@skep/p2p-core/host';
+import { type Address, parseAddress } from '@skep/host';
 import { InvalidArgumentError } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 

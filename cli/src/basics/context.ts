@@ -1,6 +1,6 @@
 /** Runs a command's action: provides its context, handles signals, prints errors and sets the exit status. */
-import type { Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { CliError, describeFailure } from './failure.ts';
 import { Interrupted, type Interrupts, listenForInterrupts } from './terminal/interrupts.ts';
 import { createOutput, type Output, type Sink } from './terminal/output.ts';
@@ -35,7 +35,7 @@ export function performer(
     const { env } = process;
     const output = createOutput(streams, { json: options.json === true, env });
     // Loaded here to keep --version and --help fast.
-    const { createNodeHost } = await import('@skep/p2p-core/host/node');
+    const { createNodeHost } = await import('@skep/host/node');
     const host = createNodeHost();
     const interrupts = listenForInterrupts(process, () => host.clock.now());
     onStart(interrupts);

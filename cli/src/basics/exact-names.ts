@@ -1,6 +1,6 @@
 /** Recovers file names that are not valid UTF-8. Node replaces such bytes, but Linux keeps them in /proc. */
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
-import { decodeFileName, encodeFileName } from '@skep/p2p-core/bytes';
+import { decodeFileName, encodeFileName } from '@skep/host/bytes';
 
 const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 

@@ -1,5 +1,5 @@
 import { ApiError, type Problem } from '@skep/contract';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError } from '@skep/host';
 import { MetainfoError } from '@skep/p2p-core/metainfo';
 import { describe, expect, it } from 'vitest';
 import { EXIT_CODE_HELP, exitCodes } from './exit-codes.ts';

@@ -1,6 +1,6 @@
 /** Reads input files, which may also be pipes, as in `skep get <(curl …)`. */
 import { createReadStream } from 'node:fs';
-import { type Host, HostError } from '@skep/p2p-core/host';
+import { type Host, HostError } from '@skep/host';
 
 /** Rejects with `HostError` if the file is unreadable or larger than `maxBytes`. */
 export async function readInputFile({ files }: Host, path: string, maxBytes: number): Promise<Uint8Array> {

@@ -1,6 +1,6 @@
 /** Timeouts and polling, based on a Host's clock. */
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { exitCodes } from './exit-codes.ts';
 import { CliError } from './failure.ts';
 

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
-import { isOffline } from '@skep/p2p-core/host/node';
+import { isOffline } from '@skep/host/node';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../basics/arguments.ts';
 import type { Context, Perform } from '../basics/context.ts';

@@ -318,7 +318,7 @@ export const Seed = z
     z.strictObject({ slot: SlotName, contentRoot: z.string().min(1).max(4096) }),
     /** For single-file torrents only. The URL may be signed, so only this machine receives it. */
     z.strictObject({ slot: SlotName, contentUrl: z.url({ protocol: /^https?$/ }).max(4096) }),
-    /** For single-file torrents only. The machine generates the file with p2p-core's `generateFile`. */
+    /** For single-file torrents only. The machine generates the file with `generateFile` of host/. */
     z.strictObject({ slot: SlotName, contentSeed: z.string().min(1).max(4096) }),
   ])
   .meta({ id: 'Seed' });

@@ -1,5 +1,5 @@
-/** Schemas for p2p-core's `Conditions`. */
-import type * as core from '@skep/p2p-core/host';
+/** Schemas for the Host's `Conditions`. */
+import type * as core from '@skep/host';
 import * as z from 'zod';
 
 export const MAX_DELAY_MS = 600_000;

@@ -9,7 +9,7 @@ import {
   type ReportAnswer,
   type SlotName,
 } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { type Clusters, gone } from '../clusters/clusters.ts';
 import {

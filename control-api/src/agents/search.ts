@@ -7,8 +7,8 @@ import {
   type SearchQuery,
   type SearchResult,
 } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import { formatAddress, type Host, shuffle } from '@skep/p2p-core/host';
+import { formatAddress, type Host, shuffle } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { formatMagnet } from '@skep/p2p-core/metainfo';
 import { IndexError, type IndexRow, searchIndex } from '@skep/p2p-core/search';
 import type { ClusterState } from '../decisions/decision.ts';

@@ -1,7 +1,7 @@
 /** Starts self-test runs, collects their results from reports, and enforces their timeout. */
 import type { MachineId, Script, SelfTestReport } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host, Timer } from '@skep/p2p-core/host';
+import type { Host, Timer } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { TestRow } from '../decisions/rows.ts';

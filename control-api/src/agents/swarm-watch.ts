@@ -9,7 +9,7 @@ import {
   type TorrentDetail,
 } from '@skep/contract';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
-import { type Clock, formatAddress, spareOwner } from '@skep/p2p-core/host';
+import { type Clock, formatAddress, spareOwner } from '@skep/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Wakeups } from '../clusters/wakeups.ts';
 import { addressedSlots } from '../decisions/addresses.ts';

@@ -4,9 +4,9 @@
  * Decisions for one cluster run in sequence, so they can conflict only with another process that shares the
  * store. After a conflict, the rows are reloaded and the decision is retried.
  */
-import type { Clock, Host } from '@skep/p2p-core/host';
+import type { Clock, Host } from '@skep/host';
+import { KeyedQueue } from '@skep/host/timing';
 import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
-import { KeyedQueue } from '@skep/p2p-core/timing';
 import {
   type ClusterState,
   type Decided,

@@ -3,7 +3,7 @@
  * are restored after a restart. Agents also expire their conditions by their own clocks.
  */
 import type { Fault } from '@skep/contract';
-import { addressFamily, type Host, type Timer } from '@skep/p2p-core/host';
+import { addressFamily, type Host, type Timer } from '@skep/host';
 import type { NetworkContext } from '../decisions/conditions.ts';
 import type { ClusterState } from '../decisions/decision.ts';
 import {

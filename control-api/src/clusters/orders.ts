@@ -21,8 +21,8 @@ import {
   tableKeys,
   withRunnerDefaults,
 } from '@skep/contract';
-import type { Clock, Timer } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock, Timer } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { commitLimits, type Json, type Row, type Store } from '../ports/store.ts';
 
 export interface OrdersComponents {

@@ -1,6 +1,6 @@
 /** Lets tasks wait for changes by topic. Wakeups are batched, so a burst of changes wakes each task once. */
 import type { MachineId } from '@skep/contract';
-import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Clock, Timer } from '@skep/host';
 
 const BATCH_MS = 2;
 const WAITERS_PER_SLICE = 100;

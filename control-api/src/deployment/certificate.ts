@@ -5,7 +5,7 @@
  */
 import { createPrivateKey, createPublicKey, hkdfSync } from 'node:crypto';
 import { isIP } from 'node:net';
-import type { ServerIdentity } from '@skep/p2p-core/host';
+import type { ServerIdentity } from '@skep/host';
 
 export const SEED_BYTES = 32;
 const SERIAL_BYTES = 16;

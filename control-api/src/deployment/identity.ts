@@ -4,7 +4,7 @@
  * reveals nothing about the others.
  */
 import { hkdfSync } from 'node:crypto';
-import type { ServerIdentity } from '@skep/p2p-core/host';
+import type { ServerIdentity } from '@skep/host';
 import { SEED_BYTES, serverIdentity } from './certificate.ts';
 
 export interface Identity {

@@ -1,6 +1,6 @@
 /** The state and secrets of a deployment on AWS. The control API and the watchdog function share them. */
 import { SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { DynamoDbStore } from '../stores/dynamodb.ts';
 import { createDynamoDbClient } from '../stores/dynamodb-client.ts';
 import { type Identity, identityOf } from './identity.ts';

@@ -3,7 +3,7 @@
  * immediately when a confirmed death leaves the ring without a majority.
  */
 import { clusterKindOf } from '@skep/contract';
-import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Clock, Timer } from '@skep/host';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { Liveness } from '../agents/liveness.ts';
 import { Reachability, reportIntervalOf } from '../agents/reachability.ts';

@@ -2,7 +2,7 @@
  * Writes a periodic heartbeat to the store, which shows the watchdog Lambda that the control API is alive.
  */
 import { tableKeys } from '@skep/contract';
-import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Clock, Timer } from '@skep/host';
 import type { Store } from '../ports/store.ts';
 
 export interface HeartbeatComponents {

@@ -1,8 +1,8 @@
 /** Derives a cluster's healings from its journal, in the same way as the dashboard. */
 import { type ClusterEvent, reporterOf } from '@skep/contract';
 import { type Healing, inOrderOfTime, storyOf } from '@skep/contract/events/story';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Journal } from '../ports/journal.ts';
 

@@ -6,8 +6,8 @@
 
 import { kindOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Clock, Random, Timer } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { Clock, Random, Timer } from '@skep/host';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { rowsTopic, type Wakeups } from '../clusters/wakeups.ts';

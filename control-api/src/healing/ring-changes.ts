@@ -2,7 +2,7 @@
  * Drives slot removal and ring resizing by passing recent reports to the decisions in
  * decisions/healing/ring-change.ts.
  */
-import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Clock, Timer } from '@skep/host';
 import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs } from '../agents/reachability.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';

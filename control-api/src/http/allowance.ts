@@ -3,8 +3,8 @@
  * machines, including its own replacement.
  */
 import type { MachineId } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import { type Rate, TokenBucket } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { type Rate, TokenBucket } from '@skep/host/timing';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineKey } from '../decisions/rows.ts';
 

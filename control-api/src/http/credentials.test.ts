@@ -1,4 +1,4 @@
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it } from 'vitest';
 import { ringKeys } from './credentials.ts';
 

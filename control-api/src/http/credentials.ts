@@ -3,8 +3,8 @@
  * same ones. Tokens are compared by their hashes, in constant time.
  */
 import type { MachineId, SlotName } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Compute } from '@skep/p2p-core/host';
+import type { Compute } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { machineKey } from '../decisions/rows.ts';
 import type { MachineRef } from '../ports/launcher.ts';
 

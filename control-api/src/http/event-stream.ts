@@ -3,7 +3,7 @@
  * slow client needs no buffer and misses no events.
  */
 import { type ClusterEvent, isForPeople, type NodeChanges } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import type { Liveness } from '../agents/liveness.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { viewTopic, type Wakeups } from '../clusters/wakeups.ts';

@@ -1,8 +1,8 @@
 /** The handlers for uploads, imports, copies, file downloads and the seedbox. */
 
 import { type FileList, type fileEndpoints, hasGroupWith, type TorrentSource } from '@skep/contract';
-import { fromBase64, toBase64, toHex } from '@skep/p2p-core/bytes';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError } from '@skep/host';
+import { fromBase64, toBase64, toHex } from '@skep/host/bytes';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';

@@ -1,6 +1,6 @@
 /** The form of a handler, and the components that the handlers use. */
 import type { EndpointName, Endpoints, Session } from '@skep/contract';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import type * as z from 'zod';
 import type { AgentReports } from '../agents/agent-reports.ts';
 import type { Liveness } from '../agents/liveness.ts';

@@ -1,7 +1,7 @@
 /** Reads requests within size limits and validates them against the endpoint's schemas. */
 import type { Endpoint } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
-import { readAtMost } from '@skep/p2p-core/bytes';
+import { readAtMost } from '@skep/host/bytes';
 import * as z from 'zod';
 import { ProblemError } from './problems.ts';
 

@@ -12,7 +12,7 @@ import {
   StudyRefusal,
 } from '@skep/contract';
 import { openApiDocument } from '@skep/contract/openapi/document';
-import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
+import type { Clock, Compute, HttpHandler } from '@skep/host';
 import { Hono } from 'hono';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { MachineRow } from '../decisions/rows.ts';

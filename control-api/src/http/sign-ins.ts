@@ -3,8 +3,9 @@
  * log or in the browser's history is useless after its first use. Sessions live only in memory, so a program that
  * takes the port of a dead control API gains nothing from their tokens.
  */
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
+
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { hashText } from './credentials.ts';
 import { ProblemError } from './problems.ts';
 

@@ -2,7 +2,7 @@
  * Allocates addresses for slots that each have their own IP address and so can all use the same ports. New
  * addresses are reserved for a while, because the caller needs time to record them as taken.
  */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { type SlotAddresses, slotPorts } from '../ports/launcher.ts';
 
 const RESERVATION_MS = 60_000;

@@ -2,8 +2,9 @@
  * The dashboard and the API reference (Swagger UI). Their Content Security Policy allows only their own
  * scripts, and connections only to this server.
  */
-import { toBase64 } from '@skep/p2p-core/bytes';
-import type { Compute } from '@skep/p2p-core/host';
+
+import type { Compute } from '@skep/host';
+import { toBase64 } from '@skep/host/bytes';
 
 export interface Pages {
   readonly dashboard: () => Response;

@@ -9,8 +9,8 @@
  *   own address, which `launch` returns as `host`.
  */
 import type { Abilities, Address, AgentConfig, ClusterSpec, MachinePlacement, Role } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Compute } from '@skep/p2p-core/host';
+import type { Compute } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 
 /** Identifies one attempt to launch a generation of a slot. */
 export interface MachineRef {

@@ -1,6 +1,7 @@
 /** Reads a torrent's files for other uses than BitTorrent. Every piece is verified as it is read. */
-import { equalBytes } from '@skep/p2p-core/bytes';
-import { type Host, HostError } from '@skep/p2p-core/host';
+
+import { type Host, HostError } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import { digestOfPiece, pieceHashAt, type TorrentFile, type TorrentInfo } from '@skep/p2p-core/metainfo';
 import { partsFolderOf } from '@skep/p2p-core/torrent';
 

@@ -3,9 +3,9 @@
  * trackers, and accepts no connections, so it reaches only the peers that the gateway names.
  */
 import { isBehindNat, isTorrentPeer, type NodeView } from '@skep/contract';
-import { fromBase64 } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { fromBase64 } from '@skep/host/bytes';
+import { KeyedQueue, sleep } from '@skep/host/timing';
 import type { Liveness } from '../agents/liveness.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';

@@ -1,8 +1,8 @@
 /** The saved torrents and settings of a seedbox. Each torrent has its own folder, so a change rewrites one small file. */
 import { type DownloadSettings, type PieceMap, SeedboxSettings, type TorrentHolding } from '@skep/contract';
-import { type Host, HostError } from '@skep/p2p-core/host';
+import { type Host, HostError } from '@skep/host';
+import { KeyedQueue, mapLimit } from '@skep/host/timing';
 import { encodeMetainfo, type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
-import { KeyedQueue, mapLimit } from '@skep/p2p-core/timing';
 
 export interface Entry {
   readonly infoHash: string;

@@ -14,11 +14,11 @@ import {
   type SeedboxSettings,
   type TorrentHolding,
 } from '@skep/contract';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { forEachLimit, KeyedQueue, sleep } from '@skep/host/timing';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
 import { fitToDisk, parseMagnet, type TorrentInfo } from '@skep/p2p-core/metainfo';
-import { forEachLimit, KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
 import { ProblemError } from '../http/problems.ts';
 import { copyContent, type StoredContent } from './content.ts';

@@ -1,7 +1,7 @@
 /** Turns a `TorrentSource` into a torrent that a seedbox or a cluster can add. */
 import type { TorrentSource } from '@skep/contract';
-import { fromBase64, toHex } from '@skep/p2p-core/bytes';
-import { type Host, HostError } from '@skep/p2p-core/host';
+import { type Host, HostError } from '@skep/host';
+import { fromBase64, toHex } from '@skep/host/bytes';
 import {
   createMetainfo,
   formatMagnet,

@@ -1,6 +1,6 @@
 /** Files that arrive in parts. Each has its own folder until it is shared or expires. */
-import type { Host, Timer } from '@skep/p2p-core/host';
-import { KeyedQueue } from '@skep/p2p-core/timing';
+import type { Host, Timer } from '@skep/host';
+import { KeyedQueue } from '@skep/host/timing';
 import { ProblemError } from '../http/problems.ts';
 import { badRequest, type ResolvedSource, refuseOnFailure, resolveContent } from './sources.ts';
 

@@ -7,8 +7,8 @@ import {
   type PieceMap,
   type TorrentHolding,
 } from '@skep/contract';
+import { formatAddress } from '@skep/host';
 import type { Torrent, TorrentStatus } from '@skep/p2p-core';
-import { formatAddress } from '@skep/p2p-core/host';
 import type { TorrentInfo } from '@skep/p2p-core/metainfo';
 import { matchingBytesOf, partsFolderOf, placeFiles } from '@skep/p2p-core/torrent';
 import type { Entry } from './saved-list.ts';

@@ -21,9 +21,9 @@ import {
   TransactWriteItemsCommand,
 } from '@aws-sdk/client-dynamodb';
 import type { ClusterEvent } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Clock, Random } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { Clock, Random } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { HEAD_KEY, journalPartition, partitionOf, partitionOfAll, sequenceKey } from './dynamodb-keys.ts';

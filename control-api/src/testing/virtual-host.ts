@@ -1,6 +1,6 @@
 /** A test Host with a manual clock, seeded randomness and real hashing. It has no network or disk. */
 import { createHash, createHmac } from 'node:crypto';
-import type { Clock, Host } from '@skep/p2p-core/host';
+import type { Clock, Host } from '@skep/host';
 
 interface Due {
   readonly atMs: number;

@@ -6,7 +6,7 @@
  * - A *random* timeline mixes the kinds, lets them overlap, and has the user's own actions.
  */
 import { defaultHuntFaults, Fault, type HuntFaultKind, huntFaultKinds } from '@skep/contract';
-import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/p2p-core/host';
+import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/host';
 import { allNodes, candidatesOf, type Targets, type Timed, type TimedFault } from './targets.ts';
 
 export type Style = 'series' | 'long' | 'random';

@@ -2,7 +2,7 @@
 
 import type { RunRecord, ScenarioPlan } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import {
   type ExperimentComponents,
   type ExperimentOptions,

@@ -15,8 +15,8 @@ import {
   StudyRefusal,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Host } from '@skep/p2p-core/host';
-import { SerialQueue, sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { SerialQueue, sleep } from '@skep/host/timing';
 import type { ExperimentProgress } from '../experiment.ts';
 import type { Shortage } from '../observe/audit.ts';
 import { analyse } from '../statistics/analyse.ts';

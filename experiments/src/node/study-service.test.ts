@@ -1,5 +1,5 @@
 import type { ApiClient } from '@skep/contract';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { expect, it } from 'vitest';
 import { StudyService } from './study-service.ts';
 

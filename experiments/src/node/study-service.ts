@@ -26,8 +26,8 @@ import {
   studyFiles,
 } from '@skep/contract';
 import { HISTORY_FILE } from '@skep/contract/study/history';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { planStudy, type StudyPlan, studyWarnings } from '../study/plan.ts';
 import { describeMistake, ScenarioError } from '../study/scenario-source.ts';
 import { RunQueue, type RunQueueComponents, type RunQueueOptions } from './run-queue.ts';

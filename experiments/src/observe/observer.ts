@@ -18,8 +18,8 @@ import {
 import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import type { HistoryEntry } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/p2p-core/host';
-import { SerialQueue } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { SerialQueue } from '@skep/host/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { InstanceWatch } from '../instances.ts';
 import { samplesOf } from '../samples.ts';

@@ -2,7 +2,7 @@
  * Quantiles and differences with 95 % bootstrap intervals. Every value must come from a different run.
  * `Infinity` stands for a time that had not ended when its run did. See docs/explanation/statistics.md.
  */
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 import { normalTail, studentT975 } from './distributions.ts';
 
 /** With fewer runs, even the range of all runs misses the true median at least one time in eight. */

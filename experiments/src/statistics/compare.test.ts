@@ -1,5 +1,5 @@
 import type { RunRecord } from '@skep/contract';
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 import { expect, test } from 'vitest';
 import { madeUpRun, madeUpStudy, programFields, runsAround } from '../testing/made-up-results.ts';
 import { comparableMetrics, compare } from './compare.ts';

@@ -1,4 +1,4 @@
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import { difference, type Estimate, estimate, quantile, ratio } from './bootstrap.ts';
 import { normalTail, studentT975 } from './distributions.ts';

@@ -7,8 +7,8 @@ import {
   type ScenarioPlan,
   type TimelineEntry,
 } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import type { Check } from '../verdicts/checks.ts';
 import { describeCondition } from '../verdicts/conditions.ts';
 import type { Observations } from '../verdicts/expectations.ts';

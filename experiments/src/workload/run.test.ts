@@ -1,5 +1,5 @@
 import { type ClusterEvent, type ClusterView, type ScenarioPlan, WorkloadPlan } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { expect, it } from 'vitest';
 import type { Subject } from '../subject.ts';
 import { historyOf } from '../testing/histories.ts';

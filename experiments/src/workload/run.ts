@@ -20,7 +20,7 @@ import {
 } from '@skep/contract';
 import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
 import { defined } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import type { Observer } from '../observe/observer.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';

@@ -12,9 +12,9 @@ import {
 } from '@aws-sdk/client-codebuild';
 import { DescribeImagesCommand, type ECRClient, ImageNotFoundException } from '@aws-sdk/client-ecr';
 import { type BuildAnswer, type BuildRequest, buildVariables } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Clock, Compute } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock, Compute } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 
 export interface BuildComponents {
   readonly clock: Clock;

@@ -3,7 +3,7 @@ import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { CodeBuildClient } from '@aws-sdk/client-codebuild';
 import { ECRClient } from '@aws-sdk/client-ecr';
 import { BuildAnswer, BuildRequest } from '@skep/contract';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { BuildEnvironment, readEnvironment } from '../environment.ts';
 import { type LambdaContext, once, readRequest, waitWithin } from '../lambda.ts';
 import { ImageBuilds } from './build.ts';

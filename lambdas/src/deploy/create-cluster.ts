@@ -1,7 +1,7 @@
 /** Asks the control API to create a cluster, then polls the table until every node is serving. */
 import { type ClusterSpec, Generation, NodeState, SlotName, type StandUpAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
-import { sleep } from '@skep/p2p-core/timing';
+import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';

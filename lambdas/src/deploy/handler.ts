@@ -2,7 +2,7 @@
 import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { DeployRequest } from '@skep/contract';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { deploymentTable } from '../deployment-table.ts';
 import { Ec2Instances } from '../ec2/ec2-instances.ts';
 import { Ec2Runs } from '../ec2/ec2-runs.ts';

@@ -14,9 +14,9 @@ import {
   tableKeys,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Clock, Compute, Random } from '@skep/p2p-core/host';
-import { backoffMs, mapLimit, sleep } from '@skep/p2p-core/timing';
+import type { Clock, Compute, Random } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { backoffMs, mapLimit, sleep } from '@skep/host/timing';
 import {
   type Instance,
   type InstanceRuns,

@@ -9,7 +9,7 @@ import {
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import { type MachineToken, tagKeys } from '@skep/contract';
-import { fromBase64 } from '@skep/p2p-core/bytes';
+import { fromBase64 } from '@skep/host/bytes';
 import type { Instance, InstanceState, Instances } from './instances.ts';
 import { machineOf } from './machine-tags.ts';
 

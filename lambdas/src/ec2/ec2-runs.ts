@@ -7,7 +7,7 @@ import {
   RunInstancesCommand,
   type RunInstancesCommandInput,
 } from '@aws-sdk/client-ec2';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { instanceOf } from './ec2-instances.ts';
 import type { InstanceRuns, RunOutcome, RunParameters } from './instances.ts';
 import { tagsOf } from './machine-tags.ts';

@@ -7,7 +7,7 @@ import { IAMClient } from '@aws-sdk/client-iam';
 import { LambdaClient } from '@aws-sdk/client-lambda';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { AwsFunctions } from '@skep/control-api/launchers/aws-functions';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { type LambdaContext, readRequest } from '../lambda.ts';
 import { LifecycleEvent, serveLifecycle } from './lifecycle.ts';
 import { PrivateNames } from './private-names.ts';

@@ -1,6 +1,6 @@
 import { FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { createVirtualHost } from '@skep/control-api/testing';
-import type { Http, HttpInit } from '@skep/p2p-core/host';
+import type { Http, HttpInit } from '@skep/host';
 import { describe, expect, it } from 'vitest';
 import { type LifecycleEvent, serveLifecycle } from './lifecycle.ts';
 import { type StackClients, type StackParts, stackParts } from './stack-parts.ts';

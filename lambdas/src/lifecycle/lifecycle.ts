@@ -13,9 +13,9 @@ import {
   withProgramDefaults,
 } from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Clock, Http, Random } from '@skep/p2p-core/host';
-import { backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { Clock, Http, Random } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { backoffMs, sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import { awsRetry } from '../retry.ts';
 import type { PrivateNames } from './private-names.ts';

@@ -22,7 +22,7 @@ import {
   paginateDescribeLoadBalancers,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { type ReapAnswer, tagKeys } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import type * as z from 'zod';
 import { decideReap, type Found, type OwnDeployment, stacksToCheck } from './decision.ts';
 

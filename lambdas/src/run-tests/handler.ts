@@ -1,6 +1,6 @@
 /** Entry point of the `run-tests` function. See run-tests.ts. */
 import { RunTestsAnswer, RunTestsRequest } from '@skep/contract';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import type * as z from 'zod';
 import { deploymentTable } from '../deployment-table.ts';
 import { RunTestsEnvironment, readEnvironment } from '../environment.ts';

@@ -1,6 +1,6 @@
 /** Runs the self-tests or a script on every node of a cluster and returns the results. */
 import { combinedOutcome, type Order, type RunTestsAnswer, type RunTestsRequest } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import type * as z from 'zod';
 import { type OrderComponents, placeOrder } from '../orders.ts';
 

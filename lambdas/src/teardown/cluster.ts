@@ -3,7 +3,7 @@
  * new launches, terminates the instances, then polls until nothing is left.
  */
 import type { TeardownAnswer } from '@skep/contract';
-import { mapLimit, sleep } from '@skep/p2p-core/timing';
+import { mapLimit, sleep } from '@skep/host/timing';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
 import type { VersionedRow } from '../launches/agreement.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';

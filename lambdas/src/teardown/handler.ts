@@ -1,7 +1,7 @@
 /** Entry point of the `teardown` function. Only `teardown` and `reap` may terminate instances. */
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { type TeardownAnswer, TeardownRequest } from '@skep/contract';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { deploymentTable } from '../deployment-table.ts';
 import { Ec2Instances } from '../ec2/ec2-instances.ts';
 import { Ec2NetworkInterfaces } from '../ec2/ec2-network-interfaces.ts';

@@ -1,5 +1,5 @@
 /** Teardown's side of the protocol in `launches/agreement.ts`. */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { type Instance, isTerminated } from '../ec2/instances.ts';
 import { ended, isProvenGone, type LaunchAgreements, type VersionedRow } from '../launches/agreement.ts';
 

@@ -3,8 +3,8 @@
  * `isProvenGone`.
  */
 import { formatMachineId, type MachineToken, type TeardownAnswer, tableKeys } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { type Instance, type Instances, isEnding } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';

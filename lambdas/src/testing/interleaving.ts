@@ -2,7 +2,7 @@
  * Explores the interleavings of concurrent actors. Each external call waits at a gate, and a schedule chooses
  * which gate opens next. Tests try either all schedules, depth first, or a seeded random sample.
  */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 
 export interface Gates {
   /** Resolves when the schedule selects this step. `tag` names the kind of step. */

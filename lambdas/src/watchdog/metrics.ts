@@ -1,6 +1,6 @@
 /** The metrics of the CloudWatch dashboard and alarms (infra/lib/monitoring.ts), read from the table. */
 import type { Store } from '@skep/control-api';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import * as z from 'zod';
 import { slotStatuses } from '../deploy/create-cluster.ts';
 import { isControlApiUp } from './watchdog.ts';

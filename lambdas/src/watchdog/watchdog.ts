@@ -6,8 +6,8 @@
  */
 import { type ApiClient, type RedeploymentView, tableKeys, type WatchdogAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 
 /** A temporary control API that does not listen on the network. */

@@ -1,5 +1,5 @@
 /** Drives aria2 through JSON-RPC: https://aria2.github.io/manual/en/html/aria2c.html#rpc-interface */
-import { toBase64 } from '@skep/p2p-core/bytes';
+import { toBase64 } from '@skep/host/bytes';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClientAdapter } from './client.ts';
 import { bodyOf, chooseApi, startDaemon } from './daemon.ts';

@@ -2,9 +2,9 @@
 
 import type { TorrentHolding } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import type { Client, Counters, Job, Transfer } from './client.ts';
 import { DiskCheck } from './disk-check.ts';
 import { awaitSwarm } from './tracker.ts';

@@ -1,7 +1,7 @@
 /** The interface between the agent and a BitTorrent client. `index.ts` lists the adapters. */
 import type { RunClient, TorrentHolding } from '@skep/contract';
+import type { Host } from '@skep/host';
 import type { NodeOptions } from '@skep/p2p-core';
-import type { Host } from '@skep/p2p-core/host';
 import type { Metainfo } from '@skep/p2p-core/metainfo';
 import type { Programs } from '../programs/programs.ts';
 

@@ -1,7 +1,8 @@
 /** Shared steps of the adapters whose client is a program with an HTTP API. */
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import type { Program } from '../programs/programs.ts';
 import type { ClientSetup } from './client.ts';
 import { isOwnPort } from './port-owner.ts';

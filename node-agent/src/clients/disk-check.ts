@@ -1,6 +1,7 @@
 /** Checks a client's files against the piece hashes, so that no result depends on what the client claims. */
-import { equalBytes, toHex } from '@skep/p2p-core/bytes';
-import { type Content, type Host, HostError } from '@skep/p2p-core/host';
+
+import { type Content, type Host, HostError } from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
 import { createMetainfo, pieceHashAt, type TorrentInfo } from '@skep/p2p-core/metainfo';
 
 const BATCH_SIZE = 4;

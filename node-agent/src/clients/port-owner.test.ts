@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it, onTestFinished } from 'vitest';
 import { isOwnPort } from './port-owner.ts';
 

@@ -1,5 +1,5 @@
 /** Finds out who listens at a port, so that the agent sends a client's password to no other user's program. */
-import type { Files } from '@skep/p2p-core/host';
+import type { Files } from '@skep/host';
 
 const MAX_TABLE_BYTES = 64 * 2 ** 20;
 const LISTENING = '0A';

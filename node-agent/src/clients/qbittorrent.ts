@@ -1,5 +1,5 @@
 /** Drives qBittorrent through its Web API: https://github.com/qbittorrent/qBittorrent/wiki#webui-api */
-import { toBase64 } from '@skep/p2p-core/bytes';
+import { toBase64 } from '@skep/host/bytes';
 import type { ClientAdapter } from './client.ts';
 import { bodyOf, chooseApi, startDaemon } from './daemon.ts';
 

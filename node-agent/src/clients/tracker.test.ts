@@ -1,6 +1,6 @@
+import type { Address } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { parseAnnounceResponse } from '@skep/p2p-core/discovery/tracker';
-import type { Address } from '@skep/p2p-core/host';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { expect, it, onTestFinished } from 'vitest';
 import { serveRelay, Tracker } from './tracker.ts';
 

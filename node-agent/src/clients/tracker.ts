@@ -3,10 +3,10 @@
  * use the DHT, but all of them ask a tracker at once.
  */
 import type { RunClient, ServeTracker } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
+import type { Address, Host, HttpServer } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { infoHashesIn } from '@skep/p2p-core/discovery/tracker';
-import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
 import { encodeBencode } from '@skep/p2p-core/wire';
 
 const INTERVAL_SECONDS = 30;

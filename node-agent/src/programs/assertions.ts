@@ -4,7 +4,7 @@
  */
 import type { NodeEvent } from '@skep/contract';
 import { jsonOf, messageOf } from '@skep/contract/unknown-values';
-import { Semaphore, sleep } from '@skep/p2p-core/timing';
+import { Semaphore, sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import type { MachineContext } from '../services/service.ts';
 

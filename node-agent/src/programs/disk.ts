@@ -1,5 +1,5 @@
 /** A disk for a program's data, whose power a fault can cut. skep-disk.py does the work, and needs root. */
-import { Semaphore } from '@skep/p2p-core/timing';
+import { Semaphore } from '@skep/host/timing';
 import { runPython } from './python-scripts.ts';
 
 /** The operations run in the order of their calls. Each rejects with the message of the tool that failed. */

@@ -1,7 +1,7 @@
 /** Downloads the `files` of a peer's group from the control API. */
 import type { RunProgram } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type { MachineContext } from '../services/service.ts';
 
 type Command = Pick<RunProgram, 'packs' | 'directory'>;

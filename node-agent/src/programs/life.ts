@@ -18,7 +18,7 @@
 import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
 import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
-import { type Backoff, backoffMs } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import { endingOf, endOfStop } from './exits.ts';
 import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
 import type { ProgramExit } from './programs.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
+import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import { nodePrograms } from './node-programs.ts';
 import { MAX_OUTPUT_BYTES, ProgramNotFound } from './programs.ts';

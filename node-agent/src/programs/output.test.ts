@@ -1,4 +1,4 @@
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { expect, it } from 'vitest';
 import { ProgramOutput, sumOfSeries } from './output.ts';
 import { userCommand } from './user-command.ts';

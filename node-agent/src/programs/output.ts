@@ -6,8 +6,8 @@ import { OBSERVATION_SCALE } from '@skep/contract/cluster/programs';
 import { parseSelector } from '@skep/contract/cluster/series';
 import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
 import { jsonOf } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/p2p-core/host';
-import { TokenBucket } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { TokenBucket } from '@skep/host/timing';
 import { CrashReason } from './crash-reason.ts';
 
 /** For the lines that go to the node's log. It protects the disk and the other nodes. */

@@ -1,6 +1,6 @@
 /** Asks a running program whether it is ready, and reads its Prometheus endpoint. */
 import type { RunProgram } from '@skep/contract';
-import { readAtMost } from '@skep/p2p-core/bytes';
+import { readAtMost } from '@skep/host/bytes';
 import type { MachineContext } from '../services/service.ts';
 import { tryWithin } from '../services/trial.ts';
 import { sumOfSeries } from './output.ts';

@@ -5,8 +5,8 @@
 import type { RunProgram, WorkloadCounts, WorkloadState } from '@skep/contract';
 import { differenceOf, makeValue, type NodeEntry, valuesInText } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
-import { toHex } from '@skep/p2p-core/bytes';
-import { sleep } from '@skep/p2p-core/timing';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import type { MachineContext } from '../services/service.ts';
 import { ClockOffset } from './clock-offset.ts';
 import { CommandPool, type CommandResult } from './command-pool.ts';

@@ -2,7 +2,7 @@
 
 import type { Command, RunClient, RunningClient } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { HttpServer } from '@skep/p2p-core/host';
+import type { HttpServer } from '@skep/host';
 import { ClientTorrent } from '../clients/client-torrent.ts';
 import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';

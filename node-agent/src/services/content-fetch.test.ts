@@ -1,11 +1,11 @@
 /** Tests downloading from unreliable web servers, and seeding the result. */
 
 import type { TorrentHolding } from '@skep/contract';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { createNode } from '@skep/p2p-core';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import { SimWorld } from '@skep/sim';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fetchContent } from './content-fetch.ts';

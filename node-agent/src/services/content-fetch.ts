@@ -2,8 +2,8 @@
  * Downloads a seed's content over HTTP, resuming from the length of the file on disk. The torrent's piece
  * hashes verify the content afterwards.
  */
-import { generateFile, type Host } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import { generateFile, type Host } from '@skep/host';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { webFetch } from '@skep/p2p-core/web';
 
 export interface ContentFetchOptions {

@@ -3,7 +3,7 @@
  * NAT, and cannot tell who answers at a reused address. Such a node sends its name to the bootstrap nodes instead.
  */
 import type { Command } from '@skep/contract';
-import type { Address, Timer, UdpSocket } from '@skep/p2p-core/host';
+import type { Address, Timer, UdpSocket } from '@skep/host';
 import type { Service, ServiceContext } from './service.ts';
 import { heartbeatOf, PING_INTERVAL_MS } from './silence-probe.ts';
 

@@ -1,5 +1,5 @@
 /** Runs a replica of the search index on an index node. */
-import { fromHex } from '@skep/p2p-core/bytes';
+import { fromHex } from '@skep/host/bytes';
 import type { IndexNode } from '@skep/p2p-core/search';
 import type { Service, ServiceContext } from './service.ts';
 

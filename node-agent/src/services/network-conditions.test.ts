@@ -1,5 +1,5 @@
 import type { SetConditions } from '@skep/contract';
-import type { Clock, Conditions } from '@skep/p2p-core/host';
+import type { Clock, Conditions } from '@skep/host';
 import { expect, test } from 'vitest';
 import { NetworkConditionsService } from './network-conditions.ts';
 

@@ -6,7 +6,7 @@
 import type { Command, Conditions, KernelFacts } from '@skep/contract';
 import { combineConditions } from '@skep/contract/faults/combine-conditions';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
-import type { Clock, Timer } from '@skep/p2p-core/host';
+import type { Clock, Timer } from '@skep/host';
 import type { KernelTarget } from '../kernel/target.ts';
 import type { MachineContext, Service } from './service.ts';
 

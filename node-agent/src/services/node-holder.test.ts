@@ -1,8 +1,9 @@
 /** Tests that a simulated peer repairs its copy, and reports it as verified only when that is true. */
+
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { createNode } from '@skep/p2p-core';
-import { toHex } from '@skep/p2p-core/bytes';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import { SimWorld } from '@skep/sim';
 import { expect, it, vi } from 'vitest';
 import { nodeHolder } from './node-holder.ts';

@@ -1,9 +1,9 @@
 /** Holds torrents in the agent's own BitTorrent node, hashes completed content, and repairs damaged downloads. */
 import type { TorrentHolding, TorrentSettings } from '@skep/contract';
 import { rateLimitsOf } from '@skep/contract/cluster/cluster';
+import type { Host } from '@skep/host';
+import { type Backoff, backoffMs, SerialQueue, sleep } from '@skep/host/timing';
 import type { Node, Torrent } from '@skep/p2p-core';
-import type { Host } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, SerialQueue, sleep } from '@skep/p2p-core/timing';
 import { DiskCheck } from '../clients/disk-check.ts';
 import { countersOf } from '../clients/skep.ts';
 import type { Holder } from './torrents.ts';

@@ -1,6 +1,6 @@
 import { ReputationView } from '@skep/contract';
+import type { Clock } from '@skep/host';
 import type { Node } from '@skep/p2p-core';
-import type { Clock } from '@skep/p2p-core/host';
 import type { Ban } from '@skep/p2p-core/reputation';
 import { expect, it, vi } from 'vitest';
 import { createReputationService, reputationTable } from './reputation.ts';

@@ -1,8 +1,8 @@
 /** Chooses the node's reputation policy, and reports its bans, its tally and its table. */
 import type { AgentConfig, ReputationView } from '@skep/contract';
 import { reputationLimits } from '@skep/contract/cluster/reputation';
+import type { Clock } from '@skep/host';
 import type { Node } from '@skep/p2p-core';
-import type { Clock } from '@skep/p2p-core/host';
 import { type ReputationPolicy, reputationPolicies } from '@skep/p2p-core/reputation';
 import type { Service, ServiceContext } from './service.ts';
 

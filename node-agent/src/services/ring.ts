@@ -3,8 +3,8 @@ import type { Command, MachineId, NodeEvent, Report, RingConfiguration } from '@
 import type { AgentClient } from '@skep/contract/api/agent-endpoints';
 import { ApiError } from '@skep/contract/api/api-error';
 import { formatMachineId } from '@skep/contract/cluster/identity';
-import { fromHex } from '@skep/p2p-core/bytes';
-import type { Address, Host, TcpListener } from '@skep/p2p-core/host';
+import type { Address, Host, TcpListener } from '@skep/host';
+import { fromHex } from '@skep/host/bytes';
 import {
   type Authority,
   createRing,

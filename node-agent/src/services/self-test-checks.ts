@@ -5,10 +5,10 @@
 
 import { formatMachineId } from '@skep/contract/cluster/identity';
 import { messageOf } from '@skep/contract/unknown-values';
-import { equalBytes } from '@skep/p2p-core/bytes';
+import { type Address, formatAddress, type Host } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
-import { type Address, formatAddress, type Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
 import type { RingService } from './ring.ts';
 import { type Trial, TrialFailure, TrialSkipped } from './trial.ts';
 

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeEach, expect, it, vi } from 'vitest';
 import { nodePrograms } from '../programs/node-programs.ts';
 import { type ScriptCommand, ScriptService } from './self-test-scripts.ts';

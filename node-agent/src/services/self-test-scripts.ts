@@ -3,7 +3,7 @@
 import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
 import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
 import { messageOf } from '@skep/contract/unknown-values';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError } from '@skep/host';
 import type { Program } from '../programs/programs.ts';
 import type { ProgramService } from './program.ts';
 import { MAX_DETAIL_LENGTH } from './self-test.ts';

@@ -5,9 +5,9 @@
  * torrents are private (BEP 27), which disables the DHT and peer exchange for them.
  */
 import { formatMachineId, type MachineId } from '@skep/contract/cluster/identity';
+import type { Address, Host } from '@skep/host';
+import { concatBytes, equalBytes } from '@skep/host/bytes';
 import type { Node, Torrent } from '@skep/p2p-core';
-import { concatBytes, equalBytes } from '@skep/p2p-core/bytes';
-import type { Address, Host } from '@skep/p2p-core/host';
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { type Trial, TrialFailure } from './trial.ts';
 

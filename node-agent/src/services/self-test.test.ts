@@ -1,5 +1,5 @@
+import { ShapedHost } from '@skep/host/shaped';
 import { createNode, type Node } from '@skep/p2p-core';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type SelfTestCommand, SelfTestService } from './self-test.ts';

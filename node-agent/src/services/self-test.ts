@@ -6,8 +6,8 @@
 import type { Command, MachineId, SelfTestCheck } from '@skep/contract';
 import { formatMachineId } from '@skep/contract/cluster/identity';
 import { messageOf } from '@skep/contract/unknown-values';
+import type { Address, Host } from '@skep/host';
 import type { Node } from '@skep/p2p-core';
-import type { Address, Host } from '@skep/p2p-core/host';
 import type { DhtBootstrapService } from './dht-bootstrap.ts';
 import type { RingService } from './ring.ts';
 import { checkBootstraps, checkClock, checkDht, checkDisk, checkRing } from './self-test-checks.ts';

@@ -8,7 +8,7 @@
  */
 import type { Command, MachineId } from '@skep/contract';
 import { formatMachineId } from '@skep/contract/cluster/identity';
-import { type Address, formatAddress, type Host, type Timer, type UdpSocket } from '@skep/p2p-core/host';
+import { type Address, formatAddress, type Host, type Timer, type UdpSocket } from '@skep/host';
 import type { SlotDeath } from '@skep/p2p-core/ring';
 import { encodeBencode } from '@skep/p2p-core/wire';
 

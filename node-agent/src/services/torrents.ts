@@ -2,9 +2,9 @@
 
 import type { Command, NodeEvent, TorrentHolding, TorrentSettings } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
+import type { Host } from '@skep/host';
+import { fromBase64 } from '@skep/host/bytes';
 import type { AddOptions } from '@skep/p2p-core';
-import { fromBase64 } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
 import { type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { type ContentSource, contentSourceOf } from './content-fetch.ts';
 import type { Service, ServiceContext } from './service.ts';

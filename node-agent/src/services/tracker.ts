@@ -1,6 +1,6 @@
 /** Serves the tracker on the bootstrap nodes of a cluster with a mix of clients. */
-import type { HttpServer } from '@skep/p2p-core/host';
-import { memoryBudget } from '@skep/p2p-core/memory-budget';
+import type { HttpServer } from '@skep/host';
+import { memoryBudget } from '@skep/host/memory-budget';
 import { Tracker } from '../clients/tracker.ts';
 import type { Service, ServiceContext } from './service.ts';
 

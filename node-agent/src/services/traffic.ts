@@ -1,7 +1,7 @@
 /** Reports how much the node sends and receives, and its senders. The kernel counts, so this works for any program. */
 import type { Command, NodeTraffic } from '@skep/contract';
 import { MAX_SENDERS } from '@skep/contract/cluster/traffic';
-import { sleep } from '@skep/p2p-core/timing';
+import { sleep } from '@skep/host/timing';
 import type { Counters, KernelTarget } from '../kernel/target.ts';
 import type { MachineContext, Service } from './service.ts';
 

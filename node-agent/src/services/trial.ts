@@ -1,5 +1,5 @@
 /** A trial is a check with a timeout. It tracks its current step so that a timeout error can name it. */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 
 /** The check failed. `message` is shown to the user. */
 export class TrialFailure extends Error {

@@ -4,6 +4,7 @@
  */
 import type { NodeEvent, StrategyConfig, StrategyStatus } from '@skep/contract';
 import { OwnMetricName, OwnValue, strategyLimits } from '@skep/contract/cluster/strategy';
+import type { Random } from '@skep/host';
 import {
   type Decisions,
   defaultBlockPolicy,
@@ -13,7 +14,6 @@ import {
   type Strategy,
   type StrategySetup,
 } from '@skep/p2p-core';
-import type { Random } from '@skep/p2p-core/host';
 import type { ReputationPolicy } from '@skep/p2p-core/reputation';
 import {
   checkPiece,

@@ -1,5 +1,5 @@
 /** The interface of an attacking behaviour. To add one, write a file here and list it in `behaviours.ts`. */
-import type { Address, Host, Network } from '../host/host.ts';
+import type { Address, Host, Network } from '@skep/host';
 import type { NodeOptions } from '../node.ts';
 import type { Torrent } from '../torrent/torrent.ts';
 

@@ -1,6 +1,5 @@
 /** Starts an ordinary node and applies an attack to it. */
-import type { Host, Network } from '../host/host.ts';
-import { GROUPS_PER_ATTACKER, spareAddress } from '../host/spare-addresses.ts';
+import { GROUPS_PER_ATTACKER, type Host, type Network, spareAddress } from '@skep/host';
 import { createNode, type Node, type NodeOptions } from '../node.ts';
 import type { Torrent } from '../torrent/torrent.ts';
 import type { Attack, Roster } from './attack.ts';

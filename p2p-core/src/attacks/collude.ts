@@ -2,7 +2,7 @@
  * Colluders are free riders that report all their data as coming from each other.
  * Source: Lian et al., "An Empirical Study of Collusion Behavior in the Maze P2P File-Sharing System", 2007.
  */
-import { shuffle } from '../host/random.ts';
+import { shuffle } from '@skep/host';
 import type { Attack } from './attack.ts';
 import { withoutUpload } from './free-ride.ts';
 import { liar, praise } from './liar.ts';

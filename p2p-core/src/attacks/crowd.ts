@@ -2,8 +2,7 @@
  * Connects an attacker's identities to every honest peer of a torrent. An identity is only an address and a
  * peer id, without a node or files, so its cost is that of its connections.
  */
-import { formatAddress } from '../host/address.ts';
-import type { Address } from '../host/host.ts';
+import { type Address, formatAddress } from '@skep/host';
 import { PeerConnection, type PeerSession } from '../torrent/peers/peer-connection.ts';
 import { type AttackContext, victimsOf } from './attack.ts';
 import { repeat } from './repeat.ts';

@@ -3,11 +3,11 @@
  * infohash, so peers announce to them and ask them. They accept every announcement and never name a peer.
  * Source: Steiner et al., "Exploiting KAD: Possible Uses and Misuses", ACM CCR 37(5), 2007.
  */
-import { concatBytes } from '../bytes.ts';
+
+import { encodeCompactAddress, type UdpSocket } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { BUCKET_SIZE } from '../discovery/dht/contact.ts';
 import { decodeKrpc, encodeKrpc } from '../discovery/dht/krpc.ts';
-import { encodeCompactAddress } from '../host/address.ts';
-import type { UdpSocket } from '../host/host.ts';
 import type { Attack, AttackContext } from './attack.ts';
 import { repeat } from './repeat.ts';
 

@@ -1,9 +1,9 @@
 /** Keeps an attacker inside its cluster, even if a tracker or a magnet names other peers. */
-import { formatAddress } from '../host/address.ts';
 import {
   type Address,
   type Clock,
   type ConnectOptions,
+  formatAddress,
   type Host,
   HostError,
   type Network,
@@ -11,7 +11,7 @@ import {
   type TcpHandler,
   type TcpListener,
   type UdpSocket,
-} from '../host/host.ts';
+} from '@skep/host';
 import { override } from './override.ts';
 
 export class Fence implements Network {

@@ -3,7 +3,7 @@
  * times the honest rate, and too little for the victim to disconnect it. The reports name invented peers, to
  * fill the victim's memory.
  */
-import { formatIp } from '../host/address.ts';
+import { formatIp } from '@skep/host';
 import { MAX_CREDITS } from '../reputation/index.ts';
 import type { Attack } from './attack.ts';
 import { liar, praise } from './liar.ts';

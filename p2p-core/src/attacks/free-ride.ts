@@ -2,7 +2,7 @@
  * A free rider downloads, but claims to have no pieces and unchokes nobody.
  * Source: Locher et al., "Free Riding in BitTorrent is Cheap" (BitThief), HotNets 2006.
  */
-import type { Network } from '../host/host.ts';
+import type { Network } from '@skep/host';
 import { decodeMessage, encodeMessage } from '../wire/peer-messages.ts';
 import type { Attack } from './attack.ts';
 import { isHandshake, tamper } from './tamper.ts';

@@ -1,4 +1,4 @@
-import type { Address } from '../host/host.ts';
+import type { Address } from '@skep/host';
 import type { NodeOptions } from '../node.ts';
 import { encodeCredit, MAX_CREDIT_WEIGHT, MAX_CREDITS, SK_CREDIT } from '../reputation/index.ts';
 import type { Extension, ExtensionPeer } from '../torrent/extensions/extension.ts';

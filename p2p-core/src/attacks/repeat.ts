@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../host/host.ts';
+import type { Clock, Timer } from '@skep/host';
 
 /** Calls `action` now and then every `intervalMs`, until `signal` aborts. */
 export function repeat(clock: Clock, intervalMs: number, signal: AbortSignal, action: () => void): void {

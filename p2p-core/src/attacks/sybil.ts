@@ -4,8 +4,9 @@
  * Sources: Douceur, "The Sybil Attack", IPTPS 2002; Seuken and Parkes, "Sybil-proof Accounting Mechanisms with
  * Transitive Trust", AAMAS 2014.
  */
-import { toHex } from '../bytes.ts';
-import type { Address } from '../host/host.ts';
+
+import type { Address } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { SK_CREDIT } from '../reputation/index.ts';
 import type { PeerConnection } from '../torrent/peers/peer-connection.ts';
 import { decodeExtensionHandshake, encodeExtensionHandshake } from '../wire/extension-messages.ts';

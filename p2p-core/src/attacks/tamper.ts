@@ -1,4 +1,4 @@
-import type { Network, TcpConnection } from '../host/host.ts';
+import type { Network, TcpConnection } from '@skep/host';
 import { override } from './override.ts';
 
 /** Returns a network in which `change` replaces methods of every connection, incoming or outgoing. */

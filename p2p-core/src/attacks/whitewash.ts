@@ -2,8 +2,9 @@
  * A whitewasher is a free rider that returns as a newcomer after each MiB, with a new address and peer id.
  * Source: Feldman et al., "Free-Riding and Whitewashing in Peer-to-Peer Systems", PINS 2004.
  */
-import { concatBytes } from '../bytes.ts';
-import type { TcpConnection } from '../host/host.ts';
+
+import type { TcpConnection } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { INFO_HASH_END } from '../wire/peer-messages.ts';
 import { type Attack, victimsOf } from './attack.ts';
 import { refuse } from './fence.ts';

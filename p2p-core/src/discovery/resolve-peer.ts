@@ -1,5 +1,5 @@
 /** Looks up the host names of peers and DHT nodes. */
-import type { Address, Host } from '../host/host.ts';
+import type { Address, Host } from '@skep/host';
 
 /** Keeps a hostile name from filling the list of peers. */
 const MAX_ADDRESSES = 8;

@@ -1,6 +1,6 @@
 /** Keeps a node's DHT state in a file, so that the node can return without bootstrap nodes, even after a crash. */
-import type { Host, Timer } from '../host/host.ts';
-import { type Backoff, backoffMs } from '../timing/backoff.ts';
+import type { Host, Timer } from '@skep/host';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import type { Dht } from './dht/index.ts';
 import { withoutIds } from './dht/networks.ts';
 

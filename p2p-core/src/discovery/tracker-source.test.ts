@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { type Address, type Host, HostError } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { expect, test, vi } from 'vitest';
-import { type Address, type Host, HostError } from '../host/host.ts';
-import { createNodeHost } from '../host/node/index.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { trackerSource } from './tracker-source.ts';
 

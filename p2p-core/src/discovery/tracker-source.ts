@@ -1,6 +1,5 @@
 /** Uses a torrent's trackers as a peer source. */
-import { addressFamily } from '../host/address.ts';
-import type { Address, Host } from '../host/host.ts';
+import { type Address, addressFamily, type Host } from '@skep/host';
 import type { PeerSourceKind } from '../torrent/peers/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
 import { resolvePeer } from './resolve-peer.ts';

@@ -1,9 +1,9 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import type { Address, Host, TcpConnection } from '@skep/host';
+import { concatBytes, toHex } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
-import { concatBytes, toHex } from '../bytes.ts';
-import type { Address, Host, TcpConnection } from '../host/host.ts';
 import { digests, isDone, LocalSwarm } from '../testing/local-swarm.ts';
 import { Connector, type EncryptionPolicy, type Endpoint } from './connector.ts';
 import { Rc4 } from './rc4.ts';

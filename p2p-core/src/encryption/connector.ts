@@ -2,18 +2,20 @@
  * Opens and accepts peer connections with the node's encryption policy. After the handshake, a plain stream uses
  * the Host's own data path. An encrypted one goes through `overStream`.
  */
-import { concatBytes, equalBytes } from '../bytes.ts';
-import type {
-  Address,
-  ConnectOptions,
-  Host,
-  HostError,
-  Network,
-  TcpConnection,
-  TcpHandler,
-  Timer,
-} from '../host/host.ts';
-import { type ByteStream, overStream } from '../host/transport.ts';
+
+import {
+  type Address,
+  type ByteStream,
+  type ConnectOptions,
+  type Host,
+  type HostError,
+  type Network,
+  overStream,
+  type TcpConnection,
+  type TcpHandler,
+  type Timer,
+} from '@skep/host';
+import { concatBytes, equalBytes } from '@skep/host/bytes';
 import { WireError } from '../wire/peer-messages.ts';
 import {
   type Agreement,

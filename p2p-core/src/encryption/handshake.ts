@@ -5,9 +5,9 @@
  *
  * Each side is a generator that yields the input it needs next. It throws WireError if the input is invalid.
  */
-import { concatBytes, equalBytes, fromHex, toHex } from '../bytes.ts';
-import type { Host } from '../host/host.ts';
-import { randomInt } from '../host/random.ts';
+
+import { type Host, randomInt } from '@skep/host';
+import { concatBytes, equalBytes, fromHex, toHex } from '@skep/host/bytes';
 import { WireError } from '../wire/peer-messages.ts';
 import { Rc4 } from './rc4.ts';
 

@@ -1,14 +1,2 @@
-export * from './address.ts';
-export * from './conditions.ts';
-export * from './generate-file.ts';
-export * from './hash32.ts';
-export * from './host.ts';
-export * from './math.ts';
-export * from './merkle.ts';
-export * from './random.ts';
-export * from './random-stream.ts';
-export { relativeTarget } from './relative-target.ts';
-export * from './spare-addresses.ts';
-export { bytesWrittenBy } from './sql.ts';
-export * from './transport.ts';
-export type * from './uplink.ts';
+/** For users of the library, who install only this package. Skep's own code imports `@skep/host`. */
+export * from '@skep/host';

@@ -1,5 +1,5 @@
 /** The parts of torrent creation that only v2 and hybrid torrents need (BEP 52). */
-import { compareBytes, encodeFileName } from '../bytes.ts';
+import { compareBytes, encodeFileName } from '@skep/host/bytes';
 import type { EncodableValue } from '../wire/bencode.ts';
 import { keyOfBytes } from './file-tree.ts';
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
+import { type FileEntry, type FileStat, type Host, HostError } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { describe, expect, test } from 'vitest';
-import { toHex } from '../bytes.ts';
-import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
 import { type BencodeValue, decodeBencode, dictOf } from '../wire/bencode.ts';
 import {
   choosePieceLength,

@@ -2,12 +2,16 @@
  * Creates a torrent from a file or folder. The same files and options always produce the same torrent.
  */
 
-import { concatBytes, encodeFileName } from '../bytes.ts';
-import type { PieceAlgorithm } from '../host/host.ts';
-import { type ContentFile, type Host, HostError } from '../host/host.ts';
-import { ceilLog2 } from '../host/math.ts';
-import { LEAF_BYTES } from '../host/merkle.ts';
-import { forEachLimit } from '../timing/for-each-limit.ts';
+import {
+  type ContentFile,
+  ceilLog2,
+  type Host,
+  HostError,
+  LEAF_BYTES,
+  type PieceAlgorithm,
+} from '@skep/host';
+import { concatBytes, encodeFileName } from '@skep/host/bytes';
+import { forEachLimit } from '@skep/host/timing';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { fileTreeOf, inTreeOrder } from './create-v2.ts';
 import { MetainfoError } from './errors.ts';

@@ -3,7 +3,7 @@
  *
  * Unsafe paths are sanitized. Invalid lengths are errors, because piece offsets depend on them.
  */
-import { decodeFileName } from '../bytes.ts';
+import { decodeFileName } from '@skep/host/bytes';
 import {
   type BencodeDict,
   type BencodeValue,

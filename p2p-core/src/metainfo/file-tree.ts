@@ -1,5 +1,5 @@
 /** Reads the `file tree` of a v2 or hybrid torrent (BEP 52). */
-import { LEAF_BYTES, NODE_BYTES } from '../host/merkle.ts';
+import { LEAF_BYTES, NODE_BYTES } from '@skep/host';
 import { type BencodeDict, type BencodeValue, bytesOf, dictOf, integerOf } from '../wire/bencode.ts';
 import { invalidInfo } from './errors.ts';
 import { attributesOf, type FileList, MAX_NAMES, readFileList } from './file-list.ts';

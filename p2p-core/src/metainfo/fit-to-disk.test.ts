@@ -1,5 +1,5 @@
+import type { Files, NameRules } from '@skep/host';
 import { expect, test } from 'vitest';
-import type { Files, NameRules } from '../host/host.ts';
 import { fitToDisk } from './fit-to-disk.ts';
 import type { TorrentInfo } from './info.ts';
 

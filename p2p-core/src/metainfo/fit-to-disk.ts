@@ -1,5 +1,5 @@
 /** Adapts a torrent to the file system that stores its content. */
-import type { Host, NameRules } from '../host/host.ts';
+import type { Host, NameRules } from '@skep/host';
 import { listed } from './errors.ts';
 import type { TorrentInfo } from './info.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';

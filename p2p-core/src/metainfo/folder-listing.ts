@@ -1,7 +1,6 @@
 /** Lists a folder for torrent creation. All returned paths start with the torrent's name. */
-import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
-import { targetOf } from '../host/relative-target.ts';
-import { forEachLimit } from '../timing/for-each-limit.ts';
+import { type FileEntry, type FileStat, type Host, HostError, targetOf } from '@skep/host';
+import { forEachLimit } from '@skep/host/timing';
 import { MetainfoError } from './errors.ts';
 import { isPaddingName } from './file-list.ts';
 import { type LinkCandidate, type TorrentLink, validateLinks } from './links.ts';

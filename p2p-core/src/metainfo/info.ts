@@ -3,8 +3,8 @@
  * hashes. It comes from a .torrent file or from peers (BEP 9). Both are untrusted, so every field is validated.
  */
 
-import { equalBytes, toHex } from '../bytes.ts';
-import { type Compute, digestBytes } from '../host/host.ts';
+import { type Compute, digestBytes } from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
 import {
   type BencodeDict,
   BencodeError,

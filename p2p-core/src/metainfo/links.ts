@@ -2,7 +2,7 @@
  * Validates the symbolic links of a torrent (BEP 47). A link is kept only if it resolves to a file or folder
  * in the torrent.
  */
-import { MAX_LINKS_FOLLOWED } from '../host/relative-target.ts';
+import { MAX_LINKS_FOLLOWED } from '@skep/host';
 import { invalidInfo } from './errors.ts';
 
 /** Checking links among more folders would block the event loop for seconds. */

@@ -1,6 +1,6 @@
+import { toHex } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { toHex } from '../bytes.ts';
 import { formatMagnet, MetainfoError, parseMagnet } from './index.ts';
 
 const HEX = 'c12fe1c06bba254a9dc9f519b335aa7c1367a88a';

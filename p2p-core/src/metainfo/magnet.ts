@@ -2,9 +2,9 @@
  * Magnet links (BEP 9) identify a torrent by its infohash and may list trackers and peers. They are untrusted
  * input, so the parser validates them and limits their size.
  */
-import { concatBytes, encodeFileName, equalBytes, fromHex, toHex } from '../bytes.ts';
-import { formatAddress, isHostName, parseAddress } from '../host/address.ts';
-import type { Address } from '../host/host.ts';
+
+import { type Address, formatAddress, isHostName, parseAddress } from '@skep/host';
+import { concatBytes, encodeFileName, equalBytes, fromHex, toHex } from '@skep/host/bytes';
 import { listed, MetainfoError } from './errors.ts';
 import { wireHashOf } from './info.ts';
 import type { Metainfo } from './metainfo.ts';

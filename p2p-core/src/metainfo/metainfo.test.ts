@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
+import { toHex } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { toHex } from '../bytes.ts';
 import { decodeBencode, type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { encodeMetainfo, MetainfoError, parseInfo, parseMetainfo, pieceLengthAt } from './index.ts';
 

@@ -2,8 +2,9 @@
  * Parses and encodes .torrent files (BEP 3, 5, 12, 19, 52). The infohash covers only the info dictionary, so its
  * bytes are preserved in `TorrentInfo`. Anyone can change the other fields, such as trackers and DHT nodes.
  */
-import { concatBytes } from '../bytes.ts';
-import type { Compute } from '../host/host.ts';
+
+import type { Compute } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import {
   type BencodeDict,
   BencodeError,

@@ -2,11 +2,17 @@
  * Finds the expected hash of a piece. A v1 info dictionary contains these hashes. In v2, it contains only one
  * Merkle root per file, and the hashes of the file's pieces (its piece layer) come separately (BEP 52).
  */
-import { concatBytes, equalBytes, toHex } from '../bytes.ts';
-import type { PieceAlgorithm } from '../host/host.ts';
-import { type Compute, digestBytes } from '../host/host.ts';
-import { ceilLog2 } from '../host/math.ts';
-import { LEAF_BYTES, MerkleTree, NODE_BYTES } from '../host/merkle.ts';
+
+import {
+  type Compute,
+  ceilLog2,
+  digestBytes,
+  LEAF_BYTES,
+  MerkleTree,
+  NODE_BYTES,
+  type PieceAlgorithm,
+} from '@skep/host';
+import { concatBytes, equalBytes, toHex } from '@skep/host/bytes';
 import { type BencodeValue, bytesOf, dictOf, type EncodableValue } from '../wire/bencode.ts';
 import { MetainfoError } from './errors.ts';
 import { type HashedFile, keyOfBytes } from './file-tree.ts';

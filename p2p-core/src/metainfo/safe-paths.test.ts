@@ -1,6 +1,6 @@
+import { encodeFileName } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodeFileName } from '../bytes.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
 test.each([

@@ -8,8 +8,9 @@
  * Other names change only if the file system cannot store them, because a seed must find its files under
  * their original names.
  */
-import { decodeFileName, encodeFileName } from '../bytes.ts';
-import type { NameRules } from '../host/host.ts';
+
+import type { NameRules } from '@skep/host';
+import { decodeFileName, encodeFileName } from '@skep/host/bytes';
 
 /** Max length of a file name that ext4, APFS and NTFS all accept. */
 const MAX_COMPONENT_BYTES = 255;

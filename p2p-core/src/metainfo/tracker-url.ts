@@ -1,5 +1,5 @@
 /** Reads the URLs of trackers and web seeds in torrents and magnet links. */
-import { decodeFileName, encodeFileName, toHex } from '../bytes.ts';
+import { decodeFileName, encodeFileName, toHex } from '@skep/host/bytes';
 
 /** Common web servers accept no longer request line. */
 const MAX_URL_BYTES = 8192;

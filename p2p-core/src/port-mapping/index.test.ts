@@ -1,6 +1,7 @@
 /** Covers the timing of a PCP router. test/interop/port-mapping.test.ts uses a real one. */
+
+import type { UdpHandler } from '@skep/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { UdpHandler } from '../host/host.ts';
 import { PortMapping } from './index.ts';
 import type { MapperHost, Protocol } from './mapper.ts';
 

@@ -4,12 +4,8 @@
  * The packages on npm do not fit: none has PCP, `@achingbrain/nat-port-mapper` 4.0 skips UPnP routers of
  * version 1, and `@silentbot1/nat-api` 0.4 does not report the granted port.
  */
-import { reachOf } from '../host/address.ts';
-import type { Address } from '../host/host.ts';
-import type { Route } from '../host/uplink.ts';
-import { type Backoff, backoffMs } from '../timing/backoff.ts';
-import { SerialQueue } from '../timing/serial-queue.ts';
-import { sleep } from '../timing/sleep.ts';
+import { type Address, type Route, reachOf } from '@skep/host';
+import { type Backoff, backoffMs, SerialQueue, sleep } from '@skep/host/timing';
 import type { PeerSourceKind } from '../torrent/peers/peer-source.ts';
 import type { Grant, Mapper, MapperHost, Protocol } from './mapper.ts';
 import { natPmpMapper, pcpMapper } from './pcp.ts';

@@ -1,7 +1,6 @@
 /** The parts that PCP, NAT-PMP and UPnP share. */
-import { type Address, type Host, HostError } from '../host/host.ts';
-import type { Route } from '../host/uplink.ts';
-import { sleep } from '../timing/sleep.ts';
+import { type Address, type Host, HostError, type Route } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 export type MapperHost = Pick<Host, 'clock' | 'http' | 'net' | 'random'>;
 

@@ -1,8 +1,7 @@
 /** The MAP requests of the Port Control Protocol (RFC 6887) and of its predecessor NAT-PMP (RFC 6886). */
-import { equalBytes } from '../bytes.ts';
-import { parseIp } from '../host/address.ts';
-import { HostError } from '../host/host.ts';
-import type { Route } from '../host/uplink.ts';
+
+import { HostError, parseIp, type Route } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import { askRouter, type Grant, type Mapper, type MapperHost, type MapRequest } from './mapper.ts';
 
 const SERVER_PORT = 5351;

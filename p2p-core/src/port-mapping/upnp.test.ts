@@ -1,6 +1,7 @@
 /** Covers routers that miniupnpd cannot imitate. test/interop/port-mapping.test.ts uses the real one. */
+
+import { createNodeHost } from '@skep/host/node';
 import { expect, onTestFinished, test } from 'vitest';
-import { createNodeHost } from '../host/node/index.ts';
 import { decodeLocation, decodeServices, upnpMapper } from './upnp.ts';
 
 const utf8 = (text: string) => new TextEncoder().encode(text);

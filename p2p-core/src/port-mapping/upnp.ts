@@ -1,6 +1,5 @@
 /** Port mapping by UPnP, for versions 1 and 2 of the Internet Gateway Device. */
-import { HostError, type HttpInit } from '../host/host.ts';
-import type { Route } from '../host/uplink.ts';
+import { HostError, type HttpInit, type Route } from '@skep/host';
 import { askRouter, type Mapper, type MapperHost } from './mapper.ts';
 
 const ssdpGroup = { host: '239.255.255.250', port: 1900 };

@@ -1,6 +1,6 @@
 /** A node's bans. Each repeated ban lasts twice as long. After a ban, the peer is on parole for a week. */
 
-import { backoffMs } from '../timing/backoff.ts';
+import { backoffMs } from '@skep/host/timing';
 import type { PeerName } from './peer-name.ts';
 
 const FIRST_BAN_MS = 3_600_000;

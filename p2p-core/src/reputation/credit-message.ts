@@ -4,9 +4,9 @@
  * - `p6`: compact IPv6 addresses, 18 bytes each.
  * - `w`: one byte of weight for each address, first those of `p`. Only the ratios of the weights matter.
  */
-import { concatBytes } from '../bytes.ts';
-import { decodeCompactAddresses, encodeCompactAddress } from '../host/address.ts';
-import type { Address } from '../host/host.ts';
+
+import { type Address, decodeCompactAddresses, encodeCompactAddress } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { bytesOf, encodeBencode } from '../wire/bencode.ts';
 import { decodeExtensionDict } from '../wire/extension-messages.ts';
 

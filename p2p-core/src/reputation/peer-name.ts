@@ -1,6 +1,5 @@
 /** Identifies peers by address, because TCP proves an address, while peer ids and keys cost nothing. */
-import { formatAddress, formatIp, parseIp } from '../host/address.ts';
-import type { Address } from '../host/host.ts';
+import { type Address, formatAddress, formatIp, parseIp } from '@skep/host';
 
 /** The owner of credit and bans: `10.1.2.3`, `2001:db8::/64` or `127.0.0.1:6881`. */
 export type PeerName = string;

@@ -1,5 +1,5 @@
+import type { Clock } from '@skep/host';
 import { describe, expect, test } from 'vitest';
-import type { Clock } from '../host/host.ts';
 import { MAX_BANS } from './bans.ts';
 import { MAX_ACCOUNTS } from './ledger.ts';
 import { peerNameOf, subnetOf } from './peer-name.ts';

@@ -1,6 +1,5 @@
 /** One node's opinion of its peers, shared by all of its torrents. See docs/explanation/reputation.md. */
-import { addressFamily } from '../host/address.ts';
-import type { Address, Clock } from '../host/host.ts';
+import { type Address, addressFamily, type Clock } from '@skep/host';
 import { type Ban, Bans } from './bans.ts';
 import { type Credit, MAX_CREDIT_WEIGHT, MAX_CREDITS } from './credit-message.ts';
 import { type Account, Ledger } from './ledger.ts';

@@ -3,7 +3,7 @@
  * it. Each version changes at most one slot, so that the majorities of two consecutive versions share a
  * voter.
  */
-import type { Address } from '../host/index.ts';
+import type { Address } from '@skep/host';
 import { formatMember, type MemberId, sameMember } from './member.ts';
 
 export interface RingConfiguration {

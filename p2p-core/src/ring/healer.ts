@@ -9,8 +9,7 @@
  * peers would use up the leader's limit, and it could not renew its lease.
  */
 
-import { backoffMs } from '../timing/backoff.ts';
-import { type Rate, TokenBucket } from '../timing/token-bucket.ts';
+import { backoffMs, type Rate, TokenBucket } from '@skep/host/timing';
 import type { DeathCause } from './member.ts';
 import type { RingTiming } from './timing.ts';
 

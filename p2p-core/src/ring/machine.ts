@@ -8,7 +8,7 @@
  * 3. The leadership acquires and renews the lease.
  * 4. The healer requests redeployments for as long as the lease is valid.
  */
-import type { Random } from '../host/index.ts';
+import type { Random } from '@skep/host';
 import { maxIncarnationAtAge, maxLamportTimeAtAge } from './age-limits.ts';
 import {
   checkConfiguration,

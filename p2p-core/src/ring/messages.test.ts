@@ -1,7 +1,7 @@
 import { createHash, createHmac } from 'node:crypto';
+import type { Compute } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Compute } from '../host/index.ts';
 import { Detector } from './detection/detector.ts';
 import type { Claim } from './member.ts';
 import { createDatagramCodec, type Envelope, MAX_DATAGRAM_BYTES, type RingMessage } from './messages.ts';

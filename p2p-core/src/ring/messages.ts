@@ -5,7 +5,7 @@
  * Each pair of members shares its own key. A member therefore cannot impersonate another, and datagrams from
  * a replaced machine are rejected. The tag is verified before anything is parsed.
  */
-import type { Compute } from '../host/index.ts';
+import type { Compute } from '@skep/host';
 import {
   type BencodeValue,
   bytesOf,

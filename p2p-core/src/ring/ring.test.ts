@@ -2,9 +2,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { TcpListener } from '@skep/host';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { TcpListener } from '../host/index.ts';
-import { createNodeHost, type NodeHost } from '../host/node/index.ts';
 import {
   type Authority,
   createRing,

@@ -2,7 +2,7 @@
  * Runs `RingMachine` on a Host. This file connects it to the clock, network, disk and control API, and
  * performs the actions that it returns. The state machine makes all protocol decisions.
  */
-import type { Address, Host, TcpConnection, Timer, UdpSocket } from '../host/index.ts';
+import type { Address, Host, TcpConnection, Timer, UdpSocket } from '@skep/host';
 import {
   checkConfiguration,
   type RingConfiguration,

@@ -1,5 +1,5 @@
 /** The inputs, outputs and status of `RingMachine`. */
-import type { Address } from '../host/index.ts';
+import type { Address } from '@skep/host';
 import type { RingConfiguration } from './configuration.ts';
 import type { PersistOutput } from './election/ballot.ts';
 import type { ElectionRole } from './election/election.ts';

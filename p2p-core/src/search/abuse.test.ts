@@ -1,8 +1,8 @@
 /** One of the cluster's own machines must not be able to fill or block an index node. */
 import { createHash } from 'node:crypto';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { expect, it } from 'vitest';
-import { toHex } from '../bytes.ts';
-import type { Host } from '../host/host.ts';
 import { encodeHashes } from './messages.ts';
 import { Quota } from './quota.ts';
 import { createHandler } from './routes.ts';

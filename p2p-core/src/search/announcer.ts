@@ -1,10 +1,9 @@
 /** Tells index nodes about the torrents that a node seeds. It only watches the node, so downloads never wait for it. */
-import { toHex } from '../bytes.ts';
-import { formatAddress } from '../host/address.ts';
-import type { Address, Host, Timer } from '../host/host.ts';
-import { shuffle } from '../host/random.ts';
+
+import { type Address, formatAddress, type Host, shuffle, type Timer } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import type { TorrentInfo } from '../metainfo/index.ts';
-import { type Backoff, backoffMs } from '../timing/backoff.ts';
 import type { TorrentState } from '../torrent/status.ts';
 import { batches } from './batches.ts';
 import { rethrowBugs } from './errors.ts';

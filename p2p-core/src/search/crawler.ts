@@ -5,15 +5,15 @@
  * A visit finishes its own infohashes before it asks for more. A node that invents infohashes therefore delays
  * only its own visit. It cannot forge a row, because the infohash proves the dictionary.
  */
-import { toHex } from '../bytes.ts';
+
+import { type Address, formatAddress, HeldMemory, type Host, shuffle } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { memoryBudget } from '@skep/host/memory-budget';
+import { sleep } from '@skep/host/timing';
 import { hostKeyOf } from '../discovery/dht/endpoint.ts';
 import { isHostFull } from '../discovery/dht/host-limit.ts';
 import type { Dht, DhtContact, SurveyAnswer, SurveyQuery } from '../discovery/dht/index.ts';
-import { HeldMemory } from '../host/held-memory.ts';
-import { type Address, formatAddress, type Host, shuffle } from '../host/index.ts';
-import { memoryBudget } from '../memory-budget.ts';
 import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
-import { sleep } from '../timing/sleep.ts';
 import { fetchInfo } from './fetch-info.ts';
 
 export interface CrawlComponents {

@@ -1,4 +1,4 @@
-import { HostError } from '../host/host.ts';
+import { HostError } from '@skep/host';
 
 /** The HTTP status of each error. */
 export const errorStatus = {

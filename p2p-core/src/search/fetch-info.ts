@@ -1,7 +1,6 @@
 /** Fetches one info dictionary from one peer (BEP 9). Unlike a torrent, it announces nothing and opens no files. */
 
-import type { HeldMemory } from '../host/held-memory.ts';
-import type { Address, Host } from '../host/host.ts';
+import type { Address, HeldMemory, Host } from '@skep/host';
 import type { ExtensionPeer } from '../torrent/extensions/extension.ts';
 import { ExtensionRouter } from '../torrent/extensions/router.ts';
 import { utMetadata } from '../torrent/extensions/ut-metadata.ts';

@@ -1,5 +1,5 @@
+import { createNodeHost } from '@skep/host/node';
 import { expect, it, onTestFinished } from 'vitest';
-import { createNodeHost } from '../host/node/index.ts';
 import { searchIndex } from './search-index.ts';
 
 it('an index node cannot redirect its caller to another service', async () => {

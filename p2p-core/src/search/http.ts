@@ -1,7 +1,7 @@
 /** HTTP for index nodes and their clients, with limits on size and time. */
-import { concatBytes } from '../bytes.ts';
-import { formatAddress } from '../host/address.ts';
-import type { Address, Clock, Host } from '../host/host.ts';
+
+import { type Address, type Clock, formatAddress, type Host } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { errorStatus, IndexError, type IndexErrorCode } from './errors.ts';
 import { MAX_ANSWER_BYTES } from './messages.ts';
 

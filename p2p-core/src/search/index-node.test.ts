@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it, onTestFinished } from 'vitest';
-import { createNodeHost } from '../host/node/index.ts';
 import { searchIndex, startAnnouncer, startIndexNode } from './index.ts';
 import { encodeHashes, encodeRows, infoNamed, MAX_UPLOAD_BYTES, rowOf, seeded } from './testing/index.ts';
 

@@ -1,6 +1,6 @@
 /** An index node serves one replica of the index over HTTP, and pulls changes from its partners. */
-import type { Address, Host, Timer } from '../host/host.ts';
-import { memoryBudget } from '../memory-budget.ts';
+import type { Address, Host, Timer } from '@skep/host';
+import { memoryBudget } from '@skep/host/memory-budget';
 import { rethrowBugs } from './errors.ts';
 import type { Progress } from './messages.ts';
 import { Quota } from './quota.ts';

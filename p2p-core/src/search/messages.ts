@@ -1,6 +1,7 @@
 /** The bencoded messages of index nodes. Every decoder checks all fields and throws IndexError `bad-message`. */
-import { concatBytes } from '../bytes.ts';
-import type { Compute } from '../host/host.ts';
+
+import type { Compute } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import {
   type BencodeDict,
   BencodeError,

@@ -1,5 +1,5 @@
+import type { Clock } from '@skep/host';
 import { expect, it } from 'vitest';
-import type { Clock } from '../host/host.ts';
 import { Quota } from './quota.ts';
 
 function start() {

@@ -1,8 +1,8 @@
 /** Limits the uploads of strangers to an index node. */
-import { toHex } from '../bytes.ts';
-import { isLoopback } from '../host/address.ts';
-import type { Clock } from '../host/host.ts';
-import { memoryBudget } from '../memory-budget.ts';
+
+import { type Clock, isLoopback } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { memoryBudget } from '@skep/host/memory-budget';
 import { isLocalhost, subnetOf } from '../reputation/peer-name.ts';
 import { IndexError } from './errors.ts';
 

@@ -1,8 +1,7 @@
 /** Pulls changes from other replicas, as CouchDB does: first a list of changes, then the missing rows. */
-import { equalBytes } from '../bytes.ts';
-import { formatAddress } from '../host/address.ts';
-import type { Address, Host, Timer } from '../host/host.ts';
-import { shuffle } from '../host/random.ts';
+
+import { type Address, formatAddress, type Host, shuffle, type Timer } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import { batches } from './batches.ts';
 import { IndexError, rethrowBugs } from './errors.ts';
 import { call } from './http.ts';

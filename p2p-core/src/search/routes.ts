@@ -1,7 +1,7 @@
 /** The HTTP calls of an index node. No call accepts rows: a sender must show the info dictionary. */
-import type { Address, Host, HttpHandler } from '../host/host.ts';
+import type { Address, Host, HttpHandler } from '@skep/host';
+import { SerialQueue } from '@skep/host/timing';
 import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
-import { SerialQueue } from '../timing/serial-queue.ts';
 import { errorStatus, IndexError, rethrowBugs } from './errors.ts';
 import { readBody } from './http.ts';
 import {

@@ -1,6 +1,5 @@
 /** Searches with hedged requests (Dean and Barroso, "The Tail at Scale", 2013). */
-import { formatAddress } from '../host/address.ts';
-import type { Address, Host, Timer } from '../host/host.ts';
+import { type Address, formatAddress, type Host, type Timer } from '@skep/host';
 import { IndexError } from './errors.ts';
 import { call } from './http.ts';
 import { decodeResults, type Progress } from './messages.ts';

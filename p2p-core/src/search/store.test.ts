@@ -2,9 +2,9 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { createNodeHost } from '@skep/host/node';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { createNodeHost } from '../host/node/index.ts';
 import { type IndexStore, openIndexStore } from './store.ts';
 import { decodeRows, encodeRows, infoNamed, rowOf } from './testing/index.ts';
 import { parseQuery } from './words.ts';

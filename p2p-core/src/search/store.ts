@@ -6,7 +6,7 @@
  * last number of each earlier uid, like Redis's replication ids. A restored backup therefore knows how much of a
  * partner's cursor is still true, even after it has made new changes.
  */
-import { equalBytes, toHex } from '../bytes.ts';
+
 import {
   type Compute,
   type Database,
@@ -15,9 +15,10 @@ import {
   type SqlRow,
   type SqlStatement,
   type SqlValue,
-} from '../host/host.ts';
+} from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
+import { SerialQueue } from '@skep/host/timing';
 import type { TorrentInfo } from '../metainfo/index.ts';
-import { SerialQueue } from '../timing/serial-queue.ts';
 import { batches } from './batches.ts';
 import { IndexError } from './errors.ts';
 import { type Change, type ChangePage, digestOf, MAX_LISTED, type Position, UID_BYTES } from './messages.ts';

@@ -3,9 +3,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import type { Host } from '@skep/host';
+import { createNodeHost, type NodeHost, type NodeHostOptions } from '@skep/host/node';
 import { afterEach, beforeEach } from 'vitest';
-import type { Host } from '../host/host.ts';
-import { createNodeHost, type NodeHost, type NodeHostOptions } from '../host/node/index.ts';
 import { type CreateOptions, createMetainfo, type Metainfo } from '../metainfo/index.ts';
 import { type AddOptions, createNode, type Node, type NodeOptions } from '../node.ts';
 

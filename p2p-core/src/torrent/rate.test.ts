@@ -1,6 +1,6 @@
+import { TokenBucket } from '@skep/host/timing';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { TokenBucket } from '../timing/token-bucket.ts';
 import { byteRate, RateLimit, RateMeter } from './rate.ts';
 
 describe('RateMeter', () => {

@@ -1,6 +1,6 @@
 /** Rate measurement and rate limits. Callers pass in the current time. */
-import { exp } from '../host/math.ts';
-import type { Rate, TokenBucket } from '../timing/token-bucket.ts';
+import { exp } from '@skep/host';
+import type { Rate, TokenBucket } from '@skep/host/timing';
 
 const FOLD_MS = 250;
 const TIME_CONSTANT_MS = 5_000;

@@ -1,6 +1,6 @@
 /** The limits that all torrents of a node share. Limits per torrent are not enough, because peers can fill each. */
-import { HeldMemory } from '../host/held-memory.ts';
-import type { MemoryBudget } from '../memory-budget.ts';
+import { HeldMemory } from '@skep/host';
+import type { MemoryBudget } from '@skep/host/memory-budget';
 import { createClaimMemory } from './download/early-claims.ts';
 import { PieceBudget } from './download/piece-budget.ts';
 import { PeerQuota } from './peers/peer-quota.ts';

@@ -1,6 +1,7 @@
 /** Collects a torrent's statistics for its status, its peer sources and its resume state. */
-import { toHex } from '../bytes.ts';
-import type { Address, Clock } from '../host/host.ts';
+
+import type { Address, Clock } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import type { Peer } from './peers/peer.ts';
 import type { PeerSource, SourceTotals } from './peers/peer-source.ts';
 import type { Swarm } from './peers/swarm.ts';

@@ -1,5 +1,5 @@
 /** A torrent's status and errors. */
-import { HostError, type HostErrorCode } from '../host/host.ts';
+import { HostError, type HostErrorCode } from '@skep/host';
 import type { StoredPieces } from './storage/stored-pieces.ts';
 
 export type TorrentState = 'checking' | 'metadata' | 'downloading' | 'seeding' | 'stopped' | 'error';

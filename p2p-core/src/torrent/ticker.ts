@@ -1,5 +1,5 @@
 /** A torrent's periodic work. It runs every second, and less often while the torrent has nothing to do. */
-import type { Clock, Timer } from '../host/host.ts';
+import type { Clock, Timer } from '@skep/host';
 
 const TICK_MS = 1_000;
 /** Interval between checks for silent or unneeded connections, and for changes to a seed's files. */

@@ -1,10 +1,10 @@
 /** Constructor arguments of `Torrent`. */
 
+import type { Address, Host } from '@skep/host';
+import type { TokenBucket } from '@skep/host/timing';
 import type { Connector } from '../encryption/connector.ts';
-import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
-import type { TokenBucket } from '../timing/token-bucket.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { PiecePolicy } from './download/piece-policy.ts';
 import type { Extension } from './extensions/extension.ts';

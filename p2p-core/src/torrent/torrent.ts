@@ -6,10 +6,10 @@
  * `resume` recovers from it.
  */
 
-import type { Address, HostError } from '../host/host.ts';
+import type { Address, HostError } from '@skep/host';
+import { TokenBucket } from '@skep/host/timing';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { peerNameOf } from '../reputation/peer-name.ts';
-import { TokenBucket } from '../timing/token-bucket.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
 import { defaultPiecePolicy } from './download/piece-policy.ts';
 import { ExtensionRouter } from './extensions/router.ts';

@@ -2,10 +2,17 @@
  * One uTP connection (BEP 29). Packets only change its state. A timer then calls the handler, so that a burst of
  * packets costs one call and one acknowledgement, and the handler's exceptions never reach the shared socket.
  */
-import { formatAddress } from '../host/address.ts';
-import type { HeldMemory } from '../host/held-memory.ts';
-import { type Address, type Clock, HostError, type Timer, type UdpSocket } from '../host/host.ts';
-import type { ByteStream, StreamHandler } from '../host/transport.ts';
+import {
+  type Address,
+  type ByteStream,
+  type Clock,
+  formatAddress,
+  type HeldMemory,
+  HostError,
+  type StreamHandler,
+  type Timer,
+  type UdpSocket,
+} from '@skep/host';
 import {
   DATA,
   distance,

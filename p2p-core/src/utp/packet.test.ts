@@ -1,6 +1,6 @@
+import { fromHex, toHex } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { fromHex, toHex } from '../bytes.ts';
 import { DATA, decodePacket, distance, encodePacket, noBytes, STATE, SYN, timestampOf } from './packet.ts';
 
 const bytesOf = (hex: string) => fromHex(hex.replaceAll(' ', ''))!;

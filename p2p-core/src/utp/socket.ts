@@ -1,15 +1,17 @@
 /** All uTP connections (BEP 29) of one UDP socket. */
-import { HeldMemory } from '../host/held-memory.ts';
 import {
   type Address,
+  type ByteStream,
   type ConnectOptions,
+  HeldMemory,
   type Host,
   HostError,
+  type StreamHandler,
   type TcpListener,
+  type Transport,
   type UdpSocket,
-} from '../host/host.ts';
-import type { ByteStream, StreamHandler, Transport } from '../host/transport.ts';
-import { memoryBudget } from '../memory-budget.ts';
+} from '@skep/host';
+import { memoryBudget } from '@skep/host/memory-budget';
 import { type ConnectionOptions, type SocketContext, UtpConnection } from './connection.ts';
 import {
   decodePacket,

@@ -1,6 +1,7 @@
 /** Downloads from web servers. */
-import { readAtMost } from '../bytes.ts';
-import { type Host, HostError, type HttpInit } from '../host/host.ts';
+
+import { type Host, HostError, type HttpInit } from '@skep/host';
+import { readAtMost } from '@skep/host/bytes';
 import { MAX_TORRENT_BYTES } from '../metainfo/metainfo.ts';
 import { webFetch } from './web-fetch.ts';
 

@@ -1,6 +1,6 @@
+import type { Http } from '@skep/host';
+import { createNodeHost } from '@skep/host/node';
 import { expect, test } from 'vitest';
-import type { Http } from '../host/host.ts';
-import { createNodeHost } from '../host/node/index.ts';
 import { type WebInit, webFetch } from './web-fetch.ts';
 
 /** Requests the first URL, whose server redirects to the second, and so on. Returns each request's credentials. */

@@ -1,7 +1,7 @@
 /** Requests the URLs of trackers, web seeds and downloads, without letting a stranger reach local programs. */
-import { toBase64 } from '../bytes.ts';
-import { reachOf } from '../host/address.ts';
-import { HostError, type Http, type HttpInit, type PlainResponse } from '../host/host.ts';
+
+import { HostError, type Http, type HttpInit, type PlainResponse, reachOf } from '@skep/host';
+import { toBase64 } from '@skep/host/bytes';
 
 const MAX_REDIRECTS = 10;
 /** Distances of an address, as `reachOf` counts them. */

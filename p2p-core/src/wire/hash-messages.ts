@@ -1,5 +1,5 @@
 /** The bodies of the messages that carry nodes of a file's Merkle tree (BEP 52). */
-import { NODE_BYTES } from '../host/merkle.ts';
+import { NODE_BYTES } from '@skep/host';
 
 /** Names `count` neighbouring nodes of a tree, and the nodes that prove them. */
 export interface HashRange {

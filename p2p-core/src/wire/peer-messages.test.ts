@@ -1,6 +1,6 @@
+import { fromHex, toHex } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { fromHex, toHex } from '../bytes.ts';
 import {
   decodeHandshake,
   decodeMessage,

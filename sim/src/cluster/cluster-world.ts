@@ -4,7 +4,7 @@
  */
 import { type ApiClient, ApiError, ClusterSpec, CONTROL_API_NODE } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import type { FabricOptions, SimHost, TraceEntry } from '../host/index.ts';
 import { RandomStream, SimWorld } from '../host/index.ts';
 import { CONTROL_ADDRESS, type ControlOptions, ControlPlane } from './control-plane.ts';

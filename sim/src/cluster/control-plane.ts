@@ -3,8 +3,8 @@
 import { type ApiClient, createApiClient } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { type ControlApi, createControlApi } from '@skep/control-api';
-import type { Host, HttpHandler } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Host, HttpHandler } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import type { RandomStream, SimHost, SimWorld } from '../host/index.ts';
 import { type Distribution, drawMs } from './distribution.ts';
 import type { Fleet } from './fleet.ts';

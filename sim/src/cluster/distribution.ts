@@ -1,5 +1,5 @@
 /** Random distributions for durations, such as boot times and API latencies. */
-import { cosOfTurns, exp, log } from '@skep/p2p-core/host';
+import { cosOfTurns, exp, log } from '@skep/host';
 import type { RandomStream } from '../host/index.ts';
 
 /** A distribution of milliseconds. A `[minMs, maxMs]` pair means a uniform distribution. */

@@ -5,6 +5,7 @@
  */
 import type { AgentConfig, LinkConditions } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
+import type { Host } from '@skep/host';
 import {
   type Agent,
   type AgentComponents,
@@ -13,7 +14,6 @@ import {
   startAttackingNode,
 } from '@skep/node-agent';
 import { type StartStrategy, strategyStarter } from '@skep/node-agent/strategy';
-import type { Host } from '@skep/p2p-core/host';
 import type { SimHost, SimWorld } from '../host/index.ts';
 import { RandomStream } from '../host/index.ts';
 import { type Distribution, drawMs } from './distribution.ts';

@@ -1,5 +1,5 @@
 import type { Journal, Launcher, Store } from '@skep/control-api';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import type { FleetMachine } from './fleet.ts';
 import type { Layer } from './wire.ts';
 

@@ -5,8 +5,8 @@
  * machines.
  */
 import { CONTROL_API_NODE, type Conditions, combineConditions, type Fault } from '@skep/contract';
-import type { Host } from '@skep/p2p-core/host';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
+import type { Host } from '@skep/host';
+import { ShapedHost } from '@skep/host/shaped';
 import type { SimHost } from '../host/index.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import type { LauncherOutage } from './fleet.ts';

@@ -14,8 +14,8 @@ import {
   type SlotAddresses,
   slotPorts,
 } from '@skep/control-api';
-import type { Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { drawMs } from './distribution.ts';
 import { type Fleet, type FleetMachine, nthAddress } from './fleet.ts';
 

@@ -1,5 +1,5 @@
 /** Observes the choke and interest messages on BitTorrent connections (BEP 3). */
-import type { TcpConnection, TcpHandler } from '@skep/p2p-core/host';
+import type { TcpConnection, TcpHandler } from '@skep/host';
 
 export type PeerMessageKind = 'choke' | 'unchoke' | 'interested' | 'not-interested' | 'gone';
 

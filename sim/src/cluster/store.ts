@@ -11,8 +11,8 @@ import {
   StoreError,
   type Write,
 } from '@skep/control-api';
-import type { Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { RandomStream } from '../host/index.ts';
 
 export interface DurableRowsOptions {

@@ -1,5 +1,5 @@
 /** Wraps an agent's host, so that invariants and faults can react to the agent's I/O as it happens. */
-import { type Files, type Host, type Http, type Network, withNetwork } from '@skep/p2p-core/host';
+import { type Files, type Host, type Http, type Network, withNetwork } from '@skep/host';
 import { observePeerMessages, type PeerMessage } from './peer-wire.ts';
 import { type LeaderClaim, leaderClaimIn } from './ring-datagrams.ts';
 

@@ -4,7 +4,7 @@
  * here before they reach any hook.
  */
 import type { JoinRequest, MachineId, Report } from '@skep/contract';
-import type { Address, HttpHandler } from '@skep/p2p-core/host';
+import type { Address, HttpHandler } from '@skep/host';
 
 export type AgentRequest = {
   /** The uid of the cluster that the sender was launched for. It comes from the fleet, not the request. */

@@ -1,5 +1,5 @@
 /** Runs the Host compliance suite against SimHost. NodeHost passes the same suite. */
-import { describeHost } from '@skep/p2p-core/host/compliance';
+import { describeHost } from '@skep/host/compliance';
 import { SimWorld } from './sim-world.ts';
 
 describeHost('SimHost', async () => {

@@ -1,6 +1,6 @@
 /** Tests that the seed determines a run, including random numbers and the order of async code. */
 
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import type { SimHost } from './sim-host.ts';
 import { SimWorld } from './sim-world.ts';

@@ -1,5 +1,5 @@
 /** Tests how each SimHost fault affects peers and the restarted process. */
-import type { Address, TcpConnection, TcpHandler } from '@skep/p2p-core/host';
+import type { Address, TcpConnection, TcpHandler } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import type { SimHost } from './sim-host.ts';
 import type { SimWorldOptions } from './sim-world.ts';

@@ -1,4 +1,4 @@
-export { RandomStream } from '@skep/p2p-core/host';
+export { RandomStream } from '@skep/host';
 export type { Hashing } from './disk/digests.ts';
 export type { DiskOptions, SimDisk } from './disk/disk.ts';
 export { hardDisk } from './disk/disk.ts';

@@ -61,7 +61,7 @@ export function chokepoints(): readonly Chokepoint[] {
         /^(random|generateKey|getRandomValues|generatePrime)/.test(key) || /^(pbkdf2|scrypt|hkdf)$/.test(key),
       as: 'crypto',
     },
-    // The last bits of these results differ between JavaScript engines. p2p-core/src/host/math.ts has replacements.
+    // The last bits of these results differ between JavaScript engines. host/src/math.ts has replacements.
     { owner: Math, keys: (key) => /^(exp|log|a?(sin|cos|tan)|cbrt|hypot)/.test(key), as: 'Math' },
     // Network.
     { owner: globalThis, keys: ['fetch'], as: '' },

@@ -1,7 +1,7 @@
 /** Tests in virtual time that ShapedHost passes the Host compliance suite and never alters stream data. */
-import type { Conditions } from '@skep/p2p-core/host';
-import { describeHost } from '@skep/p2p-core/host/compliance';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
+import type { Conditions } from '@skep/host';
+import { describeHost } from '@skep/host/compliance';
+import { ShapedHost } from '@skep/host/shaped';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SimWorld } from './sim-world.ts';

@@ -15,7 +15,7 @@ import type {
   Random,
   RandomStream,
   Timer,
-} from '@skep/p2p-core/host';
+} from '@skep/host';
 import { SimDatabases } from './disk/databases.ts';
 import type { SimDisk } from './disk/disk.ts';
 import { SimFiles } from './disk/files.ts';

@@ -2,7 +2,7 @@
  * SimWorld holds the state that simulated machines share: the event queue, the virtual clock, the random seed
  * and the network. The same seed always produces the same run. Compare `traceHash` values to verify this.
  */
-import { addressFamily, HostError, isLoopback, RandomStream } from '@skep/p2p-core/host';
+import { addressFamily, HostError, isLoopback, RandomStream } from '@skep/host';
 import type { Hashing } from './disk/digests.ts';
 import { Digests } from './disk/digests.ts';
 import type { DiskOptions, DiskWorld } from './disk/disk.ts';

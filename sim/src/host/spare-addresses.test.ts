@@ -1,4 +1,4 @@
-import { spareAddress } from '@skep/p2p-core/host';
+import { spareAddress } from '@skep/host';
 import { expect, test } from 'vitest';
 import { SimWorld } from './sim-world.ts';
 

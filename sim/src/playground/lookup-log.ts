@@ -1,8 +1,8 @@
 /** Records the DHT lookups of a simulated cluster. It only listens, so the run is the same without it. */
 import type { AskedNode, RecordedLookup } from '@skep/contract/cluster/lookups';
+import { formatAddress } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import type { AgentComponents } from '@skep/node-agent';
-import { toHex } from '@skep/p2p-core/bytes';
-import { formatAddress } from '@skep/p2p-core/host';
 import type { FleetMachine } from '../cluster/fleet.ts';
 
 type LookupWatcher = NonNullable<AgentComponents['watchLookup']>;

@@ -4,7 +4,7 @@
  */
 import type { ApiClient, ClusterSpec } from '@skep/contract';
 import { describeContent } from '@skep/experiments';
-import { sleep } from '@skep/p2p-core/timing';
+import { sleep } from '@skep/host/timing';
 import { ClusterWorld } from '../cluster/index.ts';
 import type { ApiCall, Change } from './changes.ts';
 import { LookupLog } from './lookup-log.ts';

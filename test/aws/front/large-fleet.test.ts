@@ -8,8 +8,8 @@ import { createApiClient, DeployRequest, TeardownRequest } from '@skep/contract'
 import { createControlApi, MemoryStore, Orders } from '@skep/control-api';
 import { AwsLauncher } from '@skep/control-api/launchers/aws';
 import { createVirtualHost } from '@skep/control-api/testing';
+import { sleep } from '@skep/host/timing';
 import { testFleet, testSubnets } from '@skep/lambdas/testing';
-import { sleep } from '@skep/p2p-core/timing';
 import { expect, it, onTestFinished } from 'vitest';
 import { deploy } from '../../../lambdas/src/deploy/deploy.ts';
 import { Launches } from '../../../lambdas/src/deploy/launch.ts';

@@ -1,5 +1,5 @@
 /** Small swarms with random links and files. They show whether a scheduler suits more than the fixed suite. */
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 
 const KIB = 1_024;
 /** The file is about as large as the links can spread in this time, within the limits below. */

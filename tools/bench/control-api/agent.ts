@@ -8,7 +8,7 @@ import {
   type LeaseAnswer,
   type ReportAnswer,
 } from '@skep/contract';
-import type { Files, Host } from '@skep/p2p-core/host';
+import type { Files, Host } from '@skep/host';
 import { LamportClock } from '@skep/p2p-core/ring';
 import { ControlLink, type LinkSubject } from '../../../node-agent/src/control-link.ts';
 

@@ -4,7 +4,7 @@
  */
 import { createControlApi } from '@skep/control-api';
 import { MemoryLauncher } from '@skep/control-api/testing';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { openDirectory } from '../../../server/src/directory-home.ts';
 import { limitHeapGrowth } from '../../../server/src/heap.ts';
 import { Listeners } from '../../../server/src/listeners.ts';

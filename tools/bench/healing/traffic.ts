@@ -1,5 +1,5 @@
 /** Counts the datagrams that each node sends from its ring port. DHT traffic is not included. */
-import type { Host, UdpSocket } from '@skep/p2p-core/host';
+import type { Host, UdpSocket } from '@skep/host';
 
 /** IPv4 and UDP headers, without options. */
 const HEADER_BYTES = 28;

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { median, writeRandomFile } from '../measure.ts';
 import { clients, NAME } from './clients.ts';

@@ -3,9 +3,10 @@
  * per node per second, and finally look up announced keys. Throughput counts delivered messages, not
  * simulator events.
  */
+
+import type { Host } from '@skep/host';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { createDht } from '@skep/p2p-core/discovery/dht';
-import type { Host } from '@skep/p2p-core/host';
 import type { SimHost } from '@skep/sim';
 import { SimWorld } from '@skep/sim';
 import { liveBytes, shares } from './profile.ts';
@@ -33,7 +34,7 @@ const layers: Readonly<Record<string, RegExp>> = {
   engine:
     /sim\/src\/host\/(event-queue|slot-heap|driver|sim-process|sim-host|sim-world|random-stream|trace)\.ts$/,
   'network model': /sim\/src\/host\//,
-  DHT: /p2p-core\/src\//,
+  DHT: /(host|p2p-core)\/src\//,
   benchmark: /bench\/sim\//,
 };
 

@@ -63,7 +63,7 @@ const layers: Readonly<Record<string, RegExp>> = {
   'network model': /sim\/src\/host\/(tcp|send-stream|receive-stream|links|fabric|paths|sockets|machine|nat)/,
   'disk model': /sim\/src\/host\//,
   'torrent and wire': /p2p-core\/src\/(torrent|wire)\//,
-  'rest of p2p-core': /p2p-core\/src\//,
+  'rest of p2p-core': /(host|p2p-core)\/src\//,
   benchmark: /bench\/sim\//,
 };
 

@@ -3,16 +3,10 @@
  * subnet do not hinder the attacker. Hostile nodes join among the honest ones and know each other. They list only
  * each other, accept every announcement, and name only a false peer.
  */
-import { concatBytes } from '@skep/p2p-core/bytes';
+
+import { type Address, encodeCompactAddress, type Host, type Random, randomInt, shuffle } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { bindId, createDht, type Dht } from '@skep/p2p-core/discovery/dht';
-import {
-  type Address,
-  encodeCompactAddress,
-  type Host,
-  type Random,
-  randomInt,
-  shuffle,
-} from '@skep/p2p-core/host';
 import { SimWorld } from '@skep/sim';
 import { decodeKrpc, encodeKrpc } from '../../../p2p-core/src/discovery/dht/krpc.ts';
 

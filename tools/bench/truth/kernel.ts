@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { minimumDistributionMs } from '@skep/experiments';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { median, writeRandomFile } from '../measure.ts';
 import { openLab } from './lab.ts';

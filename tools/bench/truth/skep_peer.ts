@@ -6,8 +6,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { createNodeHost } from '@skep/host/node';
 import { createNode } from '@skep/p2p-core';
-import { createNodeHost } from '@skep/p2p-core/host/node';
 import { parseMetainfo } from '@skep/p2p-core/metainfo';
 
 const [torrentPath, contentRoot, address, ...peers] = process.argv.slice(2) as [string, string, string];

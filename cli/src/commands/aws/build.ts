@@ -1,5 +1,5 @@
 import { BuildAnswer, type BuildRequest } from '@skep/contract';
-import { sleep } from '@skep/p2p-core/timing';
+import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -1,4 +1,4 @@
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import type { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';

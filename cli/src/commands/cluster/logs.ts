@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isNamed, MAX_LOG_BYTES } from '@skep/contract';
 import { LogFollower } from '@skep/experiments/logs';
-import { sleep } from '@skep/p2p-core/timing';
+import { sleep } from '@skep/host/timing';
 import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';

@@ -1,5 +1,5 @@
 import { hasPrograms, kindOf, type NodeView } from '@skep/contract';
-import { formatAddress } from '@skep/p2p-core/host';
+import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { countOf } from '@skep/contract/words';
+import { type Address, formatAddress } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { createNode } from '@skep/p2p-core';
-import { toHex } from '@skep/p2p-core/bytes';
-import { type Address, formatAddress } from '@skep/p2p-core/host';
 import { formatMagnet } from '@skep/p2p-core/metainfo';
 import {
   type CrawlOptions,

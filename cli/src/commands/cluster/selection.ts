@@ -12,8 +12,8 @@ import {
   VacantRole,
 } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
-import { toHex } from '@skep/p2p-core/bytes';
-import { sleep } from '@skep/p2p-core/timing';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import * as yaml from 'yaml';
 import type * as z from 'zod';
 import type { Context } from '../../basics/context.ts';

@@ -8,9 +8,9 @@ import {
   type TorrentSource,
   type TorrentView,
 } from '@skep/contract';
-import { toBase64 } from '@skep/p2p-core/bytes';
+import { toBase64 } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { encodeMetainfo, formatMagnet } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import type { Command } from 'commander';
 import { apiClient } from '../../api/client.ts';
 import { uploadFile } from '../../api/upload.ts';

@@ -1,7 +1,7 @@
 /** Input and output of `skep nodes test --script`. */
 import { basename, resolve } from 'node:path';
 import { Script, type SelfTestResult, scriptLimits } from '@skep/contract';
-import type { Files } from '@skep/p2p-core/host';
+import type { Files } from '@skep/host';
 import { usageError } from '../../basics/failure.ts';
 import { formatDuration, formatTable, printable } from '../../basics/terminal/format.ts';
 

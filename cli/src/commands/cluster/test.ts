@@ -7,7 +7,7 @@ import {
   type SelfTestRun,
   scriptLimits,
 } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import type { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

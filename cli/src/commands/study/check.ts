@@ -1,7 +1,7 @@
 import { scenarioJsonSchema } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { describeMistake, type Mistake, ScenarioError } from '@skep/experiments';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError } from '@skep/host';
 import { Command, Option } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -17,11 +17,11 @@ import {
   type Result,
   runSuite,
   withPrerequisites,
-} from '@skep/check';
+} from '@skep/conformance';
 import { countOf } from '@skep/contract/words';
 import { privateNetwork } from '@skep/control-api/namespaces';
 import { describeRemedy, installing } from '@skep/control-api/remedies';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

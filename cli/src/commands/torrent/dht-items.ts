@@ -1,7 +1,7 @@
 /** `skep torrent dht get` and `skep torrent dht put` read and store items (BEP 44), including mutable torrents (BEP 46). */
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { countOf } from '@skep/contract/words';
-import { equalBytes, fromHex, toHex } from '@skep/p2p-core/bytes';
+import { equalBytes, fromHex, toHex } from '@skep/host/bytes';
 import {
   type DhtItem,
   formatMutableLink,

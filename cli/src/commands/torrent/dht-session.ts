@@ -1,7 +1,8 @@
 /** A short-lived, read-only DHT node for the commands that ask the DHT one thing. */
+
+import { addressFamily, formatAddress } from '@skep/host';
 import { createNode } from '@skep/p2p-core';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
-import { addressFamily, formatAddress } from '@skep/p2p-core/host';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';

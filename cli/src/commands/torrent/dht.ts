@@ -1,9 +1,9 @@
 /** The `skep torrent dht` commands. They ask the DHT as a read-only node, and announce no torrent. */
 
 import { countOf } from '@skep/contract/words';
-import { toHex } from '@skep/p2p-core/bytes';
+import { addressFamily, formatAddress } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { createDht, isBoundTo, type Pong, type SwarmSize } from '@skep/p2p-core/discovery/dht';
-import { addressFamily, formatAddress } from '@skep/p2p-core/host';
 import { Command } from 'commander';
 import {
   absolutePath,

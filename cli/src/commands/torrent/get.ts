@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { countOf } from '@skep/contract/words';
+import { type Host, HostError } from '@skep/host';
+import { encodeFileName, toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { type FileFilter, type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
-import { encodeFileName, toHex } from '@skep/p2p-core/bytes';
-import { type Host, HostError } from '@skep/p2p-core/host';
 import { listed, sizeOf, type TorrentInfo } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -1,5 +1,5 @@
 /** Turns the link of a mutable torrent (BEP 46) into an ordinary magnet link. */
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import { parseMutableLink, resolveMutableLink } from '@skep/p2p-core/discovery/dht';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';

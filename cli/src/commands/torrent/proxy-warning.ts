@@ -2,7 +2,7 @@
  * Skep uses no proxy. A proxy resolves host names itself, so Skep could no longer check that a stranger's URL does
  * not lead to a local program. Peers, the DHT and UDP trackers would bypass it anyway.
  */
-import { isOffline } from '@skep/p2p-core/host/node';
+import { isOffline } from '@skep/host/node';
 import type { Context } from '../../basics/context.ts';
 
 /** Says that Skep ignores the proxy variables, if one is set and Skep may reach the internet. */

@@ -1,10 +1,10 @@
 import { basename, dirname } from 'node:path';
 import { countOf } from '@skep/contract/words';
+import { formatAddress } from '@skep/host';
+import { isOffline } from '@skep/host/node';
+import { sleep } from '@skep/host/timing';
 import { type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
-import { formatAddress } from '@skep/p2p-core/host';
-import { isOffline } from '@skep/p2p-core/host/node';
 import { formatMagnet, type Metainfo, magnetOf, sizeOf } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -1,9 +1,9 @@
 /** Options and node setup that `skep seed` and `skep get` share. */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { addressFamily, formatAddress } from '@skep/host';
+import { createNodeHost, isOffline } from '@skep/host/node';
 import { createNode, type EncryptionPolicy, type Node, type TransportPolicy } from '@skep/p2p-core';
-import { addressFamily, formatAddress } from '@skep/p2p-core/host';
-import { createNodeHost, isOffline } from '@skep/p2p-core/host/node';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   collected,

@@ -1,7 +1,7 @@
 /** `skep torrent scrape` asks a torrent's trackers for its numbers of peers. It announces nothing. */
 
 import { countOf } from '@skep/contract/words';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
 import { collected, parseInteger, parseTracker } from '../../basics/arguments.ts';

@@ -1,7 +1,6 @@
 /** Reads the torrent argument of a command, and checks host names in options. */
 import { fileURLToPath } from 'node:url';
-import type { Host, HttpInit } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { type Host, HostError, type HttpInit } from '@skep/host';
 import {
   type Magnet,
   type Metainfo,

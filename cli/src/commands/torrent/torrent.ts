@@ -1,6 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path';
-import { toHex } from '@skep/p2p-core/bytes';
-import { formatAddress, type Host, HostError } from '@skep/p2p-core/host';
+import { formatAddress, type Host, HostError } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { version } from '@skep/host/version';
 import {
   createMetainfo,
   encodeMetainfo,
@@ -11,7 +12,6 @@ import {
   sizeOf,
   type TorrentFormat,
 } from '@skep/p2p-core/metainfo';
-import { version } from '@skep/p2p-core/version';
 import { Command, Option } from 'commander';
 import {
   absolutePath,

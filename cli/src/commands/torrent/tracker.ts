@@ -1,9 +1,9 @@
 /** `skep torrent tracker` runs a tracker. */
 
 import { countOf } from '@skep/contract/words';
-import { toHex } from '@skep/p2p-core/bytes';
+import { formatAddress } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { startTracker } from '@skep/p2p-core/discovery/tracker';
-import { formatAddress } from '@skep/p2p-core/host';
 import { Command } from 'commander';
 import { collected, parseInteger, parsePort } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -18,14 +18,9 @@ import {
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { ApiClient } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
-import {
-  identifyProcess,
-  isAlive,
-  type ProcessIdentity,
-  signalProcess,
-} from '@skep/p2p-core/process-identity';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import { listUnfinishedStudies } from '../../api/client.ts';
 import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';

@@ -2,7 +2,7 @@
  * Restarts the local control API after a crash. `skep up` starts this process with the state directory as its
  * argument. It exits when the control API is stopped on purpose.
  */
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { superviseDaemon } from './daemon.ts';
 
 const [directory = ''] = process.argv.slice(2);

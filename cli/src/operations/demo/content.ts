@@ -2,8 +2,8 @@
 import { constants, copyFileSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { requireSpace } from '../../basics/disk.ts';
 import { notFoundError } from '../../basics/failure.ts';

@@ -13,10 +13,10 @@ import {
   parseMachineId,
 } from '@skep/contract';
 import { inOrderOfTime, storyOf } from '@skep/contract/events/story';
-import { toHex } from '@skep/p2p-core/bytes';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { sleep } from '@skep/p2p-core/timing';
 import { followEvents } from '../../api/event-stream.ts';
 import { refusalCheck } from '../../api/refusals.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';

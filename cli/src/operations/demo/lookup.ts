@@ -1,6 +1,7 @@
 /** Checks that a new DHT client can find peers when it knows only one bootstrap node. */
+
+import { type Address, formatAddress, type Host } from '@skep/host';
 import { createDht } from '@skep/p2p-core/discovery/dht';
-import { type Address, formatAddress, type Host } from '@skep/p2p-core/host';
 import { aborted } from '../../basics/timing.ts';
 
 export interface LookupOptions {

@@ -1,7 +1,7 @@
 /** Limits the instance-hours of a hunt whose machines cost money. */
 import type { ScenarioPlan } from '@skep/contract';
 import { runSizeOf, SLOW_CLUSTER_MS } from '@skep/experiments';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 
 export const HOUR_MS = 3_600_000;
 

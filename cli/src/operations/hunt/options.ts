@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { planStudy, runSizeOf, type StudyPlan } from '@skep/experiments';
 import { type HuntPlan, longFaults, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';

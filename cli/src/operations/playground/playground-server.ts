@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import { builtFile } from '../../basics/programs.ts';
 
 const mediaTypes: Readonly<Record<string, string>> = {

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/node';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { obstacleNotes } from '../../api/refusals.ts';
 import { sendPacks } from '../../api/upload.ts';

@@ -26,9 +26,9 @@ import {
   type StudyOptions,
   type StudyPlan,
 } from '@skep/experiments';
+import type { Host } from '@skep/host';
+import { version } from '@skep/host/version';
 import { syntaxErrorIn } from '@skep/node-agent/strategy';
-import type { Host } from '@skep/p2p-core/host';
-import { version } from '@skep/p2p-core/version';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

@@ -9,7 +9,7 @@ import {
   withProgramDefaults,
 } from '@skep/contract';
 import { fieldName, MAX_SCENARIO_BYTES, ScenarioError, ScenarioSource } from '@skep/experiments';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host } from '@skep/host';
 import type { ZodSafeParseResult } from 'zod';
 import type { Context } from '../../basics/context.ts';
 import { readInputFile } from '../../basics/input-file.ts';

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError } from '@skep/host';
 import { apiClient } from '../../api/client.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import type { RunnerChoice } from '../../api/runner-choice.ts';

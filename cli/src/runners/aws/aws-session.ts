@@ -6,7 +6,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, type NodeView, peersAdded, type ScenarioPlan } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toHex } from '@skep/host/bytes';
 import { saveClusterLogs } from '../../api/cluster-logs.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import type { Context } from '../../basics/context.ts';

@@ -3,7 +3,7 @@
  * then. The control API retries the nodes, but CloudFormation does not retry the control API's Auto Scaling group.
  */
 import { BEING_VERIFIED } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { until } from '../../basics/timing.ts';

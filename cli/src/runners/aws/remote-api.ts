@@ -4,7 +4,7 @@
  */
 import { type ApiClient, ApiError } from '@skep/contract';
 import { jsonOf, messageOf } from '@skep/contract/unknown-values';
-import { sleep } from '@skep/p2p-core/timing';
+import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import { apiClient } from '../../api/client.ts';
 import type { Context } from '../../basics/context.ts';

@@ -65,7 +65,7 @@ function accountRequirements({ region, profile }: AwsFlags): Requirement[] {
       onlyFor: isUsual ? undefined : 'spot=true',
       mayBeUnknown: each !== credentials,
       async check(env, signal) {
-        const { isOffline } = await import('@skep/p2p-core/host/node');
+        const { isOffline } = await import('@skep/host/node');
         if (isOffline(env) && !env.AWS_ENDPOINT_URL?.startsWith('http://127.0.0.1:'))
           return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
         const account = new AwsAccount({ region, profile, signal });

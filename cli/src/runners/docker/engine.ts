@@ -52,7 +52,7 @@ export function engineRequirements(image: string): Requirement[] {
   if (!canHaveEngine()) return [{ ...place, check: async () => ({ state: 'missing' }) }];
   const engine = currentEngine();
   const responds: Requirement['check'] = async (env, signal) => {
-    const { isOffline } = await import('@skep/p2p-core/host/node');
+    const { isOffline } = await import('@skep/host/node');
     if (isOffline(env) && !engine.startsWith('unix:'))
       return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set and the engine is remote.' };
     return succeeds('docker --host "$1" version', engine)(env, signal);

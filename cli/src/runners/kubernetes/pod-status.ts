@@ -1,5 +1,5 @@
 /** Waits for the control API's pod, and finds Kubernetes' own reason if a pod does not start. */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

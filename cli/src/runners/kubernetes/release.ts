@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@skep/contract/unknown-values';
-import { isOffline } from '@skep/p2p-core/host/node';
+import { isOffline } from '@skep/host/node';
 import { parse } from 'yaml';
 import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';

@@ -90,7 +90,7 @@ function clusterNeed(
   fix?: string,
 ) {
   const check: Requirement['check'] = async (env, signal) => {
-    const { isOffline } = await import('@skep/p2p-core/host/node');
+    const { isOffline } = await import('@skep/host/node');
     if (isOffline(env) && flags.runner === undefined)
       return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
     if (id === 'image' && flags.runner === undefined)

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ApiClient, NodeView } from '@skep/contract';
-import { isAlive, signalProcess } from '@skep/p2p-core/process-identity';
+import { isAlive, signalProcess } from '@skep/host/process-identity';
 import { apiClient, listUnfinishedStudies } from '../../api/client.ts';
 import { saveClusterLogs, saveTo } from '../../api/cluster-logs.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';

@@ -1,14 +1,9 @@
 /** Makes the control API's pod reachable at a loopback port, with `kubectl port-forward`. */
 import { type StdioOptions, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
-import type { Clock } from '@skep/p2p-core/host';
-import {
-  identifyProcess,
-  isAlive,
-  type ProcessIdentity,
-  signalProcess,
-} from '@skep/p2p-core/process-identity';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import { sleep } from '@skep/host/timing';
 import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

@@ -6,14 +6,9 @@ import {
   namespaceNeeds,
 } from '@skep/control-api/namespaces';
 import { describeRemedy, installing, USE_THE_CONTAINER } from '@skep/control-api/remedies';
-import type { Clock } from '@skep/p2p-core/host';
-import {
-  identifyProcess,
-  isAlive,
-  type ProcessIdentity,
-  signalProcess,
-} from '@skep/p2p-core/process-identity';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import { sleep } from '@skep/host/timing';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { after, type Requirement, succeeds } from '../interface/requirement.ts';
 import { localRunner } from '../shared/local/local-runner.ts';

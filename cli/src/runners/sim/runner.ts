@@ -1,6 +1,6 @@
 import { runnerAbilities } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { builtFile } from '../../basics/programs.ts';
 import type { RunEstimate, Runner } from '../interface/runner.ts';
 

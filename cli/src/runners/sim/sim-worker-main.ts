@@ -1,6 +1,6 @@
 /** A child process that simulates one run after another for `SimWorker`. */
 import type { SimRequest, SimUpdate } from '@skep/experiments/node';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { runInSim } from '@skep/sim';
 
 // A terminal or a scheduler signals the whole group. If this process ended first, it would look like a crash.

@@ -4,7 +4,7 @@
  * subnets.
  */
 import { hostRange, ipv4Text, type NodeSubnet, subnetOf } from '@skep/contract';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
 import { OwnAddresses } from '../own-addresses.ts';
 

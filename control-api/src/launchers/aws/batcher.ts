@@ -1,5 +1,5 @@
 /** Combines requests that arrive within a few milliseconds, so that one call handles many machines. */
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 
 export interface BatcherOptions {
   readonly maxBatchSize: number;

@@ -9,8 +9,8 @@ import {
   type SQSClient,
 } from '@aws-sdk/client-sqs';
 import { jsonOf } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-instance-state-changes.html */

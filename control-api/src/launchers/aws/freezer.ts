@@ -2,8 +2,8 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { FREEZER_PORT, freezerRequest } from '@skep/contract/aws/instance';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import type { MachineRef } from '../../ports/launcher.ts';
 
 const TRIES = 4;

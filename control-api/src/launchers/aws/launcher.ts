@@ -22,8 +22,8 @@ import {
   TeardownAnswer,
   type TeardownRequest,
 } from '@skep/contract';
-import type { Clock, Timer } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock, Timer } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import {
   LaunchError,

@@ -6,8 +6,8 @@
 
 import { type ApiClient, ApiError, type ClusterView, Role } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { toBase64 } from '@skep/p2p-core/bytes';
-import type { Host, Timer } from '@skep/p2p-core/host';
+import type { Host, Timer } from '@skep/host';
+import { toBase64 } from '@skep/host/bytes';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { type Counts, type Differences, differencesOf, sizeChanges } from './size.ts';
 

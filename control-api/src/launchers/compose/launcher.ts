@@ -4,8 +4,8 @@
  * the container, which then waits again. If no container of the role is free, the launch fails with
  * `no-capacity`.
  */
-import type { Host } from '@skep/p2p-core/host';
-import { SerialQueue, sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { SerialQueue, sleep } from '@skep/host/timing';
 import {
   calledOffError,
   LaunchError,

@@ -2,8 +2,7 @@
  * Records which Compose container runs which machine, in one write-once file per token. Containers are
  * reused, so a machine is identified by the container ID and the container's start time.
  */
-import type { Files } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { type Files, HostError } from '@skep/host';
 import * as z from 'zod';
 import type { MachineRef } from '../../ports/launcher.ts';
 

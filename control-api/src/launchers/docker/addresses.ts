@@ -4,7 +4,7 @@
  * already uses are skipped.
  */
 import { ipv4Number, ipv4Range, ipv4Text } from '@skep/contract';
-import { type Clock, type Random, randomInt } from '@skep/p2p-core/host';
+import { type Clock, type Random, randomInt } from '@skep/host';
 import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
 import { OwnAddresses } from '../own-addresses.ts';
 

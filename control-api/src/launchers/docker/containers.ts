@@ -1,6 +1,6 @@
 /** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
 import { type AgentConfig, EXEC_SCRIPT } from '@skep/contract';
-import { DEFAULT_MEMORY_BYTES } from '@skep/p2p-core/memory-budget';
+import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
 import type { ContainerCreateOptions, HostConfig, MountSettings } from 'dockerode';
 import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/launcher.ts';
 import { networkHelperCommand } from '../network-helper.ts';

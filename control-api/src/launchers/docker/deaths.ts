@@ -1,6 +1,6 @@
 /** Watches Docker's event stream for container exits, and reconnects with backoff if the stream breaks. */
-import type { Clock, Timer } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs } from '@skep/p2p-core/timing';
+import type { Clock, Timer } from '@skep/host';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import type { ContainerEvent, DockerEngine } from './engine.ts';
 import type { Labels } from './naming.ts';
 

@@ -7,8 +7,8 @@
  * - Each cluster has a network, in which each slot has a fixed address.
  */
 import { runnerAbilities } from '@skep/contract';
-import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { KeyedQueue } from '@skep/host/timing';
 import {
   calledOffError,
   type LaunchedMachine,

@@ -3,7 +3,7 @@
  * rejects duplicate names, which guarantees at most one container per token.
  */
 import { runsProgram } from '@skep/contract';
-import type { Compute } from '@skep/p2p-core/host';
+import type { Compute } from '@skep/host';
 import { type MachineRef, machineRef } from '../../ports/launcher.ts';
 
 export const labels = {

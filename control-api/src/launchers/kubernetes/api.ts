@@ -7,8 +7,8 @@ import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { jsonOf, messageOf } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 export interface KubernetesAccess {
   /** The URL of the API server. */

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { serverIdentity } from '../../deployment/certificate.ts';
 import { FaultDelayed, type MachineExit } from '../../ports/launcher.ts';

@@ -10,8 +10,8 @@
  * dead. docs/explanation/healing.md states the guarantee.
  */
 import { runnerAbilities } from '@skep/contract';
-import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
+import type { Host } from '@skep/host';
+import { KeyedQueue, sleep } from '@skep/host/timing';
 import {
   calledOffError,
   FaultDelayed,

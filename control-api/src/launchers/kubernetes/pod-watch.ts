@@ -1,6 +1,6 @@
 /** Keeps a copy of all pods of a control API, with one list and one watch. */
-import type { Clock } from '@skep/p2p-core/host';
-import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { Wakeups } from '../../clusters/wakeups.ts';
 import { labels } from '../docker/naming.ts';
 import type { KubernetesApi } from './api.ts';

@@ -2,7 +2,7 @@
  * Allocates slot addresses on this computer. On Linux, each slot gets its own address in 127.0.0.0/8, so that network
  * faults can tell the nodes apart. Other systems have only 127.0.0.1, which the slots share.
  */
-import { type Address, type Clock, type Random, randomInt } from '@skep/p2p-core/host';
+import { type Address, type Clock, type Random, randomInt } from '@skep/host';
 import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
 import { OwnAddresses } from '../own-addresses.ts';
 import { NAMESPACE_NETWORK } from './namespaces.ts';

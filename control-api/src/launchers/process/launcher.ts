@@ -13,14 +13,9 @@ import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { type AgentConfig, runnerAbilities } from '@skep/contract';
-import type { Address, Host, Timer } from '@skep/p2p-core/host';
-import {
-  identifyProcess,
-  isAlive,
-  type ProcessIdentity,
-  signalProcess,
-} from '@skep/p2p-core/process-identity';
-import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/p2p-core/timing';
+import type { Address, Host, Timer } from '@skep/host';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/host/timing';
 import {
   calledOffError,
   LaunchError,

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it } from 'vitest';
 import { ProcessLauncher } from './launcher.ts';
 import { findFreePorts } from './ports.ts';

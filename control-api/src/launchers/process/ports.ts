@@ -1,7 +1,7 @@
 /** Finds free loopback ports outside the ephemeral range by binding them for both TCP and UDP. */
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
-import { type Random, shuffle } from '@skep/p2p-core/host';
+import { type Random, shuffle } from '@skep/host';
 
 const LOWEST = 15_000;
 const HIGHEST = 32_700;

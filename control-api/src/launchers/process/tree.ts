@@ -1,7 +1,7 @@
 /** Pauses and resumes the programs that an agent has started, which have their own process groups. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { identifyProcess, signalProcess } from '@skep/p2p-core/process-identity';
+import { identifyProcess, signalProcess } from '@skep/host/process-identity';
 
 interface Listed {
   readonly pid: number;

@@ -1,7 +1,8 @@
 /** Tests node ids that are bound to addresses (BEP 42), and the limits per address and subnet. */
+
+import { encodeCompactAddress } from '@skep/host';
+import { fromHex } from '@skep/host/bytes';
 import { describe, expect, it } from 'vitest';
-import { fromHex } from '../../bytes.ts';
-import { encodeCompactAddress } from '../../host/address.ts';
 import { AddressVote, bindId, isBoundTo } from './bound-id.ts';
 import { createDht, type Dht } from './dht.ts';
 import { readId } from './node-id.ts';

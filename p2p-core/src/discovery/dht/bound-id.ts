@@ -2,8 +2,9 @@
  * Node ids that are bound to IP addresses (BEP 42). The first 21 bits of an id are a checksum of the address and of
  * 3 bits from the id's last byte. One address can therefore choose among only 8 places in the id space.
  */
+
+import { parseIp } from '@skep/host';
 import { crc32c } from '../../crc32c.ts';
-import { parseIp } from '../../host/address.ts';
 import { familyOf, hostKeyAt, hostKeyOf, isLocal, isSendable, unpackEndpoint } from './endpoint.ts';
 import { subnetOf } from './host-limit.ts';
 import { type NodeId, readId, readWord, writeWord } from './node-id.ts';

@@ -1,6 +1,5 @@
 /** A contact is a node's id with its address. Messages list contacts as "compact node info" (BEP 5 and BEP 32). */
-import { parseIp } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
+import { type Address, parseIp } from '@skep/host';
 import {
   endpointLength,
   type Family,

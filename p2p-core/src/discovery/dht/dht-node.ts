@@ -3,7 +3,7 @@
  * when to join, refresh and search.
  */
 
-import type { Address, Clock, Host, UdpSocket } from '../../host/host.ts';
+import type { Address, Clock, Host, UdpSocket } from '@skep/host';
 import { AddressVote, bindId, isBound, isBoundTo } from './bound-id.ts';
 import { BUCKET_SIZE } from './contact.ts';
 import { type Family, familyOf, hostKeyOf, isSameAddress, NO_HOST } from './endpoint.ts';

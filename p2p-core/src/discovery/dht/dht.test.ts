@@ -1,7 +1,7 @@
 /** Tests whole DHT networks in virtual time, with packet loss, node failures and malformed datagrams. */
+
+import { type Address, formatAddress } from '@skep/host';
 import { describe, expect, it } from 'vitest';
-import { formatAddress } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
 import { createDht, type Dht } from './dht.ts';
 import { encodeKrpc } from './krpc.ts';
 import type { DhtOptions } from './options.ts';

@@ -3,9 +3,16 @@
  * the routing table up to date. The other files in this folder implement the protocol.
  */
 
-import { equalBytes } from '../../bytes.ts';
-import { formatIp, parseIp } from '../../host/address.ts';
-import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
+import {
+  type Address,
+  formatIp,
+  type Host,
+  HostError,
+  parseIp,
+  type Timer,
+  type UdpSocket,
+} from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import type { DhtNode, DhtTraffic } from './dht-node.ts';
 import { familyOf, unpackEndpoint } from './endpoint.ts';
 import type { LookupTask } from './lookups/running-lookup.ts';

@@ -5,9 +5,7 @@
  * Limits per address use a 32-bit "host key". An IPv4 address is its own key. An IPv6 key is a hash of the /64,
  * which is what one customer gets. The first 24 bits of a key identify the subnet: an IPv4 /24 or an IPv6 /48.
  */
-import { formatIp, parseIp } from '../../host/address.ts';
-import { mix } from '../../host/hash32.ts';
-import type { Address } from '../../host/host.ts';
+import { type Address, formatIp, mix, parseIp } from '@skep/host';
 import { readWord, writeWord } from './node-id.ts';
 
 /** IPv4 and IPv6 form separate DHTs (BEP 32). */

@@ -1,8 +1,8 @@
 /** Tests that one IP address cannot take over a part of the DHT by using many ports. */
+
+import { type Address, encodeCompactAddress } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { describe, expect, it } from 'vitest';
-import { concatBytes } from '../../bytes.ts';
-import { encodeCompactAddress } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
 import { createDht, type Dht } from './dht.ts';
 import { decodeKrpc, encodeKrpc } from './krpc.ts';
 import { readId } from './node-id.ts';

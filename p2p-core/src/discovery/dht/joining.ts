@@ -2,9 +2,8 @@
  * Joins the DHT by looking up our own id through the bootstrap nodes. Retries with backoff until the routing
  * table has BUCKET_SIZE nodes, because the bootstrap nodes may be down or still starting.
  */
-import type { Address, Clock, Random, Timer } from '../../host/host.ts';
-import { shuffle } from '../../host/random.ts';
-import { type Backoff, backoffMs } from '../../timing/backoff.ts';
+import { type Address, type Clock, type Random, shuffle, type Timer } from '@skep/host';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import { BUCKET_SIZE } from './contact.ts';
 import type { DhtNode } from './dht-node.ts';
 import { hostKeyOf } from './endpoint.ts';

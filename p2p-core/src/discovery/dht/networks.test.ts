@@ -1,6 +1,7 @@
 /** Tests IPv6 and nodes that serve both address families (BEP 32). */
+
+import type { Address } from '@skep/host';
 import { expect, it } from 'vitest';
-import type { Address } from '../../host/host.ts';
 import { createDht, type Dht } from './dht.ts';
 import { familyOf } from './endpoint.ts';
 import type { DhtOptions } from './options.ts';

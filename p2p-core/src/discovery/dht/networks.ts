@@ -2,7 +2,7 @@
  * IPv4 and IPv6 are separate DHTs, each with its own id, routing table and peers (BEP 32). This class joins those
  * that the socket serves, and runs every lookup in all of them.
  */
-import type { Address, Host, UdpSocket } from '../../host/host.ts';
+import type { Address, Host, UdpSocket } from '@skep/host';
 import {
   type BencodeDict,
   BencodeError,

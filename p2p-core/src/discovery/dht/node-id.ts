@@ -1,7 +1,7 @@
 /**
  * Kademlia node ids: 160-bit points under the XOR metric (BEP 5, "Overview"; Maymounkov and Mazières 2002).
  */
-import type { Random } from '../../host/host.ts';
+import type { Random } from '@skep/host';
 
 export const ID_LENGTH = 20;
 export const ID_BITS = ID_LENGTH * 8;

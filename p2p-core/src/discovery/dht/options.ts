@@ -1,4 +1,4 @@
-import type { Address } from '../../host/host.ts';
+import type { Address } from '@skep/host';
 import type { LookupWatcher } from './lookups/running-lookup.ts';
 import type { RateLimits } from './rate-limiter.ts';
 import type { PeerStoreOptions } from './storage/peer-store.ts';

@@ -1,7 +1,6 @@
 /** Peer searches and periodic announcements for one infohash. Both wait until the node has joined the DHT. */
-import { formatAddress } from '../../host/address.ts';
-import type { Address, Clock, Timer } from '../../host/host.ts';
-import { type Backoff, backoffMs } from '../../timing/backoff.ts';
+import { type Address, type Clock, formatAddress, type Timer } from '@skep/host';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import { peersOf } from './endpoint.ts';
 import type { Networks } from './networks.ts';
 

@@ -11,8 +11,7 @@
  * address, but an attacker must not escape the limit by changing ports.
  */
 
-import { mix } from '../../host/hash32.ts';
-import type { Address, Random } from '../../host/host.ts';
+import { type Address, mix, type Random } from '@skep/host';
 import { hostKeyOf } from './endpoint.ts';
 
 const CELLS = 256;

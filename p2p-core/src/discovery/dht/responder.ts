@@ -2,7 +2,7 @@
  * Builds the responses to the queries of BEP 5, 32, 33, 44 and 51. Each response is one datagram. Only
  * queries get a response, so an attacker cannot start an endless exchange between two nodes.
  */
-import type { Address, Compute } from '../../host/host.ts';
+import type { Address, Compute } from '@skep/host';
 import { BUCKET_SIZE, nodeInfoLength, writeContacts } from './contact.ts';
 import { compactEndpoint, type Family, hostKeyOf, isLocal } from './endpoint.ts';
 import {

@@ -1,8 +1,7 @@
+import { type Address, formatAddress } from '@skep/host';
+import { compareBytes } from '@skep/host/bytes';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../../bytes.ts';
-import { formatAddress } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
 import { BUCKET_SIZE } from './contact.ts';
 import { type NodeId, randomIdSharingPrefix, readId, sharedPrefixBits, writeId } from './node-id.ts';
 import { QUESTIONABLE_AFTER_MS, RoutingTable } from './routing-table.ts';

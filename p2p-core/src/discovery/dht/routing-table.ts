@@ -6,7 +6,7 @@
  * node is questionable after 15 minutes of silence, and bad after two consecutive timeouts. Replacements take
  * over from bad nodes; questionable nodes are pinged first.
  */
-import type { Address } from '../../host/host.ts';
+import type { Address } from '@skep/host';
 import { BUCKET_SIZE, type Contact } from './contact.ts';
 import { hostKeyOf, isSameAddress, isValidAddress } from './endpoint.ts';
 import { isHostFull, isSubnetFull, subnetOf } from './host-limit.ts';

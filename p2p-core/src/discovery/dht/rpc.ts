@@ -2,7 +2,7 @@
  * Sends queries and dispatches responses, with one timer for all timeouts. Each query results in exactly one
  * `onResponse` or `onFailure` call. An `onSlow` call may come first.
  */
-import type { Address, Clock, Random, Timer } from '../../host/host.ts';
+import type { Address, Clock, Random, Timer } from '@skep/host';
 import { encodeQuery, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
 import { Transactions } from './transactions.ts';
 

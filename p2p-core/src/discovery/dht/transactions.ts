@@ -5,7 +5,7 @@
  * it, the query is slow: the caller continues with other nodes but still accepts a late response. After the
  * long timeout, the query has failed.
  */
-import type { Address, Random } from '../../host/host.ts';
+import type { Address, Random } from '@skep/host';
 import { hostKeyOf, isSameAddress, NO_HOST } from './endpoint.ts';
 import { readWord, writeWord } from './node-id.ts';
 

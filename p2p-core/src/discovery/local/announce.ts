@@ -1,6 +1,5 @@
 /** Codec for local service discovery (BEP 14). Announcements are multicast and look like HTTP requests. */
-import { formatAddress } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
+import { type Address, formatAddress } from '@skep/host';
 
 export interface LocalAnnounce {
   /** TCP port where the sender accepts peers. */

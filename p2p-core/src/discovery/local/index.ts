@@ -1,7 +1,14 @@
 /** Local service discovery (BEP 14): finds peers on this machine and on the local network. */
-import { toHex } from '../../bytes.ts';
-import { addressFamily, formatAddress } from '../../host/address.ts';
-import type { Address, Host, Timer, UdpSocket } from '../../host/host.ts';
+
+import {
+  type Address,
+  addressFamily,
+  formatAddress,
+  type Host,
+  type Timer,
+  type UdpSocket,
+} from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import type { PeerSource, PeerSourceKind, SourceFeed } from '../../torrent/peers/peer-source.ts';
 import { decodeLocalAnnounce, encodeLocalAnnounce } from './announce.ts';
 

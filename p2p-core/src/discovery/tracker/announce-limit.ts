@@ -1,6 +1,6 @@
 /** Spreads the announces of a node's torrents over time, so that thousands of them do not flood a tracker. */
-import type { Clock } from '../../host/host.ts';
-import { Semaphore, sleep, TokenBucket } from '../../timing/index.ts';
+import type { Clock } from '@skep/host';
+import { Semaphore, sleep, TokenBucket } from '@skep/host/timing';
 
 const MAX_PENDING = 8;
 const rate = { perSecond: 20, burst: 50 };

@@ -8,9 +8,8 @@
  * Each tracker that we use receives `started` first, `completed` if the download finishes, and `stopped`
  * last.
  */
-import type { Random } from '../../host/host.ts';
-import { shuffle } from '../../host/random.ts';
-import { backoffMs } from '../../timing/backoff.ts';
+import { type Random, shuffle } from '@skep/host';
+import { backoffMs } from '@skep/host/timing';
 import type { AnnounceEvent } from './messages.ts';
 
 /** An announce to send. Pass the same object to `succeeded` or `failed`. */

@@ -1,6 +1,7 @@
 /** Tests that a node on `::` announces to a tracker over IPv4 and IPv6 (BEP 7). */
+
+import { createNodeHost } from '@skep/host/node';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createNodeHost } from '../../host/node/index.ts';
 import { announce } from './index.ts';
 import { actions, viewOf } from './udp-messages.ts';
 

@@ -1,6 +1,6 @@
+import { HostError, type Http } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { HostError, type Http } from '../../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
 import { announceOverHttp as announce, announceUrl, parseAnnounceResponse } from './http-tracker.ts';
 import { TrackerError } from './messages.ts';

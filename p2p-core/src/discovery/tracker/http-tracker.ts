@@ -2,10 +2,18 @@
  * Sends one announce or scrape to an HTTP tracker (BEP 3, 48; compact peer lists from BEP 23 and 7). Trackers
  * are untrusted, so the response size is limited and every field is validated.
  */
-import { readAtMost } from '../../bytes.ts';
-import { decodeCompactAddresses, formatIp, isHostName, parseIp } from '../../host/address.ts';
-import type { Address, Http, PlainResponse } from '../../host/host.ts';
-import { version } from '../../version.ts';
+
+import {
+  type Address,
+  decodeCompactAddresses,
+  formatIp,
+  type Http,
+  isHostName,
+  type PlainResponse,
+  parseIp,
+} from '@skep/host';
+import { readAtMost } from '@skep/host/bytes';
+import { version } from '@skep/host/version';
 import { webFetch } from '../../web/web-fetch.ts';
 import {
   type BencodeDict,

@@ -1,5 +1,5 @@
 /** The requests, responses and errors that HTTP and UDP trackers have in common. */
-import { type Address, HostError, type HostErrorCode } from '../../host/host.ts';
+import { type Address, HostError, type HostErrorCode } from '@skep/host';
 
 export type AnnounceEvent = 'started' | 'completed' | 'stopped';
 

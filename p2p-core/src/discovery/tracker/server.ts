@@ -2,9 +2,9 @@
  * A small tracker for private swarms and tests. It serves announces and scrapes over HTTP (BEP 3, 7, 23, 48) and
  * UDP (BEP 15), and keeps its peers only in memory. It lists a peer under the address that its request came from.
  */
-import { concatBytes } from '../../bytes.ts';
-import { addressFamily } from '../../host/address.ts';
-import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
+
+import { type Address, addressFamily, type Host, HostError, type Timer, type UdpSocket } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
 import { type AnnounceRequest, TrackerError } from './messages.ts';
 import { SwarmTable, type SwarmTableOptions } from './swarm-table.ts';

@@ -1,7 +1,8 @@
 /** A tracker's peers by torrent. It does no I/O. */
-import { toHex } from '../../bytes.ts';
-import { encodeCompactAddress, formatAddress, isLoopback } from '../../host/address.ts';
-import { memoryBudget } from '../../memory-budget.ts';
+
+import { encodeCompactAddress, formatAddress, isLoopback } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
+import { memoryBudget } from '@skep/host/memory-budget';
 import { machineOf } from '../../reputation/peer-name.ts';
 import { type AnnounceRequest, type SwarmCounts, TrackerError } from './messages.ts';
 

@@ -1,5 +1,5 @@
+import type { Address, Host, HttpInit } from '@skep/host';
 import { expect, test } from 'vitest';
-import type { Address, Host, HttpInit } from '../../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
 import { AnnounceLimit } from './announce-limit.ts';
 import { TrackerAnnouncer, type TrackerAnnouncerOptions } from './index.ts';

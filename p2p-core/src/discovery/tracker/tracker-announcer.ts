@@ -1,8 +1,9 @@
 /**
  * Announces one torrent to its trackers when AnnounceSchedule requires it, and reports the returned peers.
  */
-import { toHex } from '../../bytes.ts';
-import type { Address, Timer } from '../../host/host.ts';
+
+import type { Address, Timer } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import type { AnnounceLimit } from './announce-limit.ts';
 import { type Announce, AnnounceSchedule } from './announce-schedule.ts';
 import { type AnnounceResponse, TrackerError } from './messages.ts';

@@ -1,6 +1,5 @@
 /** Calls a tracker with the protocol that its URL names. */
-import { addressFamily } from '../../host/address.ts';
-import type { Host } from '../../host/host.ts';
+import { addressFamily, type Host } from '@skep/host';
 import { announceOverHttp, isHttpTracker, scrapeOverHttp } from './http-tracker.ts';
 import {
   type AnnounceRequest,

@@ -1,5 +1,5 @@
 /** The datagrams of the UDP tracker protocol (BEP 15), with URL data (BEP 41). Decoders never throw. */
-import { concatBytes, fromHex } from '../../bytes.ts';
+import { concatBytes, fromHex } from '@skep/host/bytes';
 import type { AnnounceRequest, SwarmCounts } from './messages.ts';
 
 /** The connection id of a `connect` request. */

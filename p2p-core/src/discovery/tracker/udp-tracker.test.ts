@@ -1,9 +1,10 @@
 /** Tests the UDP client and Skep's own tracker on loopback. test/interop tests both with other programs. */
+
+import type { Address } from '@skep/host';
+import { concatBytes, fromHex, toHex } from '@skep/host/bytes';
+import { createNodeHost } from '@skep/host/node';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
-import { concatBytes, fromHex, toHex } from '../../bytes.ts';
-import type { Address } from '../../host/host.ts';
-import { createNodeHost } from '../../host/node/index.ts';
 import { announce, isSupportedTracker, scrape, startTracker, type TrackerServerOptions } from './index.ts';
 import { SwarmTable } from './swarm-table.ts';
 import {

@@ -2,9 +2,15 @@
  * Sends one announce or scrape to a UDP tracker (BEP 15). Each call has its own socket and connection id, because
  * an id lasts only a minute, and announces are further apart.
  */
-import { addressFamily, decodeCompactAddresses } from '../../host/address.ts';
-import { type Address, type Host, HostError, type UdpSocket } from '../../host/host.ts';
-import { type Backoff, backoffMs } from '../../timing/backoff.ts';
+import {
+  type Address,
+  addressFamily,
+  decodeCompactAddresses,
+  type Host,
+  HostError,
+  type UdpSocket,
+} from '@skep/host';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import {
   type AnnounceRequest,
   type AnnounceResponse,

@@ -1,4 +1,4 @@
-import type { Address } from '../../host/host.ts';
+import type { Address } from '@skep/host';
 import { type PeerName, peerNameOf } from '../peer-name.ts';
 import { type ReputationPolicy, testimonies } from '../policy.ts';
 import type { Shares } from '../witnesses.ts';

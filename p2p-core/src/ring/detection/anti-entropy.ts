@@ -6,7 +6,7 @@
  * The digest treats `suspect` and `silent` as `alive`. Those states are temporary, and each node decides them
  * for itself.
  */
-import type { Random } from '../../host/index.ts';
+import type { Random } from '@skep/host';
 import type { Claim, MemberId } from '../member.ts';
 import { claimBytes, GOSSIP_BYTES, type RingMessage } from '../messages.ts';
 import type { RingTiming } from '../timing.ts';

@@ -16,8 +16,7 @@
  * A member that no node has seen is assumed to be starting, until the control API reports that it has joined.
  */
 
-import type { Address, Random } from '../../host/index.ts';
-import { ceilLog2 } from '../../host/math.ts';
+import { type Address, ceilLog2, type Random } from '@skep/host';
 import { type RingConfiguration, successorsOf } from '../configuration.ts';
 import { type Claim, formatMember, type MemberId, outranks, type Standing, sameMember } from '../member.ts';
 import { claimBytes, GOSSIP_BYTES, type RingMessage } from '../messages.ts';

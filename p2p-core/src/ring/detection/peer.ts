@@ -1,5 +1,5 @@
 /** The detector's state for each other member. In the ring, "peer" means such a member, not the peer role. */
-import type { Address } from '../../host/index.ts';
+import type { Address } from '@skep/host';
 import { formatMember, isDead, type MemberId, type Standing } from '../member.ts';
 import type { Suspicion } from './suspicion.ts';
 

@@ -6,7 +6,7 @@
  * The prober also keeps a health penalty (Lifeguard's local health multiplier). If no probe gets a response,
  * this node itself may be faulty, so the penalty rises and lengthens its timeouts.
  */
-import { type Random, randomInt, shuffle } from '../../host/index.ts';
+import { type Random, randomInt, shuffle } from '@skep/host';
 import { formatMember, type MemberId } from '../member.ts';
 import type { RingMessage } from '../messages.ts';
 import type { RingTiming } from '../timing.ts';

@@ -3,7 +3,7 @@
  * its maximum and falls logarithmically as other members confirm the suspicion. The minimum is the grace
  * period, so a member survives a shorter pause no matter how many members accuse it.
  */
-import { log } from '../../host/math.ts';
+import { log } from '@skep/host';
 
 /** Number of confirmations that reduce the timeout to the grace period. */
 const CONFIRMATIONS = 3;

@@ -2,7 +2,7 @@
  * Election timeouts. They are random, so that two nodes rarely campaign at once. They scale with the measured
  * round-trip times, so that the first candidate can win before the next one starts.
  */
-import type { Random } from '../../host/index.ts';
+import type { Random } from '@skep/host';
 import type { RingTiming } from '../timing.ts';
 
 type Range = readonly [number, number];

@@ -11,7 +11,7 @@
  * - A candidate that timed out still counts late votes of its term, because slow disks can delay every vote.
  * - A departing leader chooses a successor, which campaigns immediately.
  */
-import type { Random } from '../../host/index.ts';
+import type { Random } from '@skep/host';
 import { findMember, type RingConfiguration, type RingMember } from '../configuration.ts';
 import type { RingFact } from '../events.ts';
 import { isDead, type MemberId, type Standing, sameMember } from '../member.ts';

@@ -1,8 +1,8 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createNodeHost, type NodeHost } from '../../host/node/index.ts';
 import { VoteStore } from './vote-store.ts';
 
 const self = { slot: 'bootstrap/1', generation: 2 };

@@ -6,8 +6,8 @@
  *
  * The store also counts process starts, so that datagram sequence numbers keep increasing after a restart.
  */
-import { type Host, HostError } from '../../host/index.ts';
-import { SerialQueue } from '../../timing/serial-queue.ts';
+import { type Host, HostError } from '@skep/host';
+import { SerialQueue } from '@skep/host/timing';
 import {
   type BencodeDict,
   bytesOf,

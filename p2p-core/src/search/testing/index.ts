@@ -1,5 +1,5 @@
 /** Helpers for the tests and benchmarks of the index. */
-import { nodeCompute } from '../../host/node/clock.ts';
+import { nodeCompute } from '../../../../host/src/node/clock.ts';
 import { parseInfo, type TorrentInfo } from '../../metainfo/index.ts';
 import { encodeBencode } from '../../wire/bencode.ts';
 

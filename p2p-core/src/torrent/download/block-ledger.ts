@@ -4,7 +4,7 @@
  *
  * Block states: free → asked → arriving → done.
  */
-import type { PieceBuffer } from '../../host/host.ts';
+import type { PieceBuffer } from '@skep/host';
 import type { Block } from '../../wire/peer-messages.ts';
 import type { BlockLayout } from './block-layout.ts';
 import {

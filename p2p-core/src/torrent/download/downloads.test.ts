@@ -1,6 +1,6 @@
+import { type Clock, HostError, type PieceBuffer } from '@skep/host';
+import { memoryBudget } from '@skep/host/memory-budget';
 import { expect, test, vi } from 'vitest';
-import { type Clock, HostError, type PieceBuffer } from '../../host/host.ts';
-import { memoryBudget } from '../../memory-budget.ts';
 import { Bitfield } from '../bitfield.ts';
 import { Peer, type PeerSwarm } from '../peers/peer.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';

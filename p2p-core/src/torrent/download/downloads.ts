@@ -2,7 +2,7 @@
  * The download side of a torrent. It keeps each peer's request pipeline full within the rate limit, routes
  * blocks to their buffers, stores complete pieces, and identifies peers that sent corrupt ones.
  */
-import type { Clock, HostError, Timer } from '../../host/host.ts';
+import type { Clock, HostError, Timer } from '@skep/host';
 import { peerNameOf } from '../../reputation/peer-name.ts';
 import { type Block, encodeBlocks, WireError } from '../../wire/peer-messages.ts';
 import type { Bitfield } from '../bitfield.ts';

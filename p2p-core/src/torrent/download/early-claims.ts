@@ -1,7 +1,7 @@
 /**
  * Records the pieces that a peer announces before the transfer starts, when the piece count may be unknown.
  */
-import { HeldMemory } from '../../host/held-memory.ts';
+import { HeldMemory } from '@skep/host';
 import { Bitfield } from '../bitfield.ts';
 
 /** Piece indices from this value up are ignored. The largest info dictionary has 500,000 pieces. */

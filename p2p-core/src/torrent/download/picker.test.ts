@@ -1,7 +1,7 @@
+import type { PieceBuffer } from '@skep/host';
+import { memoryBudget } from '@skep/host/memory-budget';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import type { PieceBuffer } from '../../host/host.ts';
-import { memoryBudget } from '../../memory-budget.ts';
 import type { Block } from '../../wire/peer-messages.ts';
 import { Bitfield } from '../bitfield.ts';
 import { Picker } from './picker.ts';

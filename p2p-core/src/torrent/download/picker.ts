@@ -9,7 +9,7 @@
  *
  * Piece states: wanted → partial → storing → stored.
  */
-import type { Clock, PieceBuffer, Random } from '../../host/host.ts';
+import type { Clock, PieceBuffer, Random } from '@skep/host';
 import type { Block } from '../../wire/peer-messages.ts';
 import { Bitfield } from '../bitfield.ts';
 import { BlockLayout, type ContentSize } from './block-layout.ts';

@@ -1,5 +1,5 @@
 /** The picker's state for each peer and each partial piece. */
-import type { Address, PieceBuffer } from '../../host/host.ts';
+import type { Address, PieceBuffer } from '@skep/host';
 import type { PeerName } from '../../reputation/peer-name.ts';
 import type { Block } from '../../wire/peer-messages.ts';
 import type { Bitfield } from '../bitfield.ts';

@@ -5,7 +5,7 @@
  * piece at the bucket's edge. So a `have` costs O(1), and a removal costs O(buckets). The order within a
  * bucket is random, so that the peers of a swarm do not all fetch the same piece.
  */
-import type { Random } from '../../host/host.ts';
+import type { Random } from '@skep/host';
 
 export class RarityOrder {
   readonly #random: Random;

@@ -1,7 +1,6 @@
 /** The interface of a wire extension (BEP 10). To add one, write a file here and list it in `index.ts`. */
 
-import type { HeldMemory } from '../../host/held-memory.ts';
-import type { Address, Host } from '../../host/host.ts';
+import type { Address, HeldMemory, Host } from '@skep/host';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import type { BencodeDict } from '../../wire/bencode.ts';
 

@@ -7,7 +7,7 @@
  * blamed. After a wrong hash, the next attempt uses a single peer.
  */
 
-import type { Compute } from '../../host/host.ts';
+import type { Compute } from '@skep/host';
 import { MAX_INFO_BYTES } from '../../metainfo/index.ts';
 import { matchesInfoHash } from '../../metainfo/info.ts';
 

@@ -1,5 +1,5 @@
+import type { Clock } from '@skep/host';
 import { expect, test } from 'vitest';
-import type { Clock } from '../../host/host.ts';
 import { decodeCredit, encodeCredit, reputationPolicies, SK_CREDIT } from '../../reputation/index.ts';
 import { Reputation } from '../../reputation/reputation.ts';
 import type { ExtensionContext, ExtensionPeer } from './extension.ts';

@@ -2,7 +2,7 @@
  * The `sk_credit` extension. A node tells its peers which leeches of the swarm gave it data. It speaks only for
  * itself and relays nothing, so messages need no signatures. Private torrents do not use the extension.
  */
-import { equalBytes, toHex } from '../../bytes.ts';
+import { equalBytes, toHex } from '@skep/host/bytes';
 import { decodeCredit, encodeCredit, SK_CREDIT } from '../../reputation/credit-message.ts';
 import type { Reputation } from '../../reputation/reputation.ts';
 import type { Extension, ExtensionContext, ExtensionPeer, ExtensionSession } from './extension.ts';

@@ -1,6 +1,6 @@
+import { HeldMemory } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { HeldMemory } from '../../host/held-memory.ts';
 import type { ExtensionContext, ExtensionPeer } from './extension.ts';
 import { decodeMetadataMessage, encodeMetadataMessage, utMetadata } from './ut-metadata.ts';
 

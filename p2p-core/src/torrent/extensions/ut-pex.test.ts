@@ -1,8 +1,7 @@
 import { join } from 'node:path';
+import { type Address, encodeCompactAddress, formatAddress, parseAddress } from '@skep/host';
+import { concatBytes, toHex } from '@skep/host/bytes';
 import { expect, test } from 'vitest';
-import { concatBytes, toHex } from '../../bytes.ts';
-import { encodeCompactAddress, formatAddress, parseAddress } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
 import { digests, isDone, LocalSwarm } from '../../testing/local-swarm.ts';
 import { decodeBencode, encodeBencode } from '../../wire/bencode.ts';
 import type { ExtensionContext, ExtensionPeer } from './extension.ts';

@@ -2,9 +2,15 @@
  * Peer exchange (BEP 11). A node tells its peers which others it has connected to or lost since its last message.
  * Private torrents do not use the extension (BEP 27).
  */
-import { concatBytes } from '../../bytes.ts';
-import { decodeCompactAddresses, encodeCompactAddress, formatAddress, reachOf } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
+
+import {
+  type Address,
+  decodeCompactAddresses,
+  encodeCompactAddress,
+  formatAddress,
+  reachOf,
+} from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { bytesOf, encodeBencode } from '../../wire/bencode.ts';
 import { decodeExtensionDict } from '../../wire/extension-messages.ts';
 import type { Extension, ExtensionContext, ExtensionPeer, ExtensionSession } from './extension.ts';

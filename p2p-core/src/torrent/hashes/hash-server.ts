@@ -1,8 +1,7 @@
 /** Answers requests for nodes of the files' Merkle trees (BEP 52). */
-import { concatBytes, toHex } from '../../bytes.ts';
-import type { Compute, Content } from '../../host/host.ts';
-import { ceilLog2 } from '../../host/math.ts';
-import { LEAF_BYTES, MerkleTree } from '../../host/merkle.ts';
+
+import { type Compute, type Content, ceilLog2, LEAF_BYTES, MerkleTree } from '@skep/host';
+import { concatBytes, toHex } from '@skep/host/bytes';
 import type { HashedFile } from '../../metainfo/file-tree.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import { pieceHeight, treeOfLayer } from '../../metainfo/piece-hashes.ts';

@@ -1,11 +1,11 @@
 /** Checks a hybrid torrent's files against its v2 hashes. A dishonest author can make them differ from the v1 hashes. */
-import { equalBytes } from '../../bytes.ts';
-import { type Compute, HostError } from '../../host/host.ts';
-import { NODE_BYTES } from '../../host/merkle.ts';
+
+import { type Compute, HostError, NODE_BYTES } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
+import { forEachLimit } from '@skep/host/timing';
 import { keyOfBytes } from '../../metainfo/file-tree.ts';
 import { MetainfoError, type TorrentInfo } from '../../metainfo/index.ts';
 import { pieceHeight, treeOfLayer } from '../../metainfo/piece-hashes.ts';
-import { forEachLimit } from '../../timing/for-each-limit.ts';
 import type { BencodeDict } from '../../wire/bencode.ts';
 import type { PieceStore } from './hash-server.ts';
 

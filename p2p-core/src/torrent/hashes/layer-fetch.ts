@@ -1,8 +1,7 @@
 /** Fetches the piece layers of a v2 torrent from peers, after a magnet link has supplied the rest (BEP 52). */
-import { concatBytes, equalBytes } from '../../bytes.ts';
-import type { Compute } from '../../host/host.ts';
-import { ceilLog2 } from '../../host/math.ts';
-import { MerkleTree, NODE_BYTES } from '../../host/merkle.ts';
+
+import { type Compute, ceilLog2, MerkleTree, NODE_BYTES } from '@skep/host';
+import { concatBytes, equalBytes } from '@skep/host/bytes';
 import { type HashedFile, keyOfBytes } from '../../metainfo/file-tree.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import { missingLayers, pieceHeight } from '../../metainfo/piece-hashes.ts';

@@ -1,5 +1,5 @@
+import { fromHex } from '@skep/host/bytes';
 import { expect, test } from 'vitest';
-import { fromHex } from '../../bytes.ts';
 import { crc32c } from '../../crc32c.ts';
 import { canonicalPriority, priorityAmong } from './canonical-priority.ts';
 

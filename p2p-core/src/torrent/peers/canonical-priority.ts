@@ -1,8 +1,8 @@
 /** Canonical peer priority (BEP 40): a random rank for each pair of addresses, on which both ends agree. */
-import { compareBytes, concatBytes } from '../../bytes.ts';
+
+import { type Address, parseIp, reachOf } from '@skep/host';
+import { compareBytes, concatBytes } from '@skep/host/bytes';
 import { crc32c } from '../../crc32c.ts';
-import { parseIp, reachOf } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
 
 /**
  * Returns an unsigned 32-bit number; higher is better. The addresses are masked, so that owning a subnet gives few

@@ -2,7 +2,7 @@
  * Chooses the peer that must leave when a torrent's connections are full. An address group or a machine may have
  * many connections, but it cannot lock out the others.
  */
-import type { Address } from '../../host/host.ts';
+import type { Address } from '@skep/host';
 import { machineOf } from '../../reputation/peer-name.ts';
 
 /** A new peer may replace one that has transferred no payload for this long. */

@@ -1,5 +1,5 @@
 /** Handles a torrent's hash messages (BEP 52): it fetches missing piece layers and answers requests. */
-import type { Host } from '../../host/host.ts';
+import type { Host } from '@skep/host';
 import { missingLayers } from '../../metainfo/piece-hashes.ts';
 import type { HashMessage, HashRange } from '../../wire/hash-messages.ts';
 import { HashServer } from '../hashes/hash-server.ts';

@@ -5,7 +5,7 @@
  * not yet interested and an upload slot is free. In a fast download, such a peer waits up to `FAST_DELAY_MS`.
  * All other peers receive a batch every `BATCH_MS`.
  */
-import type { Clock, Timer } from '../../host/host.ts';
+import type { Clock, Timer } from '@skep/host';
 import { encodeHaves } from '../../wire/peer-messages.ts';
 import type { Peer } from './peer.ts';
 

@@ -2,9 +2,8 @@
  * A torrent's known peer addresses, with their retry times. It does no I/O. Each failed connection doubles the
  * retry delay.
  */
-import { formatAddress } from '../../host/address.ts';
-import type { Address } from '../../host/host.ts';
-import { backoffMs } from '../../timing/backoff.ts';
+import { type Address, formatAddress } from '@skep/host';
+import { backoffMs } from '@skep/host/timing';
 import type { PeerFailure } from '../status.ts';
 
 const FIRST_RETRY_MS = 1_000;

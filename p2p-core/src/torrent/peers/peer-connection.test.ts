@@ -1,6 +1,6 @@
+import type { Clock, TcpConnection } from '@skep/host';
 import { expect, test } from 'vitest';
-import type { Clock, TcpConnection } from '../../host/host.ts';
-import { HEADROOM, Inbox } from '../../host/node/net/inbox.ts';
+import { HEADROOM, Inbox } from '../../../../host/src/node/net/inbox.ts';
 import { encodeHandshake, encodeMessage } from '../../wire/peer-messages.ts';
 import { MAX_STATE_MESSAGES, MAX_UNREAD_BYTES, PeerConnection, type PeerSession } from './peer-connection.ts';
 

@@ -3,16 +3,9 @@
  * (`peer.ts`) interprets the messages. A `WireError` closes the connection and never escapes from the
  * socket's callbacks.
  */
-import { equalBytes, toHex } from '../../bytes.ts';
-import type {
-  Address,
-  Clock,
-  HostError,
-  PieceBuffer,
-  TcpConnection,
-  TcpHandler,
-  Timer,
-} from '../../host/host.ts';
+
+import type { Address, Clock, HostError, PieceBuffer, TcpConnection, TcpHandler, Timer } from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
 import {
   type Block,
   decodeHandshake,

@@ -1,7 +1,7 @@
 /** The common interface of peer sources: trackers, the DHT, local discovery and web seeds. */
 
-import { equalBytes } from '../../bytes.ts';
-import type { Address } from '../../host/host.ts';
+import type { Address } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import type { TrackerStatus, WebSeedStatus } from '../status.ts';
 import type { PeerConnectionOptions } from './peer-connection.ts';

@@ -2,8 +2,7 @@
  * One peer of a torrent. It routes the peer's messages to `Downloads`, `Uploads` and the extensions, which own
  * the resulting state. Until the transfer begins, it only records which pieces the peer claims to have.
  */
-import type { HeldMemory } from '../../host/held-memory.ts';
-import type { Address, HostError, PieceBuffer } from '../../host/host.ts';
+import type { Address, HeldMemory, HostError, PieceBuffer } from '@skep/host';
 import { type PeerName, peerNameOf } from '../../reputation/peer-name.ts';
 import { decodeExtensionHandshake } from '../../wire/extension-messages.ts';
 import { type Block, encodeBlocks, WireError } from '../../wire/peer-messages.ts';

@@ -1,12 +1,11 @@
 /** Opens, accepts and deduplicates a torrent's connections. The torrent handles their messages. */
 
-import { equalBytes, toHex } from '../../bytes.ts';
+import { type Address, type Host, isLoopback } from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
+import type { Rate, TokenBucket } from '@skep/host/timing';
 import type { Connector } from '../../encryption/connector.ts';
-import { isLoopback } from '../../host/address.ts';
-import type { Address, Host } from '../../host/host.ts';
 import { isLocalhost, peerNameOf } from '../../reputation/peer-name.ts';
 import type { Reputation } from '../../reputation/reputation.ts';
-import type { Rate, TokenBucket } from '../../timing/token-bucket.ts';
 import type { Handshake, HandshakeFlags } from '../../wire/peer-messages.ts';
 import type { DepartedPeer } from '../download/picks.ts';
 import type { PeerFailure } from '../status.ts';

@@ -2,7 +2,7 @@
  * Coordinates a torrent's downloads, uploads and choking. It is created once the metadata is known and the
  * files have been checked.
  */
-import type { Host, HostError } from '../../host/host.ts';
+import type { Host, HostError } from '@skep/host';
 import { pieceHashAt, type TorrentInfo } from '../../metainfo/index.ts';
 import { isLocalhost } from '../../reputation/peer-name.ts';
 import type { Reputation } from '../../reputation/reputation.ts';

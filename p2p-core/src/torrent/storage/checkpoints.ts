@@ -1,5 +1,5 @@
 /** Schedules saves of the resume state: soon after a change, but rarely enough not to overload the disk. */
-import type { Clock } from '../../host/host.ts';
+import type { Clock } from '@skep/host';
 
 const INTERVAL_MS = 2_000;
 /** The pause after a save is at least this many times as long as the save took. */

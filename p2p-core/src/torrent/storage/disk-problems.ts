@@ -1,5 +1,5 @@
 /** Decides what a torrent does when its disk fails, or when another program changes its files. */
-import type { Host, HostError } from '../../host/host.ts';
+import type { Host, HostError } from '@skep/host';
 import type { Transfer } from '../peers/transfer.ts';
 import {
   contentChanged,

@@ -1,8 +1,7 @@
 /** Inspects the files and symbolic links of a torrent on disk. */
-import { type FileStat, type Host, HostError } from '../../host/host.ts';
-import { isTextOf } from '../../host/relative-target.ts';
+import { type FileStat, type Host, HostError, isTextOf } from '@skep/host';
+import { forEachLimit } from '@skep/host/timing';
 import type { TorrentInfo } from '../../metainfo/index.ts';
-import { forEachLimit } from '../../timing/for-each-limit.ts';
 import type { ForeignFile } from '../status.ts';
 import type { FilePlace } from './file-places.ts';
 

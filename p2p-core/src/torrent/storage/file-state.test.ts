@@ -1,5 +1,5 @@
+import type { FileStat } from '@skep/host';
 import { expect, test } from 'vitest';
-import type { FileStat } from '../../host/host.ts';
 import {
   type FileEvent,
   type FileRecord,

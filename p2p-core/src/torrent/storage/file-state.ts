@@ -10,7 +10,7 @@
  *
  * A file that Skep owns can also become foreign directly, and `cleared` then returns it to `own`.
  */
-import type { FileStat } from '../../host/host.ts';
+import type { FileStat } from '@skep/host';
 
 /** The resume state's entry for a file. A file without an entry does not belong to Skep. */
 export type FileRecord =

@@ -1,5 +1,5 @@
+import type { FileStat } from '@skep/host';
 import { describe, expect, test } from 'vitest';
-import type { FileStat } from '../../host/host.ts';
 import { Bitfield } from '../bitfield.ts';
 import { matchingBytesOf, placeFiles } from './file-places.ts';
 import type { FileRecord } from './file-state.ts';

@@ -5,7 +5,7 @@
  * resume state is trusted for pieces that overlap only unchanged files. Other pieces are hashed if their
  * files are long enough to contain them.
  */
-import type { FileStat } from '../../host/host.ts';
+import type { FileStat } from '@skep/host';
 import { Bitfield } from '../bitfield.ts';
 import { type FilePlace, isComplete, matchingBytesOf, piecesOf } from './file-places.ts';
 import { type FileRecord, hasIdentity, inodeOf, isUnchanged, recordedInode } from './file-state.ts';

@@ -1,7 +1,7 @@
 /** A torrent's local data: its metadata, its pieces on disk, and the resume state of earlier runs. */
 
-import { equalBytes, toHex } from '../../bytes.ts';
-import type { Address, FileLock, Host } from '../../host/host.ts';
+import type { Address, FileLock, Host } from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
 import { fitToDisk, parseInfo, sizeOf, type TorrentInfo } from '../../metainfo/index.ts';
 import { wireHashOf } from '../../metainfo/info.ts';
 import { missingLayers, pieceLayersOf, withPieceLayers } from '../../metainfo/piece-hashes.ts';

@@ -1,6 +1,7 @@
 /** Verifies a torrent's pieces on disk. */
-import { equalBytes } from '../../bytes.ts';
-import { type Content, type Host, HostError } from '../../host/host.ts';
+
+import { type Content, type Host, HostError } from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import { pieceHashAt, type TorrentInfo } from '../../metainfo/index.ts';
 
 /** Typical costs of hashing from the disk itself. */

@@ -1,5 +1,5 @@
 /** Options and results of `PieceStore`. */
-import type { Address, HostError } from '../../host/host.ts';
+import type { Address, HostError } from '@skep/host';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import type { ForeignFile } from '../status.ts';
 import type { ResumeSnapshot } from './resume.ts';

@@ -2,8 +2,8 @@
 import { appendFile, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createNodeHost, type NodeHost } from '../../host/node/index.ts';
 import { createMetainfo, type TorrentInfo } from '../../metainfo/index.ts';
 import { PieceStore } from './piece-store.ts';
 import { ResumeFiles } from './resume.ts';

@@ -12,9 +12,9 @@ import {
   HostError,
   type PieceBuffer,
   type Protection,
-} from '../../host/host.ts';
+} from '@skep/host';
+import { SerialQueue } from '@skep/host/timing';
 import { pieceHashAt } from '../../metainfo/index.ts';
-import { SerialQueue } from '../../timing/serial-queue.ts';
 import type { Bitfield } from '../bitfield.ts';
 import {
   contentDiffers,

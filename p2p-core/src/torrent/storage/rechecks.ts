@@ -1,5 +1,5 @@
 /** Repeats the check of files that change while Skep hashes them, but not for ever. */
-import type { Clock } from '../../host/host.ts';
+import type { Clock } from '@skep/host';
 import { contentKeepsChanging } from '../status.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';

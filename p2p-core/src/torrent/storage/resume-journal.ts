@@ -1,5 +1,5 @@
 /** Saves a piece store's resume state, and remembers what it saved last. */
-import type { HostError } from '../../host/host.ts';
+import type { HostError } from '@skep/host';
 import { Bitfield } from '../bitfield.ts';
 import { stateError } from '../status.ts';
 import type { FilePlace } from './file-places.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
+import { type Compute, type Files, HostError } from '@skep/host';
 import { expect, test } from 'vitest';
-import { type Compute, type Files, HostError } from '../../host/host.ts';
 import { ResumeFiles, type ResumeSnapshot } from './resume.ts';
 
 /** In-memory files that a test can truncate or corrupt. */

@@ -9,9 +9,16 @@
  *
  * If a file's identity differs from the recorded one, its pieces are hashed again (see `known-pieces.ts`).
  */
-import { decodeFileName, encodeFileName, equalBytes, toHex } from '../../bytes.ts';
-import { decodeCompactAddresses, encodeCompactAddress } from '../../host/address.ts';
-import { type Address, type Compute, type Files, HostError } from '../../host/host.ts';
+
+import {
+  type Address,
+  type Compute,
+  decodeCompactAddresses,
+  encodeCompactAddress,
+  type Files,
+  HostError,
+} from '@skep/host';
+import { decodeFileName, encodeFileName, equalBytes, toHex } from '@skep/host/bytes';
 import { MAX_INFO_BYTES, matchesInfoHash } from '../../metainfo/info.ts';
 import {
   BencodeError,

@@ -3,7 +3,7 @@
  * piece can only be verified as a whole, so the bytes that other files add to a wanted piece go into hidden part
  * files.
  */
-import { toHex } from '../../bytes.ts';
+import { toHex } from '@skep/host/bytes';
 import type { Magnet, TorrentFile, TorrentInfo } from '../../metainfo/index.ts';
 import { Bitfield } from '../bitfield.ts';
 import { TorrentError } from '../status.ts';

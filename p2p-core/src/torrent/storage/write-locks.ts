@@ -4,8 +4,8 @@
  * The torrents of one node compare the files that they still write. A Host lock for each file would need too many
  * descriptors, so they share one Host lock for the torrent's name, which keeps other processes out.
  */
-import { type FileLock, type Host, HostError } from '../../host/host.ts';
-import { KeyedQueue } from '../../timing/serial-queue.ts';
+import { type FileLock, type Host, HostError } from '@skep/host';
+import { KeyedQueue } from '@skep/host/timing';
 import { TorrentError } from '../status.ts';
 
 interface Writer {

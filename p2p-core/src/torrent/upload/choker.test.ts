@@ -1,5 +1,5 @@
+import { RandomStream } from '@skep/host';
 import { describe, expect, test } from 'vitest';
-import { RandomStream } from '../../host/random-stream.ts';
 import { type ChokePeer, type ChokePolicy, defaultChokePolicy } from './choke-policy.ts';
 import { Choker, slotsFor } from './choker.ts';
 

@@ -1,7 +1,7 @@
+import type { Clock, OutgoingBlock, Random } from '@skep/host';
+import { TokenBucket } from '@skep/host/timing';
 import { expect, test } from 'vitest';
-import type { Clock, OutgoingBlock, Random } from '../../host/host.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
-import { TokenBucket } from '../../timing/token-bucket.ts';
 import { Bitfield } from '../bitfield.ts';
 import { createClaimMemory } from '../download/early-claims.ts';
 import { Peer, type PeerSwarm } from '../peers/peer.ts';

@@ -2,9 +2,9 @@
  * The upload side of a torrent. It queues requests and sends blocks from disk in batches, as fast as each
  * connection and the rate limit allow.
  */
-import type { Clock, Random, Timer } from '../../host/host.ts';
+import type { Clock, Random, Timer } from '@skep/host';
+import { TokenBucket } from '@skep/host/timing';
 import { pieceLengthAt, type TorrentInfo } from '../../metainfo/index.ts';
-import { TokenBucket } from '../../timing/token-bucket.ts';
 import { type Block, defaultWireLimits, encodePieceHeader, WireError } from '../../wire/peer-messages.ts';
 import { BLOCK_LENGTH } from '../download/picks.ts';
 import type { PeerConnection } from '../peers/peer-connection.ts';

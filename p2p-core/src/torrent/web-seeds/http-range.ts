@@ -1,5 +1,5 @@
 /** Reads a range of a file from a web server whose URL is not trusted. */
-import type { Host } from '../../host/host.ts';
+import type { Host } from '@skep/host';
 import { webFetch } from '../../web/web-fetch.ts';
 
 /** A server that ignores `Range` is still useful near the start of a file. */

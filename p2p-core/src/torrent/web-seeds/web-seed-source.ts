@@ -1,9 +1,9 @@
 /** Connects a download to its web seeds (BEP 19), and retries those that fail. */
+
+import { type Address, type Host, overStream } from '@skep/host';
+import { type Backoff, backoffMs } from '@skep/host/timing';
 import { redactMessage, redactUrl } from '../../discovery/tracker/redaction.ts';
-import type { Address, Host } from '../../host/host.ts';
-import { overStream } from '../../host/transport.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
-import { type Backoff, backoffMs } from '../../timing/backoff.ts';
 import type { HandshakeFlags } from '../../wire/peer-messages.ts';
 import { PeerConnection } from '../peers/peer-connection.ts';
 import type { PeerSourceKind, SourceFeed } from '../peers/peer-source.ts';

@@ -2,9 +2,16 @@
  * Makes a web server (BEP 19) look like a seed. This stream speaks the peer protocol and turns block requests into
  * HTTP range requests. The picker, the limits and the hash checks therefore need no second path.
  */
-import { concatBytes, encodeFileName, toHex } from '../../bytes.ts';
-import { type Address, type Host, HostError, type Timer } from '../../host/host.ts';
-import type { ByteStream, StreamHandler } from '../../host/transport.ts';
+
+import {
+  type Address,
+  type ByteStream,
+  type Host,
+  HostError,
+  type StreamHandler,
+  type Timer,
+} from '@skep/host';
+import { concatBytes, encodeFileName, toHex } from '@skep/host/bytes';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import { encodeExtensionHandshake } from '../../wire/extension-messages.ts';
 import {

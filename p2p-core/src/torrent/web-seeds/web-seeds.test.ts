@@ -1,7 +1,7 @@
 import { cpSync, createReadStream, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Host } from '@skep/host';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Host } from '../../host/host.ts';
 import { type Metainfo, parseInfo } from '../../metainfo/index.ts';
 import { digests, isDone, LocalSwarm } from '../../testing/local-swarm.ts';
 import { serveFolder } from '../../testing/web-server.ts';

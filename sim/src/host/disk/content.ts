@@ -1,15 +1,17 @@
 /** Torrent content on a simulated disk. Treats the files as one byte range and accesses it as extents. */
-import { equalBytes } from '@skep/p2p-core/bytes';
-import type {
-  Content,
-  ContentLayout,
-  CreateOptions,
-  PieceAlgorithm,
-  PieceBuffer,
-  Protection,
-  RandomStream,
-} from '@skep/p2p-core/host';
-import { HostError, relativeTarget } from '@skep/p2p-core/host';
+
+import {
+  type Content,
+  type ContentLayout,
+  type CreateOptions,
+  HostError,
+  type PieceAlgorithm,
+  type PieceBuffer,
+  type Protection,
+  type RandomStream,
+  relativeTarget,
+} from '@skep/host';
+import { equalBytes } from '@skep/host/bytes';
 import type { SimProcess } from '../sim-process.ts';
 import type { Access, Outcome, SimDisk } from './disk.ts';
 import { notFound } from './disk.ts';

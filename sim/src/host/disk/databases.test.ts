@@ -1,5 +1,5 @@
-import type { SqlStatement } from '@skep/p2p-core/host';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
+import type { SqlStatement } from '@skep/host';
+import { ShapedHost } from '@skep/host/shaped';
 import { expect, it } from 'vitest';
 import { SimWorld } from '../sim-world.ts';
 

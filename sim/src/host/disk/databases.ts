@@ -2,8 +2,8 @@
  * Implements `Databases` with real SQLite in memory. Each database belongs to a file on the simulated disk. The
  * file holds only zeros, but it takes the database's space, and removing it removes the database.
  */
-import { bytesWrittenBy, type Database, type Databases, HostError } from '@skep/p2p-core/host';
-import { Sqlite } from '@skep/p2p-core/host/sqlite';
+import { bytesWrittenBy, type Database, type Databases, HostError } from '@skep/host';
+import { Sqlite } from '@skep/host/sqlite';
 import type { SimProcess } from '../sim-process.ts';
 import type { SimDisk } from './disk.ts';
 import type { DiskFile } from './disk-tree.ts';

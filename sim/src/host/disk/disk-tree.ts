@@ -2,8 +2,7 @@
  * The directory tree of a simulated disk. The `nowMs` parameters set the modification time of new entries.
  */
 
-import type { RandomStream } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError, type RandomStream } from '@skep/host';
 import { SparseFile } from './sparse-file.ts';
 
 export class DiskFile {

@@ -7,8 +7,7 @@
  * A crash leaves a running write torn (partly written) and discards writes that have not started.
  */
 
-import type { RandomStream } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError, type RandomStream } from '@skep/host';
 import type { SimProcess } from '../sim-process.ts';
 import type { Digests } from './digests.ts';
 import { DiskFile, DiskTree } from './disk-tree.ts';

@@ -8,7 +8,7 @@
  * By default, the simulator hashes this description instead of the bytes (see digests.ts). Synthetic content
  * must therefore travel from disk to disk as extents. A copy made with `bytes()` has a different digest.
  */
-import { fnv1a, mix } from '@skep/p2p-core/host';
+import { fnv1a, mix } from '@skep/host';
 import type { DigestTable } from './digests.ts';
 
 export interface Extent {

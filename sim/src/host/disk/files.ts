@@ -1,6 +1,13 @@
 /** Implements `Files` on a simulated disk. Intended for small files that are read whole. */
-import type { FileEntry, FileLock, FileStat, Files, NameRules, RandomStream } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import {
+  type FileEntry,
+  type FileLock,
+  type FileStat,
+  type Files,
+  HostError,
+  type NameRules,
+  type RandomStream,
+} from '@skep/host';
 import type { SimProcess } from '../sim-process.ts';
 import type { Access, SimDisk } from './disk.ts';
 import { notFound } from './disk.ts';

@@ -2,8 +2,7 @@
  * Implements `Payload` for a simulated machine. Pieces and files hold extents (see extent.ts), so payload is
  * moved and stored without copying.
  */
-import type { Content, ContentLayout, Payload, PieceBuffer } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { type Content, type ContentLayout, HostError, type Payload, type PieceBuffer } from '@skep/host';
 import type { SimProcess } from '../sim-process.ts';
 import { SimContent } from './content.ts';
 import type { SimDisk } from './disk.ts';

@@ -1,5 +1,5 @@
 /** A piece buffer that stores the received blocks as extents. */
-import type { PieceBuffer } from '@skep/p2p-core/host';
+import type { PieceBuffer } from '@skep/host';
 import type { Extent } from './extent.ts';
 import { ExtentMap } from './extent-map.ts';
 

@@ -1,5 +1,5 @@
 /** Tests the clock and disk faults of ShapedHost. */
-import type { HostError } from '@skep/p2p-core/host';
+import type { HostError } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import { B, bench, connect } from '../testing/shaped-bench.ts';
 

@@ -2,7 +2,7 @@
  * Compares SparseFile with a simple model: one byte array for the current data and one for the synced data.
  */
 
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Extent } from './extent.ts';

@@ -3,7 +3,7 @@
  * were never written (holes) read as zeros and use no space.
  */
 
-import type { RandomStream } from '@skep/p2p-core/host';
+import type { RandomStream } from '@skep/host';
 import type { Extent } from './extent.ts';
 import { joinExtents, partsOf, Zeros } from './extent.ts';
 import { ExtentMap } from './extent-map.ts';

@@ -1,6 +1,5 @@
 /** The client side of one simulated HTTP request. */
-import type { HttpInit, TcpHandler } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError, type HttpInit, type TcpHandler } from '@skep/host';
 import type { TcpEndpoint } from '../net/tcp.ts';
 import type { SimProcess } from '../sim-process.ts';
 import type { Frame, ResponseHead } from './frames.ts';

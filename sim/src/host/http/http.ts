@@ -1,13 +1,13 @@
 /** Implements `Http` on top of the simulated network. */
-import type {
-  Address,
-  Http,
-  HttpHandler,
-  HttpInit,
-  HttpServer,
-  HttpServerOptions,
-} from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import {
+  type Address,
+  HostError,
+  type Http,
+  type HttpHandler,
+  type HttpInit,
+  type HttpServer,
+  type HttpServerOptions,
+} from '@skep/host';
 import type { SimNetwork } from '../net/sockets.ts';
 import type { TcpEndpoint } from '../net/tcp.ts';
 import type { SimProcess } from '../sim-process.ts';

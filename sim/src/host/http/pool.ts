@@ -1,11 +1,11 @@
 /** Keeps HTTP connections open between requests, as the real client does. On a lossy link, a lost SYN costs a second. */
-import type { Address, HostError, TcpHandler } from '@skep/p2p-core/host';
+import type { Address, HostError, TcpHandler } from '@skep/host';
 import type { SimEvent } from '../event-queue.ts';
 import type { SimNetwork } from '../net/sockets.ts';
 import type { TcpEndpoint } from '../net/tcp.ts';
 import type { SimProcess } from '../sim-process.ts';
 
-/** The same as in p2p-core/src/host/node/http/client.ts. */
+/** The same as in host/src/node/http/client.ts. */
 const IDLE_MS = 4_000;
 
 interface Pooled {

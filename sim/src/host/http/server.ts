@@ -1,5 +1,5 @@
 /** The server side of a simulated HTTP connection. It serves one request after the other. */
-import type { Address, HostError, HttpHandler, TcpHandler } from '@skep/p2p-core/host';
+import type { Address, HostError, HttpHandler, TcpHandler } from '@skep/host';
 import { joinSlices } from '../disk/extent.ts';
 import type { TcpEndpoint } from '../net/tcp.ts';
 import type { SimProcess } from '../sim-process.ts';

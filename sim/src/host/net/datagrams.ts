@@ -2,7 +2,7 @@
  * Carries datagrams between machines, through NATs, links and paths. Datagram events and their buffers are
  * pooled, because allocating a typed array costs more than copying a message.
  */
-import type { Address } from '@skep/p2p-core/host';
+import type { Address } from '@skep/host';
 import type { EventQueue } from '../event-queue.ts';
 import { SimEvent } from '../event-queue.ts';
 import type { Trace } from '../trace.ts';

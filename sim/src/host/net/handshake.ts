@@ -2,8 +2,7 @@
  * The client side of the TCP handshake. Resends the SYN with exponential backoff (RFC 6298, 5.5 and 5.7)
  * until the server accepts or refuses, or the timeout expires.
  */
-import type { Address } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { type Address, HostError } from '@skep/host';
 import type { SimEvent } from '../event-queue.ts';
 import type { SimProcess } from '../sim-process.ts';
 

@@ -3,8 +3,7 @@
  * holds the kernel's socket tables, which are cleared when the process exits.
  */
 
-import type { RandomStream } from '@skep/p2p-core/host';
-import { HostError, isLoopback, isSpareAddress } from '@skep/p2p-core/host';
+import { HostError, isLoopback, isSpareAddress, type RandomStream } from '@skep/host';
 import type { SimDisk } from '../disk/disk.ts';
 import type { TracedMachine } from '../trace.ts';
 import type { Datagram } from './datagrams.ts';

@@ -1,4 +1,4 @@
-import type { Address } from '@skep/p2p-core/host';
+import type { Address } from '@skep/host';
 import { expect, test } from 'vitest';
 import { SimWorld } from '../sim-world.ts';
 import { Nat, type NatKind } from './nat.ts';

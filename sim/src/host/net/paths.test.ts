@@ -1,6 +1,6 @@
 /** Tests the latency, loss and cuts of paths. Random behaviour is checked statistically, with fixed seeds. */
 
-import { RandomStream } from '@skep/p2p-core/host';
+import { RandomStream } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import { SimWorld } from '../sim-world.ts';
 import type { PathEnd, PathOptions } from './paths.ts';

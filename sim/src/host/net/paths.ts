@@ -5,7 +5,7 @@
  * Machines are identified by ordinal (creation order). Per-packet checks are cheap and need no per-pair
  * state.
  */
-import { mix, RandomStream } from '@skep/p2p-core/host';
+import { mix, RandomStream } from '@skep/host';
 
 /**
  * One-way latency, in one of four forms:

@@ -5,8 +5,7 @@
  * Each view is overwritten after the handler returns. A handler that keeps a view would corrupt data on a
  * real Host, and this exposes the bug in simulation too.
  */
-import type { PieceBuffer, TcpHandler } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError, type PieceBuffer, type TcpHandler } from '@skep/host';
 import { type Extent, RealExtent } from '../disk/extent.ts';
 import { SimPiece } from '../disk/piece.ts';
 import type { Slice } from './chunk.ts';

@@ -4,7 +4,7 @@
  * timeout and restarts slow start.
  */
 
-import type { RandomStream } from '@skep/p2p-core/host';
+import type { RandomStream } from '@skep/host';
 import type { Chunk } from './chunk.ts';
 import { SEGMENT_BYTES } from './chunk.ts';
 import type { SendStream } from './send-stream.ts';

@@ -1,6 +1,6 @@
 /** Tests how ShapedHost cuts network paths and applies network conditions to HTTP. */
 import { ReadableStream as NodeStream } from 'node:stream/web';
-import type { Conditions } from '@skep/p2p-core/host';
+import type { Conditions } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import { A, B, bench, connect, LATENCY_MS, Sink, WIRE_OVERHEAD } from '../testing/shaped-bench.ts';
 

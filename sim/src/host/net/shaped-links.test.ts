@@ -1,5 +1,5 @@
 /** Tests the rate limits, delay, jitter and loss of ShapedHost. Virtual time makes the measurements exact. */
-import type { Conditions } from '@skep/p2p-core/host';
+import type { Conditions } from '@skep/host';
 import { describe, expect, test } from 'vitest';
 import { A, B, bench, connect, LATENCY_MS, WIRE_OVERHEAD } from '../testing/shaped-bench.ts';
 

@@ -1,14 +1,16 @@
 /** Implements `Network` for a simulated machine: sockets and name resolution. */
-import type {
-  Address,
-  ConnectOptions,
-  Network,
-  TcpConnection,
-  TcpHandler,
-  TcpListener,
-  UdpSocket,
-} from '@skep/p2p-core/host';
-import { addressFamily, HostError, isLoopback } from '@skep/p2p-core/host';
+import {
+  type Address,
+  addressFamily,
+  type ConnectOptions,
+  HostError,
+  isLoopback,
+  type Network,
+  type TcpConnection,
+  type TcpHandler,
+  type TcpListener,
+  type UdpSocket,
+} from '@skep/host';
 import type { Datagrams } from './datagrams.ts';
 import type { ListenerBinding, Machine } from './machine.ts';
 import { foreignAddress } from './machine.ts';

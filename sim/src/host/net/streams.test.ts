@@ -1,5 +1,5 @@
 /** Tests the throughput, fairness and reliability of simulated TCP streams. */
-import type { TcpConnection, TcpHandler } from '@skep/p2p-core/host';
+import type { TcpConnection, TcpHandler } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { SimHost } from '../sim-host.ts';

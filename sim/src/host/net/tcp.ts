@@ -5,15 +5,15 @@
  * Kernel work (accepting, refusing, acknowledging and retransmitting) continues while the process is paused.
  * Handler calls wait until it resumes.
  */
-import type {
-  Address,
-  Content,
-  OutgoingBlock,
-  PieceBuffer,
-  TcpConnection,
-  TcpHandler,
-} from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import {
+  type Address,
+  type Content,
+  HostError,
+  type OutgoingBlock,
+  type PieceBuffer,
+  type TcpConnection,
+  type TcpHandler,
+} from '@skep/host';
 import { SimContent } from '../disk/content.ts';
 import { DataPath, type DataPathComponents, type DataPathOwner } from './data-path.ts';
 import { Handshake, type HandshakeOwner } from './handshake.ts';

@@ -1,5 +1,5 @@
 /** A UDP socket on a simulated machine. See datagrams.ts for transport between machines. */
-import { type Address, isLoopback, isSpareAddress, type UdpSocket } from '@skep/p2p-core/host';
+import { type Address, isLoopback, isSpareAddress, type UdpSocket } from '@skep/host';
 import type { SimProcess } from '../sim-process.ts';
 import type { Datagram, Datagrams } from './datagrams.ts';
 import type { Machine, UdpBinding } from './machine.ts';

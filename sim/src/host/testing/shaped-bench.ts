@@ -1,7 +1,7 @@
 /** Test helpers for ShapedHost: two simulated machines and connections between them. */
-import type { Host, HostError, TcpConnection } from '@skep/p2p-core/host';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Host, HostError, TcpConnection } from '@skep/host';
+import { ShapedHost } from '@skep/host/shaped';
+import { sleep } from '@skep/host/timing';
 import { SimWorld } from '../sim-world.ts';
 
 export const A = '10.0.0.1';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { type ApiClient, BUNDLE_DATA, isRunning, type NodeView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { dataFolderInProcess } from '@skep/control-api/namespaces';
-import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 
 const KILL_MS = 30_000;
 const POLL_MS = 100;

@@ -4,7 +4,7 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/node';
-import { version } from '@skep/p2p-core/version';
+import { version } from '@skep/host/version';
 import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
 import { requireSpace } from '../../../basics/disk.ts';

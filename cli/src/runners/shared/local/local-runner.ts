@@ -1,5 +1,5 @@
 import type { RunSize } from '@skep/experiments';
-import type { Clock } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/host';
 import type { RunnerChoice } from '../../../api/runner-choice.ts';
 import type { RunnerFlags } from '../../interface/flags.ts';
 import type { RunWorker } from '../../interface/run-options.ts';

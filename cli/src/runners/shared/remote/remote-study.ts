@@ -11,8 +11,8 @@ import {
 import { messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import type { RunListener } from '@skep/experiments/node';
-import { type Clock, HostError } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { type Clock, HostError } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import * as yaml from 'yaml';
 import { obstacleNotes } from '../../../api/refusals.ts';
 import type { Context } from '../../../basics/context.ts';

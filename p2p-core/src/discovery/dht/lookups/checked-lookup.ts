@@ -8,8 +8,7 @@
  *   to the target. Announcers and searchers choose the same regions, so they meet there (compare Sridhar et al.,
  *   "Content Censorship in the InterPlanetary File System", 2024).
  */
-import { formatAddress } from '../../../host/address.ts';
-import type { Address } from '../../../host/host.ts';
+import { type Address, formatAddress } from '@skep/host';
 import { BUCKET_SIZE } from '../contact.ts';
 import type { DhtNode, Question } from '../dht-node.ts';
 import { distanceOf, type NodeId, readId } from '../node-id.ts';

@@ -1,7 +1,7 @@
 /** Tests the query order of lookups, when they finish, and how they handle malicious responses. */
+
+import { type Address, formatAddress } from '@skep/host';
 import { describe, expect, it } from 'vitest';
-import { formatAddress } from '../../../host/address.ts';
-import type { Address } from '../../../host/host.ts';
 import { readContacts } from '../contact.ts';
 import { compactEndpoint } from '../endpoint.ts';
 import { readId } from '../node-id.ts';

@@ -12,7 +12,7 @@
  * Slow queries do not count towards the parallelism limit. When no new candidates remain, the nearest slow
  * nodes are retried once, because a datagram may have been lost.
  */
-import type { Address } from '../../../host/host.ts';
+import type { Address } from '@skep/host';
 import { isBound } from '../bound-id.ts';
 import { BUCKET_SIZE, type Contact } from '../contact.ts';
 import { hostKeyOf, isSameAddress, isValidAddress } from '../endpoint.ts';

@@ -1,5 +1,5 @@
 /** Drives the state machine in lookup.ts: sends its queries and reports the results to it. */
-import type { Address } from '../../../host/host.ts';
+import type { Address } from '@skep/host';
 import type { Contact } from '../contact.ts';
 import { familyOf, peersOf } from '../endpoint.ts';
 import { type KrpcResponse, listedContacts, type QueryBody } from '../krpc.ts';

@@ -1,6 +1,7 @@
 /** Tests both sides of `sample_infohashes` (BEP 51). */
+
+import { toHex } from '@skep/host/bytes';
 import { describe, expect, it, vi } from 'vitest';
-import { toHex } from '../../../bytes.ts';
 import { encodeBencode } from '../../../wire/bencode.ts';
 import { createDht } from '../dht.ts';
 import { decodeKrpc, encodeKrpc, type KrpcResponse } from '../krpc.ts';

@@ -1,5 +1,5 @@
 /** The queries that a crawler sends to single nodes, and their decoded answers (BEP 5 and BEP 51). */
-import type { Address } from '../../../host/host.ts';
+import type { Address } from '@skep/host';
 import type { Contact } from '../contact.ts';
 import type { Family } from '../endpoint.ts';
 import { type KrpcResponse, listedContacts } from '../krpc.ts';

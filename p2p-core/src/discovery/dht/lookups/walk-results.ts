@@ -2,7 +2,7 @@
  * Remembers how near to a target the walks got. By chance, about a third of all targets lie in a sparse region. A
  * client looks up the same targets again and again, and would otherwise repeat their walks each time.
  */
-import type { Clock } from '../../../host/host.ts';
+import type { Clock } from '@skep/host';
 import { readWord } from '../node-id.ts';
 
 /** Shorter than the 15 minutes between regular announcements, so that each of those is checked. */

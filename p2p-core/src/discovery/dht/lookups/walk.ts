@@ -2,7 +2,7 @@
  * In a normal lookup, one liar can replace all candidates with its accomplices. Walks start from different nodes and
  * share no responses, so a liar misleads only one of them (S/Kademlia, Baumgart and Mies 2007).
  */
-import type { Address } from '../../../host/host.ts';
+import type { Address } from '@skep/host';
 import { BUCKET_SIZE } from '../contact.ts';
 import type { DhtNode } from '../dht-node.ts';
 import { listedContacts } from '../krpc.ts';

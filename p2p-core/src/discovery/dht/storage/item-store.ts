@@ -2,8 +2,9 @@
  * The items that other nodes have put on this node (BEP 44). In a full store, the subnet with the most items loses
  * its oldest one, so a flood from one subnet cannot evict the items of others.
  */
-import { equalBytes, toHex } from '../../../bytes.ts';
-import type { Compute } from '../../../host/host.ts';
+
+import type { Compute } from '@skep/host';
+import { equalBytes, toHex } from '@skep/host/bytes';
 import { subnetOf } from '../host-limit.ts';
 import type { KrpcItem } from '../krpc.ts';
 import {

@@ -1,6 +1,7 @@
 /** Tests stored items (BEP 44) and mutable torrents (BEP 46). */
+
+import { fromHex, toHex } from '@skep/host/bytes';
 import { describe, expect, it } from 'vitest';
-import { fromHex, toHex } from '../../../bytes.ts';
 import { decodeBencode, encodeBencode } from '../../../wire/bencode.ts';
 import { createDht, type Dht } from '../dht.ts';
 import { decodeKrpc, encodeKrpc, type KrpcMessage } from '../krpc.ts';

@@ -4,8 +4,8 @@
  */
 import { getPublicKey, hashes, sign, verify } from '@noble/ed25519';
 import { sha512 } from '@noble/hashes/sha2.js';
-import { concatBytes } from '../../../bytes.ts';
-import type { Compute } from '../../../host/host.ts';
+import type { Compute } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { BencodeError, decodeBencode, encodeBencode } from '../../../wire/bencode.ts';
 import { KRPC_PROTOCOL_ERROR, type KrpcItem, type RejectedQuery } from '../krpc.ts';
 

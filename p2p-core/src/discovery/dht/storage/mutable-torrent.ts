@@ -2,7 +2,7 @@
  * Mutable torrents (BEP 46). A publisher stores an infohash in the DHT under its public key. A link with that key
  * then always leads to the latest torrent.
  */
-import { fromHex, toHex } from '../../../bytes.ts';
+import { fromHex, toHex } from '@skep/host/bytes';
 import { bytesOf, decodeBencode, dictOf, encodeBencode } from '../../../wire/bencode.ts';
 import type { Dht } from '../dht.ts';
 import { ID_LENGTH } from '../node-id.ts';

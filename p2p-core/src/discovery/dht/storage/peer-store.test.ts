@@ -1,5 +1,5 @@
+import { formatAddress } from '@skep/host';
 import { describe, expect, it } from 'vitest';
-import { formatAddress } from '../../../host/address.ts';
 import { seededRandom } from '../testing/world.ts';
 import { PeerStore } from './peer-store.ts';
 

@@ -5,10 +5,9 @@
  * the most entries. If the new peer's host has about as many entries, it replaces one of its own, or is
  * rejected if it has none. A flooding host therefore cannot evict the peers of other hosts.
  */
-import { fromHex, toHex } from '../../../bytes.ts';
-import { parseIp } from '../../../host/address.ts';
-import type { Address, Compute, Random } from '../../../host/host.ts';
-import { randomInt } from '../../../host/random.ts';
+
+import { type Address, type Compute, parseIp, type Random, randomInt } from '@skep/host';
+import { fromHex, toHex } from '@skep/host/bytes';
 import { type Family, familyOf, hostKeyOf, isSameAddress, isValidAddress, LOCALHOST } from '../endpoint.ts';
 import type { KrpcResponse } from '../krpc.ts';
 import { removeUnordered } from '../remove-unordered.ts';

@@ -1,7 +1,8 @@
 /** Tests the counting of peers (BEP 33). */
+
+import { parseIp } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import { expect, it, vi } from 'vitest';
-import { toHex } from '../../../bytes.ts';
-import { parseIp } from '../../../host/address.ts';
 import { createDht, type Dht } from '../dht.ts';
 import { compute, seededRandom, World } from '../testing/world.ts';
 import { PeerStore } from './peer-store.ts';

@@ -2,8 +2,7 @@
  * Counts the peers of a torrent (BEP 33). Each node returns Bloom filters of the IP addresses that it stores. Their
  * union counts a peer once, even if several nodes store it.
  */
-import type { Compute } from '../../../host/host.ts';
-import { log } from '../../../host/math.ts';
+import { type Compute, log } from '@skep/host';
 import { FILTER_LENGTH, type KrpcResponse } from '../krpc.ts';
 
 /** Estimated numbers of IP addresses. Nothing in them is verified. */

@@ -2,8 +2,9 @@
  * A node gets a token in a get_peers response and must send it back to announce (BEP 5). This proves that the
  * node controls its source address. A token is a keyed hash of the address, so tokens need no storage.
  */
-import { concatBytes, equalBytes } from '../../../bytes.ts';
-import type { Compute, Random } from '../../../host/host.ts';
+
+import type { Compute, Random } from '@skep/host';
+import { concatBytes, equalBytes } from '@skep/host/bytes';
 import { compactEndpoint } from '../endpoint.ts';
 
 /** Interval between secret rotations. The previous secret stays valid, so a token lasts 5 to 10 minutes. */

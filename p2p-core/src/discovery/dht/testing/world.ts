@@ -3,8 +3,7 @@
  * exists because this package may not import the full simulator in sim/.
  */
 import { createHash } from 'node:crypto';
-import { formatAddress } from '../../../host/address.ts';
-import { type Address, type Host, HostError, type Random, type UdpSocket } from '../../../host/host.ts';
+import { type Address, formatAddress, type Host, HostError, type Random, type UdpSocket } from '@skep/host';
 
 /** The mulberry32 generator: small, fast and good enough for tests. */
 export function seededRandom(seed: number): Random {
