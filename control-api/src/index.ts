@@ -10,10 +10,10 @@ export {
   createControlApi,
 } from './control-api.ts';
 export { formatActor } from './decisions/actor.ts';
+export { ProblemError } from './decisions/problem-error.ts';
 export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/rows.ts';
 export { Heartbeat } from './healing/heartbeat.ts';
 export type { FileComponents } from './http/handler-types.ts';
-export { ProblemError } from './http/problems.ts';
 export { EngineError } from './launchers/docker/engine-error.ts';
 export { createPages } from './page/pages.ts';
 export * from './ports/journal.ts';

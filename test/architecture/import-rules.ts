@@ -55,7 +55,33 @@ const workspaces = Object.keys(allowedImports);
 /** Leaves out the command's starter, which imports the build step in a clone. */
 const product = { path: inAnyOf(workspaces), pathNot: [TEST_CODE, '^cli/bin/'] };
 
-/** The layers of `cli/src/`, from the top. A folder may import only itself and the folders of later lines. */
+const inSources = (workspace: string, parts: readonly string[]) =>
+  `^${workspace}/src/(${parts.join('|')})[/.]`;
+
+/** `layers` lists the folders of `src/` from the top. A folder may import only itself and those of later layers. */
+function layerRules(workspace: string, layers: readonly string[][]): IForbiddenRuleType[] {
+  return layers.flatMap((layer, index) =>
+    layer.map((folder) => ({
+      name: `${workspace}-layers`,
+      from: { ...product, path: inSources(workspace, [folder]) },
+      to: {
+        path: `^${workspace}/src/`,
+        pathNot: inSources(workspace, [folder, ...layers.slice(index + 1).flat()]),
+      },
+    })),
+  );
+}
+
+const controlApiLayers = [
+  ['http'],
+  ['healing', 'seedbox', 'page'],
+  ['agents'],
+  ['clusters'],
+  ['decisions', 'launchers', 'deployment'],
+  ['stores'],
+  ['ports', 'basics'],
+];
+
 const cliLayers = [
   ['commands'],
   ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
@@ -69,17 +95,11 @@ const cliLayers = [
   ['api'],
   ['basics'],
 ];
-const inCli = (parts: readonly string[]) => `^cli/src/(${parts.join('|')})[/.]`;
+const inCli = (parts: readonly string[]) => inSources('cli', parts);
 const runnerInterface = ['runners/interface', 'runners/registry'];
 
 const cliRules: IForbiddenRuleType[] = [
-  ...cliLayers.flatMap((layer, index) =>
-    layer.map((folder) => ({
-      name: 'cli-layers',
-      from: { ...product, path: inCli([folder]) },
-      to: { path: '^cli/src/', pathNot: inCli([folder, ...cliLayers.slice(index + 1).flat()]) },
-    })),
-  ),
+  ...layerRules('cli', cliLayers),
   {
     name: 'operations-use-the-runner-interface',
     from: { path: inCli(['operations']), pathNot: [TEST_CODE, inCli(['operations/daemon'])] },
@@ -100,6 +120,7 @@ const forbidden: IForbiddenRuleType[] = [
     from: { ...product, path: inAnyOf([name]) },
     to: { path: inAnyOf([...workspaces, 'test', 'tools']), pathNot: inAnyOf([name, ...allowed]) },
   })),
+  ...layerRules('control-api', controlApiLayers),
   ...cliRules,
   { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
   { name: 'unresolved', from: product, to: { couldNotResolve: true } },

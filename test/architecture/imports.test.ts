@@ -94,3 +94,15 @@ it('finds imports against the layers of the command line', () => {
     'operations-use-the-runner-interface: operations/hunt/a.ts imports runners/aws/a.ts',
   ]);
 });
+
+it('finds imports against the layers of the control API', () => {
+  const folder = join(scratch, 'api-layers');
+  plant(join(folder, 'control-api/src'), {
+    'http/a.ts': "import '../clusters/a.ts';",
+    'agents/a.ts': "import type { A } from '../http/a.ts';",
+    'clusters/a.ts': '',
+  });
+  expect(violations(folder, ['control-api'])).toEqual([
+    'control-api-layers: control-api/src/agents/a.ts imports control-api/src/http/a.ts',
+  ]);
+});

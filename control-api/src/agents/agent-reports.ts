@@ -10,8 +10,6 @@ import {
   type SlotName,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
-import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { type Clusters, gone } from '../clusters/clusters.ts';
 import {
   machineTopic,
   peersTopic,
@@ -19,13 +17,15 @@ import {
   silenceTopic,
   viewTopic,
   type Wakeups,
-} from '../clusters/wakeups.ts';
+} from '../basics/wakeups.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { type Clusters, gone } from '../clusters/clusters.ts';
 import { commandsFor, type PublicCommand, revisionOf, type Silent } from '../decisions/commands.ts';
 import type { NetworkContext } from '../decisions/conditions.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { changesAnything, decideReport, isOver, journalCharacters } from '../decisions/report.ts';
 import { type MachineRow, machineKey } from '../decisions/rows.ts';
-import { Allowance } from '../http/allowance.ts';
-import { ProblemError } from '../http/problems.ts';
+import { Allowance } from './allowance.ts';
 import type { Liveness } from './liveness.ts';
 import { reportIntervalOf } from './reachability.ts';
 import { ReputationQuestions } from './reputation-questions.ts';

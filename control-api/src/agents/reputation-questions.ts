@@ -1,11 +1,10 @@
 /** Asks machines for their reputation tables, which are too large to be part of every report. */
-
 import { formatMachineId, kindOf, type MachineId, type ReputationView } from '@skep/contract';
 import { peerNameOf } from '@skep/p2p-core/reputation';
+import { machineTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { machineTopic, type Wakeups } from '../clusters/wakeups.ts';
 import { addressedSlots } from '../decisions/addresses.ts';
-import { ProblemError } from '../http/problems.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 
 const TIMEOUT_MS = 5_000;
 

@@ -13,9 +13,9 @@ import { formatMagnet } from '@skep/p2p-core/metainfo';
 import { IndexError, type IndexRow, searchIndex } from '@skep/p2p-core/search';
 import type { ClusterState } from '../decisions/decision.ts';
 import { type IndexNode, indexNodes, isServing, type ServingIndexNode } from '../decisions/index-nodes.ts';
-import { ProblemError } from '../http/problems.ts';
-import { nodeViews } from '../http/views.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { Liveness } from './liveness.ts';
+import { nodeViews } from './node-views.ts';
 
 /** Time for the seeds to announce to a new index node. They are its only source if no replica has survived. */
 const ANNOUNCE_MS = 5_000;

@@ -4,6 +4,7 @@ import type { Host, Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { TestRow } from '../decisions/rows.ts';
 import {
   decideRunScript,
@@ -13,7 +14,6 @@ import {
   isAwaited,
   isTesting,
 } from '../decisions/self-tests.ts';
-import { ProblemError } from '../http/problems.ts';
 
 const TICK_MS = 250;
 const ID_BYTES = 8;

@@ -1,5 +1,4 @@
 /** Collects the pieces and transfers of the torrents that callers watch. They are too large for every report. */
-
 import {
   attackOf,
   isTorrentPeer,
@@ -10,10 +9,10 @@ import {
 } from '@skep/contract';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
 import { type Clock, formatAddress, spareOwner } from '@skep/host';
+import type { Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import type { Wakeups } from '../clusters/wakeups.ts';
 import { addressedSlots } from '../decisions/addresses.ts';
-import { ProblemError } from '../http/problems.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { Liveness } from './liveness.ts';
 import { reportIntervalOf } from './reachability.ts';
 

@@ -14,8 +14,8 @@ import {
   type Decision,
   MAX_CHANGES,
 } from '../decisions/decision.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey, SINGLE } from '../decisions/rows.ts';
-import { ProblemError } from '../http/problems.ts';
 import type { Journal } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';

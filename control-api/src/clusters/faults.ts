@@ -13,7 +13,6 @@ import {
   nextFaultDueMs,
 } from '../decisions/faults.ts';
 import type { FaultRow } from '../decisions/rows.ts';
-import type { Healing } from '../healing/healing.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
@@ -27,7 +26,7 @@ export interface FaultsComponents {
   readonly host: Host;
   readonly clusters: Clusters;
   readonly launcher: Launcher;
-  readonly healing: Healing;
+  readonly healing: { reportedTerm(record: ClusterRecord): number };
 }
 
 export interface FaultsOptions {

@@ -8,17 +8,17 @@ import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { Liveness } from '../agents/liveness.ts';
 import { Reachability, reportIntervalOf } from '../agents/reachability.ts';
 import type { Silence } from '../agents/silence.ts';
+import { silenceTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { silenceTopic, type Wakeups } from '../clusters/wakeups.ts';
 import { isSameHolder, type LeaseHolder, machineActor } from '../decisions/actor.ts';
 import { currentMachine, type Decision } from '../decisions/decision.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import { decideRedeployNode } from '../decisions/healing/operator.ts';
 import { decideRedeployment, type RedeploymentInput } from '../decisions/healing/redeployment.ts';
 import { decideWatchdog, lostVoters } from '../decisions/healing/watchdog.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey, type RedeploymentRow } from '../decisions/rows.ts';
-import { ProblemError } from '../http/problems.ts';
 
 const TICK_MS = 250;
 /** A machine that reported within this many intervals counts as alive and gets time to shut down. */

@@ -3,14 +3,13 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
-
 import { kindOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
+import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { rowsTopic, type Wakeups } from '../clusters/wakeups.ts';
 import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
 import { decideDone } from '../decisions/faults.ts';
@@ -22,8 +21,8 @@ import {
   decideStopped,
 } from '../decisions/machine-life.ts';
 import { placementCount } from '../decisions/placement.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
-import { ProblemError } from '../http/problems.ts';
 import {
   FaultDelayed,
   LaunchError,

@@ -13,8 +13,8 @@ import {
   isChanging,
   type RingReports,
 } from '../decisions/healing/ring-change.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { SlotRow } from '../decisions/rows.ts';
-import { ProblemError } from '../http/problems.ts';
 
 const TICK_MS = 250;
 

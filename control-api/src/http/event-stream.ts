@@ -5,11 +5,12 @@
 import { type ClusterEvent, isForPeople, type NodeChanges } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import type { Liveness } from '../agents/liveness.ts';
+import { nodeViews } from '../agents/node-views.ts';
+import { viewTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { viewTopic, type Wakeups } from '../clusters/wakeups.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { Journal } from '../ports/journal.ts';
-import { ProblemError } from './problems.ts';
-import { leaseView, nodeViews } from './views.ts';
+import { leaseView } from './views.ts';
 
 export interface EventStreamComponents {
   readonly clock: Clock;

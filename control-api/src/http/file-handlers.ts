@@ -1,18 +1,17 @@
 /** The handlers for uploads, imports, copies, file downloads and the seedbox. */
-
 import { type FileList, type fileEndpoints, hasGroupWith, type TorrentSource } from '@skep/contract';
 import { HostError } from '@skep/host';
 import { fromBase64, toBase64, toHex } from '@skep/host/bytes';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { decideChangeTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
 import { type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
 import { equalSecrets } from './credentials.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
-import { ProblemError } from './problems.ts';
 import { reportedTorrentView, torrentView } from './views.ts';
 
 const TICKET_MS = 3_600_000;

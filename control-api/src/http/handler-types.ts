@@ -3,6 +3,7 @@ import type { EndpointName, Endpoints, Session } from '@skep/contract';
 import type { Host } from '@skep/host';
 import type * as z from 'zod';
 import type { AgentReports } from '../agents/agent-reports.ts';
+import type { Allowance } from '../agents/allowance.ts';
 import type { Liveness } from '../agents/liveness.ts';
 import type { SelfTests } from '../agents/self-tests.ts';
 import type { SwarmWatch } from '../agents/swarm-watch.ts';
@@ -19,7 +20,6 @@ import type { Studies } from '../ports/studies.ts';
 import type { Gateway } from '../seedbox/gateway.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
 import type { Uploads } from '../seedbox/uploads.ts';
-import type { Allowance } from './allowance.ts';
 import type { EventStreamComponents } from './event-stream.ts';
 import type { SignIns } from './sign-ins.ts';
 

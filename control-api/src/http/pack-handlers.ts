@@ -1,12 +1,11 @@
 /** The handlers that take the files of groups from users, and give them to the nodes. */
-
 import { hasEnded, type Packs } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import { NO_STORAGE } from './file-handlers.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
-import { ProblemError } from './problems.ts';
 
 const idsOf = ({ about }: ClusterRecord) => Object.values(about.spec.packs ?? {}).map(({ id }) => id);
 

@@ -14,14 +14,15 @@ import {
 import { openApiDocument } from '@skep/contract/openapi/document';
 import type { Clock, Compute, HttpHandler } from '@skep/host';
 import { Hono } from 'hono';
+import { Allowance } from '../agents/allowance.ts';
 import type { Clusters } from '../clusters/clusters.ts';
+import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import { inChunks, type Pages, type SwaggerUiFile, swaggerUiFiles } from '../page/pages.ts';
 import { StoreError } from '../ports/store.ts';
-import { Allowance } from './allowance.ts';
 import { equalSecrets, hashText } from './credentials.ts';
 import type { Call, Handlers } from './handler-types.ts';
-import { ProblemError, problemResponse, tooMany } from './problems.ts';
+import { problemResponse } from './problems.ts';
 import { parseRequest } from './requests.ts';
 import type { SignIns } from './sign-ins.ts';
 

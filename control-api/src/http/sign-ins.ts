@@ -3,11 +3,10 @@
  * log or in the browser's history is useless after its first use. Sessions live only in memory, so a program that
  * takes the port of a dead control API gains nothing from their tokens.
  */
-
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { hashText } from './credentials.ts';
-import { ProblemError } from './problems.ts';
 
 const CODE_LIFE_MS = 3_600_000;
 /** Above this number of codes or sessions, the oldest one ends. */

@@ -1,12 +1,11 @@
 /** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
-
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
 import { times } from '@skep/contract/scenario/units';
+import { ProblemError } from '../decisions/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import type { Studies } from '../ports/studies.ts';
 import type { Handlers } from './handler-types.ts';
 import { requirePacks } from './pack-handlers.ts';
-import { ProblemError } from './problems.ts';
 
 export function createStudyHandlers(
   port: Studies | undefined,

@@ -7,11 +7,11 @@ import type { Host } from '@skep/host';
 import { fromBase64 } from '@skep/host/bytes';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import type { Liveness } from '../agents/liveness.ts';
+import { nodeViews } from '../agents/node-views.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { metainfoOf } from '../decisions/metainfo-parts.ts';
 import type { TorrentRow } from '../decisions/rows.ts';
-import { nodeViews } from '../http/views.ts';
 import { Seedbox } from './seedbox.ts';
 import { type ResolvedSource, readMetainfo } from './sources.ts';
 

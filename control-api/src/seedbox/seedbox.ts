@@ -2,7 +2,6 @@
  * One BitTorrent node with a saved list of torrents. `skep ui` uses it for the user's downloads, and the
  * gateway uses it to move files into clusters and out of them. Methods throw or reject with ProblemError.
  */
-
 import {
   type DownloadDetail,
   type DownloadRetry,
@@ -20,7 +19,7 @@ import { forEachLimit, KeyedQueue, sleep } from '@skep/host/timing';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { fitToDisk, parseMagnet, type TorrentInfo } from '@skep/p2p-core/metainfo';
 import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
-import { ProblemError } from '../http/problems.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { copyContent, type StoredContent } from './content.ts';
 import { type Entry, SavedList } from './saved-list.ts';
 import {

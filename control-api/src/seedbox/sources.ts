@@ -13,7 +13,7 @@ import {
   sizeOf,
   type TorrentInfo,
 } from '@skep/p2p-core/metainfo';
-import { ProblemError } from '../http/problems.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
 
 export interface ResolvedSource {
   readonly infoHash: string;

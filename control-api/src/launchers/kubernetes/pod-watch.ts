@@ -1,7 +1,7 @@
 /** Keeps a copy of all pods of a control API, with one list and one watch. */
 import type { Clock } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
-import { Wakeups } from '../../clusters/wakeups.ts';
+import { Wakeups } from '../../basics/wakeups.ts';
 import { labels } from '../docker/naming.ts';
 import type { KubernetesApi } from './api.ts';
 import { containersOf, type Pod } from './status.ts';

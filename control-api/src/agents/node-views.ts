@@ -1,0 +1,78 @@
+/** Describes each node, from its rows and its machine's latest report. */
+import { formatMachineId, kindOf, memberOf, type NodeView } from '@skep/contract';
+import { addressOf } from '../decisions/addresses.ts';
+import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
+import type { SlotRow } from '../decisions/rows.ts';
+import type { Liveness } from './liveness.ts';
+import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
+
+export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {
+  const machine = currentMachine(state, slot);
+  const latest = liveness.of(state.about.uid, machine);
+  const report = latest?.report;
+  const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
+  const address = addressOf(state, slot);
+  const group = memberOf(state.about.spec, slot.slot)?.group;
+  const shouldReport = machine.state === 'joined' || machine.state === 'serving';
+  // A serving machine without a report has been silent at least since the control API restarted.
+  const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
+  const reportIntervalMs = reportIntervalOf(state, slot.role);
+  return {
+    slot: slot.slot,
+    role: slot.role,
+    generation: machine.generation,
+    attempt: machine.attempt,
+    state: machine.state,
+    ...(address && { address }),
+    ...(machine.name === undefined ? {} : { machine: machine.name }),
+    ...(machine.placement === undefined ? {} : { placement: machine.placement }),
+    ...movingOf(state, slot),
+    ...(slot.held ? { held: true as const } : {}),
+    ...(machine.reason === undefined ? {} : { reason: machine.reason }),
+    ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
+    ...(reportIntervalMs !== state.about.spec.reportIntervalMs && { reportIntervalMs }),
+    ...(shouldReport && silentMs > maxReportGapMs(state, slot.role) ? { silent: true as const } : {}),
+    ...(slot.role === 'bootstrap' && suspicionOf(state, formatMachineId(machine), liveness)),
+    ...(report === undefined ? {} : { lamport: report.lamport }),
+    ...(report && kindOf(slot.slot).hasEngine && { dhtNodes: report.dhtNodes }),
+    ...(report?.index && slot.role === 'index' && { index: report.index }),
+    ...(report?.kernel && { kernel: report.kernel }),
+    ...(report?.traffic && { traffic: report.traffic }),
+    ...(report?.instance && { instance: report.instance }),
+    ...(report?.appliedFaults && { appliedFaults: report.appliedFaults }),
+    ...(report?.ring === undefined || slot.role !== 'bootstrap'
+      ? {}
+      : { ringRole: report.ring.role, term: report.ring.term }),
+    ...(group && { group }),
+    ...(report?.strategy && { strategy: report.strategy }),
+    ...(report?.program && { program: report.program }),
+    ...(report?.client && { client: report.client }),
+    ...(report?.tally && { tally: report.tally }),
+    torrents: report?.torrents ?? [],
+  };
+}
+
+function suspicionOf({ about, ring }: ClusterState, suspect: string, liveness: Liveness) {
+  const accusers = ring.members.flatMap((member) => {
+    const sinceMs = liveness.of(about.uid, member)?.suspicions?.get(suspect);
+    return sinceMs === undefined ? [] : [{ slot: member.slot, sinceMs }];
+  });
+  if (accusers.length === 0) return {};
+  return {
+    suspectedBy: accusers.map(({ slot }) => slot),
+    suspectedSinceMs: Math.min(...accusers.map(({ sinceMs }) => sinceMs)),
+  };
+}
+
+function movingOf({ ring }: ClusterState, { slot, role, leaving }: SlotRow): Pick<NodeView, 'moving'> {
+  if (leaving) return { moving: 'leaving' };
+  if (role !== 'bootstrap') return {};
+  const member = ring.members.find((candidate) => candidate.slot === slot);
+  return member?.voter === false ? { moving: 'joining' } : {};
+}
+
+export function nodeViews(state: ClusterState, liveness: Liveness, now: number): NodeView[] {
+  return [...state.slots.values()]
+    .sort(inSlotOrder(state))
+    .map((slot) => nodeView(state, slot, liveness, now));
+}
