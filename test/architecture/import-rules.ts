@@ -85,9 +85,9 @@ const controlApiLayers = [
 const cliLayers = [
   ['commands'],
   ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
-  ['operations/run'],
+  ['operations/run', 'operations/cluster'],
   ['operations/assignment'],
-  ['operations/scenario', 'operations/daemon'],
+  ['operations/scenario', 'operations/daemon', 'operations/torrent'],
   ['runners/registry'],
   ['sim', 'process', 'docker', 'kubernetes', 'aws'].map((name) => `runners/${name}`),
   ['runners/shared'],

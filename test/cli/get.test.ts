@@ -15,7 +15,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { matcherOf } from '../../cli/src/commands/torrent/file-patterns.ts';
+import { matcherOf } from '../../cli/src/operations/torrent/file-patterns.ts';
 import { serveFolder } from '../../p2p-core/src/testing/web-server.ts';
 
 const files = [

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { readTorrentSource } from '../torrent/torrent-source.ts';
+import { readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 
 interface BlockFlags extends ClusterFlags {
   readonly undo?: boolean;

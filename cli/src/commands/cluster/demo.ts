@@ -1,5 +1,4 @@
 /** `skep demo`, which `npm start` also runs. The steps are in ../../demo/demo.ts. */
-
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -8,7 +7,7 @@ import { describeFailure } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { Interrupted } from '../../basics/terminal/interrupts.ts';
 import { aborted } from '../../basics/timing.ts';
-import { requireContent, sampleFile } from '../../operations/demo/content.ts';
+import { requireContent, sampleFile } from '../../operations/cluster/content.ts';
 import { Demo, storyLink } from '../../operations/demo/demo.ts';
 import { servePlayground } from '../../operations/playground/playground-server.ts';
 import { parseContext } from '../../runners/aws/app-context.ts';

@@ -20,8 +20,8 @@ import {
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
-import { bootstrapNodes } from '../torrent/torrent-options.ts';
-import { checkNames } from '../torrent/torrent-source.ts';
+import { bootstrapNodes } from '../../operations/torrent/open-node.ts';
+import { checkNames } from '../../operations/torrent/torrent-source.ts';
 import { type FoundTorrent, printResults } from './search-results.ts';
 
 export interface DhtSearchFlags {

@@ -22,8 +22,8 @@ import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { type SessionFlags, withDht } from './dht-session.ts';
-import { readTorrentSource } from './torrent-source.ts';
+import { type SessionFlags, withDht } from '../../operations/torrent/dht-session.ts';
+import { readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 
 export interface GetItemFlags extends SessionFlags {
   readonly salt?: Uint8Array;

@@ -1,5 +1,4 @@
 /** The `skep torrent dht` commands. They ask the DHT as a read-only node, and announce no torrent. */
-
 import { countOf } from '@skep/contract/words';
 import { addressFamily, formatAddress } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
@@ -16,11 +15,11 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { aborted } from '../../basics/timing.ts';
+import { type SessionFlags, withDht } from '../../operations/torrent/dht-session.ts';
+import { resolveMutableMagnet } from '../../operations/torrent/mutable-magnet.ts';
+import { infoHashOf, readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 import { type GetItemFlags, getItem, type PutItemFlags, parseSalt, putItem } from './dht-items.ts';
-import { type SessionFlags, withDht } from './dht-session.ts';
-import { resolveMutableMagnet } from './mutable-magnet.ts';
 import { parseIpLiteral } from './torrent-options.ts';
-import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 
 interface LookupFlags extends SessionFlags {
   readonly count?: boolean;

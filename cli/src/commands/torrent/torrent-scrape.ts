@@ -1,5 +1,4 @@
 /** `skep torrent scrape` asks a torrent's trackers for its numbers of peers. It announces nothing. */
-
 import { countOf } from '@skep/contract/words';
 import { toHex } from '@skep/host/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
@@ -9,8 +8,8 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { warnOfProxy } from './proxy-warning.ts';
-import { infoHashOf, readTorrentSource } from './torrent-source.ts';
+import { warnOfProxy } from '../../operations/torrent/proxy-warning.ts';
+import { infoHashOf, readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 
 interface ScrapeFlags {
   readonly tracker?: readonly string[];

@@ -27,11 +27,11 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
+import { matcherOf } from '../../operations/torrent/file-patterns.ts';
+import { watchDisk } from '../../operations/torrent/slow-disk.ts';
+import { noteWarnings, readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 import { dhtCommand } from './dht.ts';
-import { matcherOf } from './file-patterns.ts';
-import { watchDisk } from './slow-disk.ts';
 import { scrapeCommand } from './torrent-scrape.ts';
-import { noteWarnings, readTorrentSource } from './torrent-source.ts';
 import { trackerCommand } from './tracker.ts';
 
 interface CreateFlags {

@@ -1,5 +1,4 @@
 /** `skep torrent tracker` runs a tracker. */
-
 import { countOf } from '@skep/contract/words';
 import { formatAddress } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
@@ -9,8 +8,8 @@ import { collected, parseInteger, parsePort } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { aborted } from '../../basics/timing.ts';
+import { infoHashOf, readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 import { parseIpLiteral } from './torrent-options.ts';
-import { infoHashOf, readTorrentSource } from './torrent-source.ts';
 
 interface TrackerFlags {
   readonly host: string;

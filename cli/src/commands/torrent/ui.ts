@@ -1,5 +1,4 @@
 /** `skep ui` runs a second daemon, with its own state folder, whose seedbox owns the user's downloads. */
-
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
@@ -13,8 +12,9 @@ import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
 import { ensureDaemon, isWanted, stopDaemon } from '../../operations/daemon/daemon.ts';
-import { warnOfProxy } from './proxy-warning.ts';
-import { bootstrapNodes, type NodeFlags, withLimitOptions, withNetworkOptions } from './torrent-options.ts';
+import { bootstrapNodes, type NodeFlags } from '../../operations/torrent/open-node.ts';
+import { warnOfProxy } from '../../operations/torrent/proxy-warning.ts';
+import { withLimitOptions, withNetworkOptions } from './torrent-options.ts';
 
 interface UiFlags extends NodeFlags {
   readonly stop?: boolean;

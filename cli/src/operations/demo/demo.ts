@@ -3,7 +3,6 @@
  * adds a leech that knows only the replacement. Last, it replaces an index node and searches through the new one.
  * Each step has a timeout.
  */
-
 import {
   ApiError,
   type ClusterEvent,
@@ -30,8 +29,7 @@ import type {
   DemoStage,
   OfferedContent,
 } from '../../runners/interface/demo-stage.ts';
-import { pageAddress } from '../daemon/connect.ts';
-import { readContent } from './content.ts';
+import { readContent } from '../cluster/content.ts';
 import {
   type Download,
   downloadOf,
@@ -39,7 +37,8 @@ import {
   holdingOf,
   progressSummary,
   torrentErrorOf,
-} from './downloads.ts';
+} from '../cluster/downloads.ts';
+import { pageAddress } from '../daemon/connect.ts';
 import { lookUpThrough } from './lookup.ts';
 import { type DemoSearch, searchThroughReplacement } from './search.ts';
 

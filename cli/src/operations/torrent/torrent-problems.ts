@@ -1,5 +1,4 @@
 /** Explains why a torrent makes no progress, and what the user can do. */
-
 import { countOf } from '@skep/contract/words';
 import type { TorrentStatus, TrackerStatus } from '@skep/p2p-core';
 import { formatBytes, printable } from '../../basics/terminal/format.ts';

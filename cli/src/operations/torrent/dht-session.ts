@@ -1,5 +1,4 @@
 /** A short-lived, read-only DHT node for the commands that ask the DHT one thing. */
-
 import { addressFamily, formatAddress } from '@skep/host';
 import { createNode } from '@skep/p2p-core';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
@@ -7,7 +6,7 @@ import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { aborted } from '../../basics/timing.ts';
-import { bootstrapNodes, dhtNodesFile, type NodeFlags } from './torrent-options.ts';
+import { bootstrapNodes, dhtNodesFile, type NodeFlags } from './open-node.ts';
 import { checkNames } from './torrent-source.ts';
 
 export interface SessionFlags extends Pick<NodeFlags, 'dhtBootstrap' | 'json'> {

@@ -1,0 +1,216 @@
+/** The work of `skep up`. */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type ApiClient,
+  type ClusterSpec,
+  type ClusterView,
+  fileField,
+  hasPrograms,
+  type NodeView,
+  prefixOf,
+} from '@skep/contract';
+import { countOf } from '@skep/contract/words';
+import { deleteCluster } from '../../api/delete-cluster.ts';
+import { refusalCheck } from '../../api/refusals.ts';
+import { sendPacks } from '../../api/upload.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
+import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
+import type { RunnerFlags } from '../../runners/interface/flags.ts';
+import { runnersFor } from '../../runners/registry.ts';
+import { type ApiFlags, type Connection, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
+import { readRunner } from '../daemon/daemon.ts';
+import { connectOrStart, type Target } from '../daemon/start.ts';
+import { packFiles } from '../scenario/program-files.ts';
+import { runSetup } from '../scenario/setup.ts';
+import { readSpec } from '../scenario/spec-file.ts';
+
+/** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
+const REMOVAL_MS = 30_000;
+const START_MS = 120_000;
+
+export interface UpFlags extends ApiFlags, RunnerFlags {
+  readonly content?: readonly string[];
+  readonly name?: string;
+  readonly bootstrap?: number;
+  readonly index?: number;
+  readonly peers?: number;
+  readonly uploadLimit?: number;
+  readonly downloadLimit?: number;
+  readonly timeout?: number;
+}
+
+/** Starts a cluster, with a control API if needed, and prints their addresses. */
+export async function up(context: Context, specPath: string | undefined, flags: UpFlags): Promise<void> {
+  const { runner = 'process' } = flags;
+  const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
+  if (specPath !== undefined) await runSetup(context, specPath, setup);
+  // A control API that already runs keeps its runner.
+  const actual = flags.runner ?? readRunner(stateDirectory(context.env))?.name ?? runner;
+  const packs = specPath && (await packFiles(specPath, [{ plan: { cluster: spec } }], actual));
+  if (packs) spec.packs = packs;
+  const target = await connectOrStart(context, flags);
+  const { connection } = target;
+  const wanted = specPath === undefined ? overridesOf(flags) : spec;
+  const { startMs = START_MS } = runnersFor('up').find(({ name }) => name === actual)?.abilities ?? {};
+  const cluster = await bringUp(
+    context,
+    target,
+    { spec, wanted },
+    flags.timeout ? flags.timeout * 1000 : startMs,
+  );
+  const { name } = cluster;
+  const page = await pageAddress(connection, name);
+  context.output.result({ api: connection.url, page: readOnlyAddress(page), cluster });
+  context.output.line(
+    `Cluster ${name} is up: ${countOf(cluster.nodes.filter(isServing).length, 'node')} serving`,
+  );
+  context.output.line(`control API  ${connection.url}`);
+  context.output.line(`dashboard    ${page}`);
+}
+
+/**
+ * Creates the cluster from `spec` unless it exists, and waits until all nodes are serving. `wanted` has the fields
+ * that the user has set. After Ctrl-C, tries to delete a cluster that it has created.
+ */
+async function bringUp(
+  context: Context,
+  { connection, cleanupApi, abandon }: Target,
+  { spec, wanted }: { spec: ClusterSpec; wanted: Partial<ClusterSpec> },
+  timeoutMs: number,
+): Promise<ClusterView> {
+  const { host, interrupts, output } = context;
+  const { api } = connection;
+  let isRequested = false;
+  try {
+    const clusters = await api.listClusters({});
+    const fields = Object.entries(wanted).filter(([, value]) => value !== undefined);
+    // Like other commands, a plain `skep up` means the only cluster, whatever its name.
+    const known =
+      fields.length === 0 && clusters.length === 1
+        ? clusters[0]
+        : clusters.find(({ name }) => name === spec.name);
+    if (known?.state === 'active') {
+      requireSameSpec(known, fields);
+      await restartDeadNodes(context, api, known);
+      return await awaitServing(context, connection, known.name, timeoutMs);
+    }
+    await sendPacks(api, spec.packs, interrupts.signal);
+    isRequested = known?.name !== spec.name;
+    await api.createCluster({ body: spec });
+    return await awaitServing(context, connection, spec.name, timeoutMs);
+  } catch (error) {
+    if (interrupts.signal.aborted && isRequested) {
+      output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
+      const { clock } = host;
+      const limits = { clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
+      await deleteCluster(cleanupApi, spec.name, limits).catch(() => {
+        output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
+      });
+    }
+    await abandon();
+    throw error;
+  }
+}
+
+/** Throws `CliError` if an existing cluster would ignore one of the fields. */
+function requireSameSpec({ name, spec }: ClusterView, fields: readonly [string, unknown][]): void {
+  const other = fields.filter(([key, value]) => !isDeepStrictEqual(value, spec[key as keyof ClusterSpec]));
+  if (other.length === 0) return;
+  throw new CliError(
+    'cluster-exists',
+    exitCodes.refused,
+    `Cluster ${name} already exists with another value of ${other.map(([key]) => (key === 'packs' ? 'files' : fileField(key).name)).join(', ')}. ` +
+      `Start it as it is with \`skep up --name ${name}\`, or choose another --name for a new cluster.`,
+  );
+}
+
+/** After a reboot all nodes are dead. Healing would be slow because of its budget, and may skip some roles. */
+async function restartDeadNodes(
+  { output }: Context,
+  api: ApiClient,
+  { name, nodes }: ClusterView,
+): Promise<void> {
+  output.note(`Cluster ${name} already exists. Starting the nodes that are not running.`);
+  const dead = nodes.filter(({ state, moving }) => state === 'dead' && moving !== 'leaving');
+  await Promise.all(dead.map(({ slot }) => api.redeployNode({ params: { cluster: name, slot } })));
+}
+
+/** Maps flags to spec fields. A field is undefined if its flag is not set. */
+function overridesOf(flags: UpFlags): Partial<ClusterSpec> {
+  return {
+    name: flags.name,
+    bootstrap: flags.bootstrap,
+    index: flags.index,
+    peers: flags.peers,
+    uploadBytesPerSecond: flags.uploadLimit,
+    downloadBytesPerSecond: flags.downloadLimit,
+  };
+}
+
+async function awaitServing(
+  context: Context,
+  { api }: Connection,
+  name: string,
+  timeoutMs: number,
+): Promise<ClusterView> {
+  const { host, interrupts, output } = context;
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  let waiting: string[] = [];
+  const startedAtMs = host.clock.wallTime();
+  let after = 0;
+  const checkRefusals = refusalCheck(
+    api,
+    name,
+    (text) => board.print(text),
+    ` Skep keeps trying until \`skep down ${name}\`.`,
+  );
+  try {
+    return await until(
+      {
+        clock: host.clock,
+        signal: interrupts.signal,
+        timeoutMs,
+        everyMs: 200,
+        awaited: () =>
+          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or remove the cluster with \`skep down ${name}\``,
+      },
+      async () => {
+        const cluster = await api.getCluster({ params: { cluster: name } });
+        waiting = cluster.nodes
+          .filter((node) => !node.held && !isServing(node))
+          .map((node) => `${node.slot} (${node.state})`);
+        board.show(servingRows(cluster));
+        const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
+        await checkRefusals(cluster.nodes);
+        for (const event of hasPrograms(cluster.spec) ? await api.listEvents(request) : []) {
+          after = event.sequence;
+          if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
+          board.settle();
+          for (const line of event.data.message.split('\n')) output.note(printable(line));
+          const message = `A program failed. Remove the cluster with \`skep down ${name}\`, and correct the program.`;
+          throw new CliError('program-failed', exitCodes.failed, message);
+        }
+        return waiting.length === 0 ? cluster : undefined;
+      },
+    );
+  } finally {
+    board.settle();
+  }
+}
+
+/** A control API that has just started knows only the stored state. Only a report proves that the node runs. */
+const isServing = ({ state, silent, heardAgoMs }: NodeView): boolean =>
+  state === 'serving' && silent !== true && heardAgoMs !== undefined;
+
+/** Returns one progress row for each role and each group of programs. */
+function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {
+  return [...Map.groupBy(nodes, ({ slot }) => prefixOf(slot))].map(([label, members]) => {
+    const serving = members.filter(isServing).length;
+    return { label, fraction: serving / members.length, detail: `${serving} of ${members.length} serving` };
+  });
+}
