@@ -63,6 +63,7 @@ export * from './scenario/support.ts';
 export * from './scenario/timeline.ts';
 export * from './scenario/vary.ts';
 export * from './scenario/workload.ts';
+export * from './scenario/workload-plan.ts';
 export * from './study/bundle.ts';
 export * from './study/metrics.ts';
 export type { Reason, ValueRange } from './study/outcome-reason.ts';

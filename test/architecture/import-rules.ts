@@ -111,7 +111,6 @@ const cliRules: IForbiddenRuleType[] = [
     from: { ...product, path: inCli(['operations/daemon']) },
     to: { path: inCli(['runners']), pathNot: inCli([...runnerInterface, 'runners/kubernetes']) },
   },
-  { name: 'no-cycles-in-cli', from: { path: '^cli/src/' }, to: { circular: true } },
 ];
 
 const forbidden: IForbiddenRuleType[] = [
@@ -145,11 +144,8 @@ const forbidden: IForbiddenRuleType[] = [
     from: { ...product, path: '^experiments/src/verdicts/' },
     to: { path: '^experiments/', pathNot: '^experiments/src/verdicts/' },
   },
-  {
-    name: 'no-cycles-between-folders',
-    from: { path: '^(.+)/[^/]+$' },
-    to: { circular: true, pathNot: '^$1/[^/]+$' },
-  },
+  // This includes imports of types. Move a type that two files share to the lower one.
+  { name: 'no-cycles', from: {}, to: { circular: true } },
 ];
 
 export const importRules: IConfiguration = {

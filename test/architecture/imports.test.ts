@@ -23,10 +23,6 @@ function violations(cwd: string, folders: readonly string[]): string[] {
   return summary.violations.map(({ rule, from, to }) => `${rule.name}: ${from} imports ${to}`);
 }
 
-/** Biome checks cycles within a folder, because it can tell type-only imports from others. */
-const runtimeCycles = (cwd: string) =>
-  run(cwd, 'biome', ['lint', '--error-on-warnings', '--only=suspicious/noImportCycles']);
-
 function plant(folder: string, files: Record<string, string>): void {
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
@@ -36,13 +32,10 @@ function plant(folder: string, files: Record<string, string>): void {
 
 it('the repository follows the import rules', { tags: ['slow'], timeout: 180_000 }, () => {
   expect(violations(root, [...Object.keys(allowedImports), 'test', 'tools'])).toEqual([]);
-  const { status, stderr } = runtimeCycles(root);
-  expect(status, stderr).toBe(0);
 });
 
 it('each rule finds a violation', () => {
   const files = {
-    'biome.json': '{}',
     'p2p-core/src/a.ts': "import 'node:fs'; import './missing.ts'; await import('../../sim/src/a.ts');",
     'sim/src/a.ts': "import type { A } from '../../p2p-core/src/a.ts';",
     'experiments/src/a.ts': 'export type A = 1;',
@@ -61,13 +54,9 @@ it('each rule finds a violation', () => {
       'node-modules-only-in-hosts',
       'layer-sim',
       'verdicts-stand-alone',
-      'no-cycles-between-folders',
+      'no-cycles',
     ]),
   );
-  expect(runtimeCycles(scratch)).toMatchObject({
-    status: 1,
-    stderr: expect.stringContaining('sim/src/b.ts'),
-  });
 });
 
 it('finds imports against the layers of the command line', () => {
@@ -90,7 +79,7 @@ it('finds imports against the layers of the command line', () => {
     'cli-layers: api/a.ts imports commands/a.ts',
     'cli-layers: runners/docker/a.ts imports runners/aws/a.ts',
     'daemon-knows-only-kubernetes: operations/daemon/a.ts imports runners/aws/a.ts',
-    'no-cycles-in-cli: basics/a.ts imports basics/b.ts',
+    'no-cycles: basics/a.ts imports basics/b.ts',
     'operations-use-the-runner-interface: operations/hunt/a.ts imports runners/aws/a.ts',
   ]);
 });

@@ -34,6 +34,7 @@ import Docker from 'dockerode';
 import type * as z from 'zod';
 import { until } from '../chaos/waiting.ts';
 import type { EmulatedUser } from './emulated-user.ts';
+import { clientOf } from './emulated-user.ts';
 import type { Instance } from './front/instances.ts';
 
 const CALL_TIMEOUT_MS = 10_000;
@@ -224,14 +225,4 @@ export class DeployedCluster {
     const states = nodes.map(({ slot, generation, state }) => `${slot}@${generation} ${state}`);
     return [...states, ...(await Promise.all(consoles))].join('\n');
   }
-}
-
-export function clientOf({ account }: Pick<EmulatedUser, 'account'>) {
-  return {
-    endpoint: account.environment.AWS_ENDPOINT_URL!,
-    region: account.region,
-    credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
-    // Disable the timeout, because a Lambda function may run for many minutes.
-    requestHandler: { requestTimeout: 0 },
-  };
 }

@@ -11,7 +11,6 @@ import { IAMClient, ListRolesCommand } from '@aws-sdk/client-iam';
 import { tagKeys } from '@skep/contract';
 import { productImage } from '../containers/image.ts';
 import { type Account, startAccount } from './account.ts';
-import { clientOf } from './deployed-cluster.ts';
 import type { BuildEnvironment } from './front/builds.ts';
 import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
@@ -131,4 +130,14 @@ async function pushImage(
   } finally {
     await execute('docker', ['rmi', '--no-prune', pushed]);
   }
+}
+
+export function clientOf({ account }: Pick<EmulatedUser, 'account'>) {
+  return {
+    endpoint: account.environment.AWS_ENDPOINT_URL!,
+    region: account.region,
+    credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
+    // Disable the timeout, because a Lambda function may run for many minutes.
+    requestHandler: { requestTimeout: 0 },
+  };
 }

@@ -1,9 +1,11 @@
 /** The codec of `PieceMap`. */
-import type { PieceMap } from './swarm-detail.ts';
+
+/** The schema is in swarm-detail.ts, so that pages and agents can load the codec without Zod. */
+type PieceBits = { pieceCount: number; bitfield: string };
 
 export const MAX_PIECE_BITS = 2_048;
 
-export function encodePieceMap(pieceCount: number, has: (index: number) => boolean): PieceMap {
+export function encodePieceMap(pieceCount: number, has: (index: number) => boolean): PieceBits {
   const bits = Math.min(pieceCount, MAX_PIECE_BITS);
   const bytes = new Uint8Array(Math.ceil(bits / 8));
   for (let bit = 0, index = 0; bit < bits; bit++) {
@@ -15,7 +17,7 @@ export function encodePieceMap(pieceCount: number, has: (index: number) => boole
 }
 
 /** Returns one flag per bit. */
-export function decodePieceMap({ pieceCount, bitfield }: PieceMap): boolean[] {
+export function decodePieceMap({ pieceCount, bitfield }: PieceBits): boolean[] {
   const bytes = atob(bitfield);
   const flags = Array<boolean>(Math.min(pieceCount, MAX_PIECE_BITS));
   // The dashboard decodes 200 maps in one frame, and `Array.from` is several times slower.

@@ -3,7 +3,6 @@
  * file form, whose values have units (see file-form.ts). The result is a `ScenarioPlan`, which uses
  * milliseconds, bytes and bytes per second.
  */
-
 import * as z from 'zod';
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { SlotName } from '../cluster/identity.ts';
@@ -12,7 +11,7 @@ import { Measure, VariantExpectations } from './answers.ts';
 import { MetricExpectation, TimeMs } from './conditions.ts';
 import { Actions, ContentName, TimelineEntry } from './timeline.ts';
 import { studyFields } from './vary.ts';
-import { WorkloadPlan } from './workload.ts';
+import { WorkloadPlan } from './workload-plan.ts';
 
 const Share = z.number().min(0).max(1);
 

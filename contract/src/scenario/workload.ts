@@ -1,26 +1,8 @@
-/** The field `workload` of a scenario, and its checks. */
+/** The defaults and the checks of a scenario's `workload`. */
 import * as z from 'zod';
 import { programGroups } from '../cluster/groups.ts';
-import { workloadFields } from '../cluster/workload.ts';
-import { TimeMs } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import type { ScenarioPlan } from './scenario.ts';
-
-export const WorkloadPlan = z.strictObject({
-  ...workloadFields,
-  promises: z
-    .array(z.enum(['durable', 'linearizable', 'ordered']), {
-      error: 'Write a list, such as [durable, ordered].',
-    })
-    .default(['durable'])
-    .describe(
-      'The checks besides `recovers`, `converges` and `integrity`. Every list but the empty one includes `durable`.',
-    ),
-  recoveryMs: TimeMs.min(2_000)
-    .default(20_000)
-    .describe('How long the adds go on after the last fault. The final reads may take as long again.'),
-});
-export type WorkloadPlan = z.infer<typeof WorkloadPlan>;
 
 /** The program of a group that only runs the workload. */
 export const IDLE_COMMAND = 'sleep 999999999';

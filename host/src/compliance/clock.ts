@@ -1,7 +1,7 @@
 /** Compliance tests for Clock, Random and Compute. */
 import { describe, expect } from 'vitest';
-import type { WorldTest } from './index.ts';
 import { pause } from './probe.ts';
+import type { WorldTest } from './world.ts';
 
 const text = new TextEncoder();
 const hex = (bytes: Uint8Array): string =>

@@ -1,7 +1,7 @@
 /** Compliance tests for Databases. */
 import { describe, expect } from 'vitest';
-import type { HostWorld, WorldTest } from './index.ts';
 import { codeOf, pattern } from './probe.ts';
+import type { HostWorld, WorldTest } from './world.ts';
 
 async function create({ machines: [{ host, scratch }] }: HostWorld) {
   const path = `${scratch}/a/b/data.sqlite`;

@@ -1,7 +1,7 @@
 /** Compliance tests for Files. */
 import { describe, expect } from 'vitest';
-import type { WorldTest } from './index.ts';
 import { codeOf, pattern } from './probe.ts';
+import type { WorldTest } from './world.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (content: Uint8Array): string => new TextDecoder().decode(content);

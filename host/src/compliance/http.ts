@@ -1,8 +1,8 @@
 /** Compliance tests for Http. */
 import { describe, expect } from 'vitest';
 import { HostError, type HttpHandler, type HttpServer } from '../host.ts';
-import type { HostWorld, WorldTest } from './index.ts';
 import { codeOf, pattern, sameBytes, unusedPort } from './probe.ts';
+import type { HostWorld, WorldTest } from './world.ts';
 
 async function serve(world: HostWorld, handler: HttpHandler): Promise<{ server: HttpServer; url: string }> {
   const { host, address } = world.machines[0];

@@ -1,8 +1,8 @@
 /** Compliance tests for Network: TCP, UDP, multicast and name resolution. */
 import { describe, expect, vi } from 'vitest';
 import { spareAddress } from '../spare-addresses.ts';
-import type { WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes, unusedPort } from './probe.ts';
+import type { WorldTest } from './world.ts';
 
 export function describeTcp(test: WorldTest): void {
   describe('TCP', () => {

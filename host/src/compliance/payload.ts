@@ -2,8 +2,8 @@
 import { describe, expect } from 'vitest';
 import { concatBytes } from '../bytes.ts';
 import type { Content, ContentLayout, OutgoingBlock, PieceBuffer } from '../host.ts';
-import type { HostWorld, Machine, WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes } from './probe.ts';
+import type { HostWorld, Machine, WorldTest } from './world.ts';
 
 const BLOCK = 16_384;
 const HEADER = 13;

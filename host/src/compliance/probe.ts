@@ -1,9 +1,8 @@
 /** Helpers for network tests. */
-
 import type { HostError, Network, TcpConnection, TcpHandler, TcpListener } from '../host.ts';
 import { HostError as HostErrorClass } from '../host.ts';
 import { sleep } from '../timing/sleep.ts';
-import type { HostWorld } from './index.ts';
+import type { HostWorld } from './world.ts';
 
 /** A TCP handler that records its callbacks. */
 export class Probe implements TcpHandler {

@@ -8,7 +8,7 @@ import { CONTROL_API_NODE, type Conditions, combineConditions, type Fault } from
 import type { Host } from '@skep/host';
 import { ShapedHost } from '@skep/host/shaped';
 import type { SimHost } from '../host/index.ts';
-import type { ClusterWorld } from './cluster-world.ts';
+import type { ClusterParts } from './cluster-parts.ts';
 import type { LauncherOutage } from './fleet.ts';
 import type { StoreOutage } from './store.ts';
 
@@ -45,14 +45,14 @@ export type ClusterFault = Fault | EnvironmentFault;
 type FaultOfKind<K extends Fault['kind']> = Extract<Fault, { kind: K }>;
 
 export class Injection {
-  readonly #cluster: ClusterWorld;
+  readonly #cluster: ClusterParts;
   /** Conditions of the current faults, by address. */
   readonly #faults = new Map<string, Set<Conditions>>();
   /** Host of the latest process, by address. */
   readonly #hosts = new Map<string, ShapedHost>();
   readonly #awaitingWrite = new Map<string, () => void>();
 
-  constructor(cluster: ClusterWorld) {
+  constructor(cluster: ClusterParts) {
     this.#cluster = cluster;
   }
 

@@ -1,6 +1,6 @@
 /** The interface of a safety rule. invariants.ts lists the rules. */
 import type { NewEvent } from '@skep/control-api';
-import type { ClusterWorld } from './cluster-world.ts';
+import type { ClusterParts } from './cluster-parts.ts';
 import type { FleetChange, FleetMachine } from './fleet.ts';
 import type { RowChange } from './ledger.ts';
 import type { PeerMessage } from './peer-wire.ts';
@@ -13,20 +13,20 @@ export type Finding = string | undefined;
 
 export interface Invariant {
   readonly id: string;
-  onCommit?(world: ClusterWorld, change: RowChange): Finding;
+  onCommit?(world: ClusterParts, change: RowChange): Finding;
   /** Called after the ledger has applied the event's commit. */
-  onEvent?(world: ClusterWorld, event: NewEvent): Finding;
-  onFleet?(world: ClusterWorld, machine: FleetMachine, change: FleetChange): Finding;
+  onEvent?(world: ClusterParts, event: NewEvent): Finding;
+  onFleet?(world: ClusterParts, machine: FleetMachine, change: FleetChange): Finding;
   /** Called when an agent's request arrives. May return a function that checks the response. */
-  onRequest?(world: ClusterWorld, request: AgentRequest): ((exchange: Exchange) => Finding) | undefined;
+  onRequest?(world: ClusterParts, request: AgentRequest): ((exchange: Exchange) => Finding) | undefined;
   /** Called when a machine sends a redeployment request. */
-  onRedeploymentCall?(world: ClusterWorld, machine: FleetMachine, call: RedeploymentCall): Finding;
+  onRedeploymentCall?(world: ClusterParts, machine: FleetMachine, call: RedeploymentCall): Finding;
   /** Called when a machine sends a ring datagram that names a leader. */
-  onLeaderClaim?(world: ClusterWorld, machine: FleetMachine, claim: LeaderClaim): Finding;
+  onLeaderClaim?(world: ClusterParts, machine: FleetMachine, claim: LeaderClaim): Finding;
   /** Called when a machine receives a ring datagram that names a leader. */
-  onLeaderClaimReceived?(world: ClusterWorld, machine: FleetMachine, claim: LeaderClaim): Finding;
+  onLeaderClaimReceived?(world: ClusterParts, machine: FleetMachine, claim: LeaderClaim): Finding;
   /** Called when a machine sends or receives a choke or interest message, or loses a BitTorrent peer. */
-  onPeerMessage?(world: ClusterWorld, machine: FleetMachine, message: PeerMessage): Finding;
+  onPeerMessage?(world: ClusterParts, machine: FleetMachine, message: PeerMessage): Finding;
   /** Called periodically. */
-  assert?(world: ClusterWorld): Finding;
+  assert?(world: ClusterParts): Finding;
 }

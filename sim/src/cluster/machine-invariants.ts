@@ -1,13 +1,13 @@
 /** Invariants for generations, launches, deaths and redeployment budgets. */
 import { formatMachineId } from '@skep/contract';
-import type { ClusterWorld } from './cluster-world.ts';
+import type { ClusterParts } from './cluster-parts.ts';
 import type { Finding, Invariant } from './invariant.ts';
 
 export function oldGenerationsAreRefused(): Invariant {
   const stopRevisions = new Set<string>();
   /** The time of each slot's last replacement. */
   const replacedAtMs = new Map<string, number>();
-  const currentOf = (world: ClusterWorld, slot: string) => world.ledger.slots.get(slot)?.generation ?? 0;
+  const currentOf = (world: ClusterParts, slot: string) => world.ledger.slots.get(slot)?.generation ?? 0;
   return {
     id: 'old generations are rejected',
     onCommit(world, change) {
@@ -267,7 +267,7 @@ export function completeMeansReplaced(): Invariant {
 }
 
 export function everyMachineIsTracked(): Invariant {
-  const finding = (world: ClusterWorld): Finding => {
+  const finding = (world: ClusterParts): Finding => {
     const stray = world.fleet.living().find(({ ref }) => !world.ledger.knows(ref));
     if (stray === undefined) return undefined;
     const { slot, generation, attempt } = stray.ref;

@@ -1,6 +1,6 @@
 /** Passes everything that happens in a world to its invariants, and records their violations. */
 import type { NewEvent } from '@skep/control-api';
-import type { ClusterWorld } from './cluster-world.ts';
+import type { ClusterParts } from './cluster-parts.ts';
 import type { FleetChange, FleetMachine } from './fleet.ts';
 import type { Finding, Invariant } from './invariant.ts';
 import type { RowChange } from './ledger.ts';
@@ -17,10 +17,10 @@ const ASSERT_EVERY_MS = 250;
 
 export class Monitor {
   readonly violations: Violation[] = [];
-  readonly #world: ClusterWorld;
+  readonly #world: ClusterParts;
   readonly #invariants: Invariant[] = [];
 
-  constructor(world: ClusterWorld) {
+  constructor(world: ClusterParts) {
     this.#world = world;
   }
 

@@ -3,24 +3,33 @@
  * the resulting state. Until the transfer begins, it only records which pieces the peer claims to have.
  */
 import type { Address, HeldMemory, HostError, PieceBuffer } from '@skep/host';
+import type { TorrentInfo } from '../../metainfo/index.ts';
 import { type PeerName, peerNameOf } from '../../reputation/peer-name.ts';
 import { decodeExtensionHandshake } from '../../wire/extension-messages.ts';
+import type { HashMessage } from '../../wire/hash-messages.ts';
 import { type Block, encodeBlocks, WireError } from '../../wire/peer-messages.ts';
 import { DownloadState, type DownloadView, MAX_ALLOWED_FAST } from '../download/download-state.ts';
+import type { Downloads } from '../download/downloads.ts';
 import { EarlyClaims } from '../download/early-claims.ts';
 import type { ExtensionPeer } from '../extensions/extension.ts';
 import type { ExtensionRouter } from '../extensions/router.ts';
 import type { ChokerPeer } from '../upload/choker.ts';
 import { UploadState, type UploadView } from '../upload/upload-state.ts';
-import type { HashExchange } from './hash-exchange.ts';
+import type { Uploads } from '../upload/uploads.ts';
 import type { PeerConnection, PeerSession, SessionMessage } from './peer-connection.ts';
-import type { Transfer } from './transfer.ts';
+
+/** The parts of `Transfer` that a peer uses. */
+interface PeerTransfer {
+  readonly info: TorrentInfo;
+  readonly downloads: Downloads<Peer>;
+  readonly uploads: Uploads<Peer>;
+}
 
 /** The torrent, as a peer sees it. */
 export interface PeerSwarm {
-  readonly transfer: Transfer | undefined;
+  readonly transfer: PeerTransfer | undefined;
   readonly extensions: ExtensionRouter;
-  readonly hashes: HashExchange;
+  readonly hashes: { onMessage(peer: Peer, message: HashMessage): void };
   /** Called when a peer sends `interested` or `not-interested`. */
   onInterest(): void;
   /** `peer.listenAddress` may have become known. */
@@ -153,7 +162,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   }
 
   /** Adds the peer to the transfer, with the pieces that it has announced so far. */
-  join({ downloads, info }: Transfer): void {
+  join({ downloads, info }: PeerTransfer): void {
     const early = this.#early!;
     const has = early.resolve(info.pieceCount);
     if (has === undefined) {

@@ -27,13 +27,6 @@ export type Hashing = 'real' | 'modelled';
 const MAX_CACHED_DIGESTS = 65_536;
 const DOMAIN = 'skep simulated digest';
 
-/** Cached digests for one source, algorithm and extent length. */
-export interface DigestTable {
-  readonly algorithm: HashAlgorithm;
-  readonly length: number;
-  readonly byOffset: Map<number, Uint8Array>;
-}
-
 export class Digests {
   readonly #hashing: Hashing;
 

@@ -8,8 +8,7 @@
  * By default, the simulator hashes this description instead of the bytes (see digests.ts). Synthetic content
  * must therefore travel from disk to disk as extents. A copy made with `bytes()` has a different digest.
  */
-import { fnv1a, mix } from '@skep/host';
-import type { DigestTable } from './digests.ts';
+import { fnv1a, type HashAlgorithm, mix } from '@skep/host';
 
 export interface Extent {
   readonly length: number;
@@ -21,6 +20,13 @@ export interface Extent {
   joined(next: Extent): Extent | undefined;
   /** Returns an extent with every byte inverted. Data that is already corrupt stays unchanged. */
   corrupted(): Extent;
+}
+
+/** Cached digests for one source, algorithm and extent length. */
+export interface DigestTable {
+  readonly algorithm: HashAlgorithm;
+  readonly length: number;
+  readonly byOffset: Map<number, Uint8Array>;
 }
 
 /** Immutable bytes and the cached digests of their ranges. */

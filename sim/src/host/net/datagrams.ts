@@ -89,7 +89,7 @@ export class Datagrams {
 }
 
 /** One copy of a message in flight. */
-export class Datagram extends SimEvent {
+class Datagram extends SimEvent {
   readonly message: Uint8Array;
   source!: Address;
   from!: Machine;

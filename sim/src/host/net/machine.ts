@@ -2,15 +2,12 @@
  * A simulated machine holds the state that outlives a process: address, disk, clock skew and links. It also
  * holds the kernel's socket tables, which are cleared when the process exits.
  */
-
-import { HostError, isLoopback, isSpareAddress, type RandomStream } from '@skep/host';
+import { type Address, HostError, isLoopback, isSpareAddress, type RandomStream } from '@skep/host';
 import type { SimDisk } from '../disk/disk.ts';
 import type { TracedMachine } from '../trace.ts';
-import type { Datagram } from './datagrams.ts';
 import type { FabricNode } from './fabric.ts';
 import { Link, type LinkClock } from './links.ts';
 import type { Nat } from './nat.ts';
-import type { TcpEndpoint } from './tcp.ts';
 
 const FIRST_EPHEMERAL_PORT = 32_768;
 const EPHEMERAL_PORTS = 28_232;
@@ -99,16 +96,15 @@ export class PortTable<T extends Bound> {
   }
 }
 
-export interface ListenerBinding extends Bound {
-  /** Passes an accepted connection to the process. A paused process receives it after resuming. */
-  accept(endpoint: TcpEndpoint): void;
-  /** Creates the server end of a connection. */
-  makeEndpoint(peer: TcpEndpoint): TcpEndpoint;
+export interface ReceivedDatagram {
+  readonly message: Uint8Array;
+  readonly source: Address;
+  recycle(): void;
 }
 
 export interface UdpBinding extends Bound {
   /** Takes ownership of the datagram and recycles it after delivery. */
-  arrive(datagram: Datagram): void;
+  arrive(datagram: ReceivedDatagram): void;
   /** Prefetches the data that `arrive` needs. See `SimEvent.prefetch`. */
   prefetch(step: number): number;
 }
@@ -121,9 +117,10 @@ export class Machine implements FabricNode, TracedMachine {
   readonly region: number;
   /** The NAT in front of this machine, if any. */
   nat: Nat | undefined;
-  readonly listeners: PortTable<ListenerBinding>;
+  /** Each entry is a `ListenerBinding` of tcp.ts. */
+  readonly listeners: PortTable<Bound>;
   readonly udp: PortTable<UdpBinding>;
-  readonly connections = new Set<TcpEndpoint>();
+  readonly connections = new Set<{ abandon(resetPeer: boolean): void }>();
   /** The world's clock and event queue. */
   readonly clock: LinkClock;
   readonly up: Link;

@@ -12,9 +12,9 @@ import {
   type UdpSocket,
 } from '@skep/host';
 import type { Datagrams } from './datagrams.ts';
-import type { ListenerBinding, Machine } from './machine.ts';
+import type { Machine } from './machine.ts';
 import { foreignAddress } from './machine.ts';
-import type { TcpComponents } from './tcp.ts';
+import type { ListenerBinding, TcpComponents } from './tcp.ts';
 import { TcpEndpoint } from './tcp.ts';
 import { SimUdpSocket } from './udp.ts';
 

@@ -17,11 +17,18 @@ import {
 import { SimContent } from '../disk/content.ts';
 import { DataPath, type DataPathComponents, type DataPathOwner } from './data-path.ts';
 import { Handshake, type HandshakeOwner } from './handshake.ts';
-import type { ListenerBinding, Machine } from './machine.ts';
+import type { Bound, Machine } from './machine.ts';
 import type { ReceiveStream } from './receive-stream.ts';
 import { BlockRun, type SendStream, slicesOf } from './send-stream.ts';
 
 export type TcpComponents = DataPathComponents;
+
+export interface ListenerBinding extends Bound {
+  /** Passes an accepted connection to the process. A paused process receives it after resuming. */
+  accept(endpoint: TcpEndpoint): void;
+  /** Creates the server end of a connection. */
+  makeEndpoint(peer: TcpEndpoint): TcpEndpoint;
+}
 
 export interface TcpEnds {
   readonly local: Address;
@@ -229,7 +236,7 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     if (from && !this.#data.isLoopback && nat.inbound('tcp', port, from, now()) === undefined) return;
     const listener = remoteMachine.listeners.at(host, port);
     if (listener === undefined) this.#refuse(remoteMachine);
-    else this.#accept(listener);
+    else this.#accept(listener as ListenerBinding);
   }
 
   #accept(listener: ListenerBinding): void {

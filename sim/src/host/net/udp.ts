@@ -1,8 +1,8 @@
 /** A UDP socket on a simulated machine. See datagrams.ts for transport between machines. */
 import { type Address, isLoopback, isSpareAddress, type UdpSocket } from '@skep/host';
 import type { SimProcess } from '../sim-process.ts';
-import type { Datagram, Datagrams } from './datagrams.ts';
-import type { Machine, UdpBinding } from './machine.ts';
+import type { Datagrams } from './datagrams.ts';
+import type { Machine, ReceivedDatagram, UdpBinding } from './machine.ts';
 
 export interface UdpComponents {
   readonly machine: Machine;
@@ -65,7 +65,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
     this.#machine.udp.release(this, this.local.port);
   }
 
-  arrive(datagram: Datagram): void {
+  arrive(datagram: ReceivedDatagram): void {
     if (this.#process.state === 'paused') this.#buffer(datagram);
     else this.#deliver(datagram);
   }
@@ -75,7 +75,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
     return (this.#process.isDead ? 1 : 0) ^ this.#onMessage.length;
   }
 
-  #buffer(datagram: Datagram): void {
+  #buffer(datagram: ReceivedDatagram): void {
     const { length } = datagram.message;
     if (this.#waitingBytes + length > RECEIVE_BUFFER_BYTES) {
       datagram.recycle();
@@ -91,7 +91,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
   /**
    * Calls the handler with a borrowed view, which is overwritten afterwards. An exception closes the socket.
    */
-  #deliver(datagram: Datagram): void {
+  #deliver(datagram: ReceivedDatagram): void {
     if (!this.#isClosed && !this.#process.isDead) {
       try {
         this.#onMessage(datagram.message, datagram.source);

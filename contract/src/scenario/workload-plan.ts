@@ -1,0 +1,20 @@
+/** The field `workload` of a scenario. */
+import * as z from 'zod';
+import { workloadFields } from '../cluster/workload.ts';
+import { TimeMs } from './conditions.ts';
+
+export const WorkloadPlan = z.strictObject({
+  ...workloadFields,
+  promises: z
+    .array(z.enum(['durable', 'linearizable', 'ordered']), {
+      error: 'Write a list, such as [durable, ordered].',
+    })
+    .default(['durable'])
+    .describe(
+      'The checks besides `recovers`, `converges` and `integrity`. Every list but the empty one includes `durable`.',
+    ),
+  recoveryMs: TimeMs.min(2_000)
+    .default(20_000)
+    .describe('How long the adds go on after the last fault. The final reads may take as long again.'),
+});
+export type WorkloadPlan = z.infer<typeof WorkloadPlan>;
