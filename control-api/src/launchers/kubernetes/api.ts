@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { jsonOf, messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
+import { createWebSocketStream, WebSocket } from 'ws';
 
 export interface KubernetesAccess {
   /** The URL of the API server. */
@@ -33,8 +34,15 @@ export class KubernetesError extends Error {
 
 interface Call {
   readonly body?: object;
-  readonly headers?: Readonly<Record<string, string>>;
+  /** Opens a WebSocket with this subprotocol. The reader then gets one chunk for each message. */
+  readonly protocol?: string;
   readonly signal?: AbortSignal;
+}
+
+interface ExecStatus {
+  readonly status?: string;
+  readonly message?: string;
+  readonly details?: { readonly causes?: readonly { reason?: string; message?: string }[] };
 }
 
 type Reader<T> = (stream: IncomingMessage | Duplex) => Promise<T>;
@@ -49,14 +57,9 @@ const TOO_MANY_REQUESTS = 429;
 const temporaryStatuses = [401, TOO_MANY_REQUESTS, 502, 503, 504];
 /** A call waits this long for `Retry-After`. After that it fails, so that the caller learns of the delay. */
 const PATIENCE_MS = 2_500;
-/** `exec` needs a WebSocket. The key only detects caching proxies, so it can be constant. */
-const websocket = {
-  connection: 'Upgrade',
-  upgrade: 'websocket',
-  'sec-websocket-version': '13',
-  'sec-websocket-key': btoa('skep-exec-socket'),
-  'sec-websocket-protocol': 'v4.channel.k8s.io',
-};
+/** The first byte of each message of `exec` names its channel. */
+const STATUS_CHANNEL = 3;
+const KILLED_EXIT_CODE = '137';
 
 /** Paths start below the namespace, as in `pods/NAME`. All methods reject with `KubernetesError`. */
 export class KubernetesApi {
@@ -105,16 +108,17 @@ export class KubernetesApi {
   exec(pod: string, container: string, command: readonly string[]): Promise<void> {
     const query = new URLSearchParams({ container, stderr: '1' });
     for (const word of command) query.append('command', word);
-    const call = { headers: websocket, signal: AbortSignal.timeout(EXEC_TIMEOUT_MS) };
+    const call = { protocol: 'v4.channel.k8s.io', signal: AbortSignal.timeout(EXEC_TIMEOUT_MS) };
     return this.#call('GET', `pods/${pod}/exec?${query}`, call, async (socket) => {
       call.signal.onabort = () => socket.destroy(call.signal.reason);
-      // A server does not mask its frames, so the final status appears as plain JSON.
-      let received = '';
-      for await (const chunk of socket) {
-        received += chunk;
-        if (/"status":"Success"|"ExitCode","message":"137"/.test(received)) return;
+      for await (const bytes of socket) {
+        if (bytes[0] !== STATUS_CHANNEL || bytes.length === 1) continue;
+        const { status, message, details }: ExecStatus = JSON.parse(bytes.toString('utf8', 1));
+        const exitCode = details?.causes?.find(({ reason }) => reason === 'ExitCode')?.message;
+        if (status === 'Success' || exitCode === KILLED_EXIT_CODE) return;
+        throw new KubernetesError(message ?? 'exec failed without a message');
       }
-      throw new KubernetesError(/"message":"(.*?)",/.exec(received)?.[1] ?? 'exec ended without a status');
+      throw new KubernetesError('exec ended without a status');
     });
   }
 
@@ -144,7 +148,7 @@ export class KubernetesApi {
   async #send<T>(
     method: string,
     path: string,
-    { body, headers, signal = AbortSignal.timeout(TIMEOUT_MS) }: Call,
+    { body, protocol, signal = AbortSignal.timeout(TIMEOUT_MS) }: Call,
     read: Reader<T>,
   ): Promise<T> {
     const { server, namespace, credentials } = this.#access;
@@ -153,20 +157,20 @@ export class KubernetesApi {
       const [token, ca] = await Promise.all(
         ['token', 'ca.crt'].map((name) => readFile(join(credentials, name), 'utf8')),
       );
+      const url = `${server}/api/v1/namespaces/${namespace}/${path}`;
+      const headers = { authorization: `Bearer ${token!.trim()}`, 'content-type': 'application/json' };
+      const options = { method, headers, ca, signal, agent: this.#agent };
       const [response, socket] = await new Promise<[IncomingMessage, Duplex?]>((resolve, reject) => {
-        const all = {
-          authorization: `Bearer ${token!.trim()}`,
-          'content-type': 'application/json',
-          ...headers,
-        };
-        const options = { method, headers: all, ca, signal, agent: this.#agent };
-        request(`${server}/api/v1/namespaces/${namespace}/${path}`, options, (answer) => resolve([answer]))
-          .on('upgrade', (answer, upgraded, head) => {
-            upgraded.unshift(head);
-            resolve([answer, upgraded]);
-          })
-          .on('error', reject)
-          .end(body && JSON.stringify(body));
+        if (protocol === undefined) {
+          request(url, options, (answer) => resolve([answer]))
+            .on('error', reject)
+            .end(body && JSON.stringify(body));
+          return;
+        }
+        const webSocket = new WebSocket(url, protocol, { ...options, perMessageDeflate: false });
+        const messages = createWebSocketStream(webSocket, { readableObjectMode: true }).on('error', reject);
+        webSocket.on('upgrade', (answer) => resolve([answer, messages]));
+        webSocket.on('unexpected-response', (_, answer) => resolve([answer]));
       });
       if (response.statusCode! < 300) return await read(socket ?? response);
       const answer = await text(response);

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Clock } from '@skep/host';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { WebSocketServer } from 'ws';
 import { serverIdentity } from '../../deployment/certificate.ts';
 import { FaultDelayed, type MachineExit } from '../../ports/launcher.ts';
 import { createVirtualHost } from '../../testing/virtual-host.ts';
@@ -54,7 +55,11 @@ async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
     },
   };
   const server = createServer(
-    { key: identity.key, cert: identity.certificate },
+    {
+      key: identity.key,
+      cert: identity.certificate,
+      shouldUpgradeCallback: () => !fake.errors[0]?.to.test('exec'),
+    },
     async (request, response) => {
       const url = new URL(request.url!, 'https://fake');
       const path = url.pathname.replace('/api/v1/namespaces/lab/', '');
@@ -70,7 +75,6 @@ async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
           retryAfter ? { 'retry-after': retryAfter } : {},
         );
       }
-      if (path.endsWith('/exec')) return void response.end(fake.execStatus);
       if (url.searchParams.has('watch')) {
         watchers.push(response);
         return fake.updatePods();
@@ -97,6 +101,14 @@ async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
       answer(objects.get(key));
     },
   );
+  new WebSocketServer({ server }).on('connection', (socket) => {
+    fake.requests.push({ line: 'GET exec', atMs: clock.now() });
+    // The command's output must not count as its status, and the status may arrive in several frames.
+    socket.send(Buffer.from('\x02{"status":"Success"}'));
+    socket.send(Buffer.from(`\x03${fake.execStatus.slice(0, 5)}`), { fin: false });
+    socket.send(Buffer.from(fake.execStatus.slice(5)));
+    socket.close();
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const credentials = mkdtempSync(join(tmpdir(), 'skep-account-'));
   writeFileSync(join(credentials, 'token'), 'token');
