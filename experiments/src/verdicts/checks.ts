@@ -1,22 +1,70 @@
 /**
- * The one interface of everything that judges a run: its expectations, its workload, its timeline and its programs.
+ * The one interface of everything that judges a run: its expectations, workload, timeline, programs, audit
+ * and invariants.
  * A run has one list of checks, and asks all of them however it ends. The model is Jepsen's checker.clj.
  */
-import type { ExpectationOutcome } from '@skep/contract';
+import type { ClusterView, ExpectationOutcome, RunRecord } from '@skep/contract';
+import type { Audit, Shortage } from '../observe/audit.ts';
+import type { Collector, Observer } from '../observe/observer.ts';
 import { type Expectation, type Observations, outcomeOf } from './expectations.ts';
 import type { Sample } from './readings.ts';
 
 export interface Check {
+  /** Called when the cluster serves, before the run's clock starts. May throw `InconclusiveRun`. */
+  prepare?(view: ClusterView): Promise<void>;
+  /** Called just before the timeline starts. */
+  begin?(observer: Observer): void;
   /** Called once for each sample, before the methods below. */
   sample?(sample: Sample): void | Promise<void>;
   /** Whether it has found a failure after which the run should not go on. */
   endsRun(observations: Observations): boolean;
+  /** Acts after each sample that has not ended the run. May throw `InconclusiveRun`. */
+  advance?(isTimelineDone: boolean): void | Promise<void>;
+  /** Whether the final values of metrics must still wait for it. */
+  isWorking?(): boolean;
   /** Whether it has all that it needs. The run goes on until that holds for all checks, or until its limit. */
   isDecided(observations: Observations): boolean;
   /** Its outcomes for a run that has reached its end or its limit. */
   outcomes(observations: Observations): ExpectationOutcome[];
   /** Its outcomes for any other run. Only a violation that nothing later could have undone is a failure. */
   outcomesSoFar(observations: Observations): ExpectationOutcome[];
+  /** A reason why the run is inconclusive, whatever its outcomes are. `isComplete` is false if a failure ended it. */
+  problem?(isComplete: boolean): string | undefined;
+  /** A reason why a failure would be inconclusive. It does not prevent a pass. */
+  excuse?(): string | undefined;
+  /** Broken invariants. They fail even a run that would be inconclusive, or that never started. */
+  violations?(): Readonly<RunRecord['violations']>;
+  /** Its figures so far, for expectations and for the record. */
+  metrics?(): RunRecord['metrics'];
+  /** Observations that do not change the verdict. */
+  warnings?(): readonly string[];
+  /** Passes on its data for the bundle, however a run ends after `begin`. */
+  save?(collector: Collector): void;
+  /** Ends its work in a cluster that stays, or whose data will be saved. It may be called twice, and never rejects. */
+  stop?(): Promise<void>;
+}
+
+const withoutOutcomes: Check = {
+  endsRun: () => false,
+  isDecided: () => true,
+  outcomes: () => [],
+  outcomesSoFar: () => [],
+};
+
+/** The invariants count even if the scenario does not expect them. Only the simulator has some. */
+export function invariantsCheck(violations: Check['violations']): Check {
+  return { ...withoutOutcomes, violations };
+}
+
+/** A failure says nothing about the subject if the platform has had a problem. A doubt only prevents a pass. */
+export function auditCheck(audit: Audit, onShortage: (shortage: Shortage | undefined) => void): Check {
+  return {
+    ...withoutOutcomes,
+    sample: async () => onShortage(audit.shortage),
+    isDecided: () => audit.doubt === undefined,
+    problem: (isComplete) => audit.problem ?? (isComplete ? audit.doubt : undefined),
+    excuse: () => audit.shortage?.reason,
+  };
 }
 
 /** Asks every check. `isComplete` is false if the run ended early, or if the platform had a problem. */

@@ -29,7 +29,7 @@ function prove(events: object[]): Promise<void> {
       nowMs += ms;
     },
   });
-  return run.prove({ nodes: [{ slot, group: 'store' }] } as ClusterView);
+  return run.prepare({ nodes: [{ slot, group: 'store' }] } as ClusterView);
 }
 
 it('joins a line that arrives in two events', async () => {

@@ -21,7 +21,7 @@ import {
 import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
-import type { Observer } from '../observe/observer.ts';
+import type { Collector, Observer } from '../observe/observer.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { type Check, stillUndecided } from '../verdicts/checks.ts';
@@ -95,7 +95,7 @@ export class WorkloadRun implements Check {
   }
 
   /** Starts the commands, and waits until they are known to work. Throws `InconclusiveRun` if they do not. */
-  async prove(view: ClusterView): Promise<void> {
+  async prepare(view: ClusterView): Promise<void> {
     const { clock, sleep } = this.#parts;
     const slots = view.nodes.filter(({ group }) => group === this.#plan.nodes).map(({ slot }) => slot);
     const giveUpAtMs = clock.now() + START_MS;
@@ -117,7 +117,6 @@ export class WorkloadRun implements Check {
     }
   }
 
-  /** Call this when the timeline starts. */
   begin(observer: Observer): void {
     this.#observer = observer;
     this.#history = this.#history.map((entry) => this.#inRunTime(entry));
@@ -160,6 +159,10 @@ export class WorkloadRun implements Check {
     return false;
   }
 
+  isWorking(): boolean {
+    return !this.isDecided();
+  }
+
   isDecided(): boolean {
     return this.#outcomes !== undefined;
   }
@@ -177,17 +180,17 @@ export class WorkloadRun implements Check {
     return outcomes.map((each) => (each.outcome === 'failed' ? each : stillUndecided(each.expectation)));
   }
 
-  /** The history for the bundle. It is empty if the timeline has not started. */
-  markedHistory(): HistoryEntry[] {
-    if (this.#observer === undefined) return [];
+  /** Saves the history, with marks on the operations that went wrong. */
+  save(collector: Collector): void {
     const stale = new Set<HistoryEntry>(staleReads(this.#history, this.#lost).map(({ read }) => read));
     const lost = new Set<HistoryEntry>(this.#lost);
     const missing = new Set<HistoryEntry>(this.#missing);
-    return this.#history.map((entry) => {
+    const marked = this.#history.map((entry): HistoryEntry => {
       if (lost.has(entry)) return { ...entry, mark: 'lost' };
       if (missing.has(entry)) return { ...entry, mark: 'missing' };
       return stale.has(entry) ? { ...entry, mark: 'stale' } : entry;
     });
+    collector.onHistory?.(marked);
   }
 
   /** The figures of the workload. Its times count from the start of the timeline. A run that ended early has none. */
@@ -211,8 +214,8 @@ export class WorkloadRun implements Check {
     } satisfies Record<WorkloadMetricName, number | undefined>);
   }
 
-  /** Observations that do not change the verdict. A run that ended early has none. */
-  get warnings(): readonly string[] {
+  /** A run that ended early has none. */
+  warnings(): readonly string[] {
     return this.#warnings;
   }
 
