@@ -47,6 +47,7 @@ export * from './faults/combine-conditions.ts';
 export * from './faults/conditions.ts';
 export * from './faults/fault.ts';
 export * from './faults/fault-id.ts';
+export * from './faults/kinds.ts';
 export * from './faults/network.ts';
 export * from './faults/region-latencies.ts';
 export * from './scenario/answers.ts';

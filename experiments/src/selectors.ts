@@ -5,6 +5,7 @@ import {
   clusterKindOf,
   type Draw,
   type Fault,
+  faultKinds,
   isTorrentPeer,
   leaderSlot,
   type NodeView,
@@ -43,6 +44,6 @@ export function torrentPeers({ nodes }: ClusterView): string[] {
 
 /** The slots whose machines the fault kills. */
 export function slotsKilled(fault: Fault): string[] {
-  if (fault.kind !== 'crash' && fault.kind !== 'restart') return [];
+  if (!faultKinds[fault.kind].kills) return [];
   return nodesHitIn('machine', fault.nodes);
 }

@@ -168,7 +168,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
       const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');
       while (!(await paused()));
-      expect((await run('fault', 'list')).stdout).toMatch(/1 +pause of peer-1 +active, 9 min/);
+      expect((await run('fault', 'list')).stdout).toMatch(/1 +peer-1 paused +active, 9 min/);
       expect((await run('fault', 'cancel', '1')).stdout).toBe('fault 1 is cancelled\n');
       expect((await run('fault', 'cancel', '2')).code).toBe(3);
       // The spec has no `network`, and the node's connections are already open.

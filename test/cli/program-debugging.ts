@@ -125,10 +125,10 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
     it('shows the active faults and the metrics', async () => {
       await skep('fault', '{kind: partition, nodes: web-1, for: 5m}');
       await vi.waitFor(
-        async () => expect((await skep('nodes')).stdout).toMatch(/^web-1 .* partition \(/m),
+        async () => expect((await skep('nodes')).stdout).toMatch(/^web-1 .* cut off \(/m),
         30_000,
       );
-      expect((await skep('status')).stdout).toMatch(/metrics app-1: errors 3.*fault +partition of web-1/s);
+      expect((await skep('status')).stdout).toMatch(/metrics app-1: errors 3.*fault +web-1 cut off/s);
     });
   });
 }

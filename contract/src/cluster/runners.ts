@@ -1,6 +1,7 @@
 /** The abilities of each runner, and how it shapes a cluster's network. See also scenario/support.ts. */
 
 import { cutsPower } from '../faults/fault.ts';
+import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
@@ -111,8 +112,6 @@ export function jobsRefusal(runner: string, variants: readonly { plan: ScenarioP
 
 type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts'>;
 
-export const isNetworkFault = (kind: unknown) =>
-  kind === 'partition' || kind === 'degrade' || kind === 'move';
 /** Whether some peers run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
 
@@ -131,7 +130,7 @@ export function countsTraffic({ measure = [], expect, timeline }: ScenarioPlan):
 /** The scenario's cluster. It asks for kernel shaping and for disks if its faults or its metrics need them. */
 export function plannedCluster(plan: ScenarioPlan) {
   const { cluster, network, timeline, sources } = plan;
-  const hasNetworkFaults = timeline.some(({ fault }) => isNetworkFault(fault?.kind));
+  const hasNetworkFaults = timeline.some(({ fault }) => fault && isNetworkFault(fault));
   const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
   const needsDisks = hasPrograms(cluster) && timeline.some(({ fault }) => cutsPower(fault));
   return {

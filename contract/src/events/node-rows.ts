@@ -3,6 +3,7 @@
  * It imports no schemas, which keeps zod out of the dashboard.
  */
 import { runsProgram } from '../cluster/kinds.ts';
+import { faultWords, isProcessFault, stateDuring } from '../faults/kinds.ts';
 import type { ExpectationOutcome } from '../study/bundle.ts';
 import { type Readings, roundStep } from '../study/readings.ts';
 import { type StoryEvent, storyOf } from './story.ts';
@@ -21,6 +22,8 @@ export type Outage = keyof typeof outageColours;
 
 interface Span<Label = string> {
   readonly label: Label;
+  /** Shown in place of the label. */
+  readonly words?: string;
   readonly fromMs: number;
   untilMs: number;
 }
@@ -41,7 +44,6 @@ const outageAfter: Partial<Record<StoryEvent['kind'], Outage | 'none'>> = {
   'program-ready': 'none',
   'program-exited': 'finished',
 } as const;
-const outageOfFault: Record<string, Outage> = { partition: 'cut off', degrade: 'slowed down' };
 const endsPause = ['program-resumed', 'program-stopped', 'program-failed', 'node-dead', 'node-removed'];
 
 /** `events` must be in order of time. */
@@ -74,9 +76,14 @@ export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
     if (kind === 'program-paused') outages.push({ label: 'paused', fromMs: atMs, untilMs: Infinity });
     if (last?.label === 'paused' && endsPause.includes(kind)) last.untilMs = Math.min(last.untilMs, atMs);
   }
-  for (const { kind, slots, fromMs, untilMs } of faults)
-    for (const slot of outageOfFault[kind] ? slots : [])
-      rows.get(slot)?.outages.push({ label: outageOfFault[kind]!, fromMs, untilMs });
+  for (const fault of faults) {
+    const { kind, slots, fromMs, untilMs } = fault;
+    const label = stateDuring(fault);
+    // The events of a program have the exact times at which it was down or paused.
+    if (label === undefined || isProcessFault({ kind })) continue;
+    for (const slot of slots)
+      rows.get(slot)?.outages.push({ label, words: faultWords(fault), fromMs, untilMs });
+  }
   return [...rows.values()];
 }
 
@@ -161,10 +168,15 @@ export function drawRows<T>(
   function drawRow({ slot, outages, events }: NodeRow, place: number): T[] {
     const top = topOfRow(place, gap);
     const own = flags.filter((name) => readings.lines.get(name)!.has(slot));
-    const box = ({ label, fromMs, untilMs }: Span, y: number, height: number, style: string) => {
+    const box = (
+      { label, words = label, fromMs, untilMs }: Span,
+      y: number,
+      height: number,
+      style: string,
+    ) => {
       const size = { x: percent(share(fromMs)), y, width: percent(share(untilMs) - share(fromMs)), height };
       return share(untilMs) > share(fromMs)
-        ? h('rect', { ...size, style }, h('title', null, `${slot}: ${label}`))
+        ? h('rect', { ...size, style }, h('title', null, `${slot}: ${words}`))
         : [];
     };
     const bands = own.flatMap((label, lane) =>
@@ -190,7 +202,7 @@ export function drawRows<T>(
       );
     const words = [
       ...bandWords,
-      ...outages,
+      ...outages.map((span) => ({ ...span, label: span.words ?? span.label })),
       ...shown.map(({ atMs, text }) => ({ label: text, fromMs: atMs, untilMs: toMs })),
     ]
       .filter(({ label, fromMs, untilMs }) => label !== 'gone' && share(untilMs) > share(fromMs))

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import type { FaultKind } from '../faults/kinds.ts';
 import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from './story.ts';
 
 const machine = (slot: string, generation = 1) => ({ slot, generation });
 
-function fault(atMs: number, kind: string, nodes: string, forMs = 0): StoryEvent {
+function fault(atMs: number, kind: FaultKind, nodes: string, forMs = 0): StoryEvent {
   return { atMs, kind: 'fault-injected', data: { fault: '1', kind, nodes, forMs } };
 }
 

@@ -4,6 +4,8 @@
  * It imports no schemas, which keeps zod out of the dashboard.
  */
 import { nodesHitIn } from '../cluster/kinds.ts';
+import type { Fault } from '../faults/fault.ts';
+import { type FaultFields, faultKinds } from '../faults/kinds.ts';
 import type { RedeploymentRecord } from '../study/bundle.ts';
 import type { JournalEvent, RunAction } from './events.ts';
 
@@ -35,10 +37,9 @@ export interface Leadership {
   readonly term: number;
 }
 
-export interface FaultSpan {
+export interface FaultSpan extends FaultFields {
   /** Absent for a kill that was not a fault. */
   readonly id?: string;
-  readonly kind: string;
   readonly slots: readonly string[];
   readonly hitLeader: boolean;
   readonly fromMs: number;
@@ -62,8 +63,7 @@ export interface Healing {
   /** The generation of the old machine. */
   readonly generation: number;
   readonly wasLeader: boolean;
-  /** The kind of fault, `operator`, or `unknown`. */
-  readonly cause: string;
+  readonly cause: FaultSpan | 'operator' | 'unknown';
   readonly fromMs: number;
   readonly steps: Partial<Record<Step, number>>;
   /** The ring member that first noticed the death. Absent if the control API was first. */
@@ -85,14 +85,34 @@ export interface Story {
   deletingMs: number;
 }
 
-/** Faults that can silence a node. */
-const silencing = new Set(['pause', 'partition', 'degrade']);
-
 /** `events` must be in order of time. */
 export function storyOf(events: readonly StoryEvent[]): Story {
   const teller = new Teller();
   for (const event of events) teller.read(event);
+  addFields(teller.story.faults, events);
   return teller.story;
+}
+
+/** The event that has all fields of a fault. The journal's `fault-injected` has only its kind, nodes and length. */
+export function faultEventOf(fault: Fault): Extract<RunAction, { kind: 'fault' }> {
+  const fields = Object.entries(fault).map(([key, value]) => [
+    key,
+    Array.isArray(value) ? value.join(' ') : value,
+  ]);
+  return { kind: 'fault', data: Object.fromEntries(fields) };
+}
+
+/** A `fault` event has no id, so it belongs to the nearest fault in time with the same kind and first node. */
+function addFields(faults: readonly FaultSpan[], events: readonly StoryEvent[]): void {
+  const unmatched = Map.groupBy(faults, ({ kind, slots }) => `${kind} ${slots[0]}`);
+  for (const { kind, data, atMs } of events) {
+    if (kind !== 'fault') continue;
+    const nodes = faultNodesOf(String(data.nodes));
+    const candidates = unmatched.get(`${data.kind} ${nodes[0]}`) ?? [];
+    const distancesMs = candidates.map(({ fromMs }) => Math.abs(fromMs - atMs));
+    const [nearest] = candidates.splice(distancesMs.indexOf(Math.min(...distancesMs)), 1);
+    if (nearest) Object.assign(nearest, data, { nodes, with: faultNodesOf(String(data.with ?? '')) });
+  }
 }
 
 /** Dates each of a journal's events by when it happened, not when it was recorded, and sorts them. */
@@ -234,18 +254,19 @@ class Teller {
 
   #fault(fault: Pick<FaultSpan, 'id' | 'kind' | 'slots'>, forMs: number): void {
     const hitLeader = fault.slots.includes(this.#leader ?? '');
-    this.story.faults.push({ ...fault, hitLeader, fromMs: this.#nowMs, untilMs: this.#nowMs + forMs });
-    if (fault.kind !== 'crash' && fault.kind !== 'restart') return;
+    const span = { ...fault, hitLeader, fromMs: this.#nowMs, untilMs: this.#nowMs + forMs };
+    this.story.faults.push(span);
+    if (!faultKinds[fault.kind].kills) return;
     for (const slot of nodesHitIn('machine', fault.slots)) {
       if (['dead', 'ending', 'stopped'].includes(this.#current(slot).life)) continue;
-      this.#healing(slot, fault.kind);
+      this.#healing(slot, span);
       this.#set(slot, 'killed');
       this.#depose(slot);
     }
   }
 
   /** Returns the slot's open healing, or begins one. A silence counts from the fault that caused it. */
-  #healing(slot: string, cause = 'unknown'): Healing {
+  #healing(slot: string, cause: Healing['cause'] = 'unknown'): Healing {
     const known = this.#open.get(slot);
     if (known !== undefined) return known;
     const { lives, faults, leaderships, healings } = this.story;
@@ -254,7 +275,7 @@ class Teller {
     const fault = faults.findLast(
       ({ kind, slots, untilMs }) =>
         cause === 'unknown' &&
-        silencing.has(kind) &&
+        faultKinds[kind].silences !== 'never' &&
         slots.includes(slot) &&
         untilMs > (suspectedMs ?? this.#nowMs),
     );
@@ -266,7 +287,7 @@ class Teller {
     const steps: Healing['steps'] = suspectedMs === undefined ? {} : { suspected: suspectedMs };
     const successor = leaderships.find((each) => each.atMs > fromMs && (each.leader ?? slot) !== slot);
     if (wasLeader && successor) steps.elected = successor.atMs;
-    const healing = { slot, generation, wasLeader, cause: fault?.kind ?? cause, fromMs, steps };
+    const healing = { slot, generation, wasLeader, cause: fault ?? cause, fromMs, steps };
     this.#open.set(slot, healing);
     healings.push(healing);
     return healing;
@@ -276,7 +297,7 @@ class Teller {
   #isSilenced(slot: string): boolean {
     return this.story.faults.some(
       ({ kind, slots, untilMs }) =>
-        kind !== 'degrade' && silencing.has(kind) && slots.includes(slot) && untilMs + 1_000 > this.#nowMs,
+        faultKinds[kind].silences === 'always' && slots.includes(slot) && untilMs + 1_000 > this.#nowMs,
     );
   }
 

@@ -167,18 +167,12 @@ export const Fault = z
   });
 export type Fault = z.infer<typeof Fault>;
 
-/** Whether a fault acts on the processes of a node, and not on its network, clock or disk. */
-export function isProcessFault<F extends Pick<Fault, 'kind'>>(
-  fault: F,
-): fault is Extract<F, { kind: 'crash' | 'stop' | 'pause' | 'restart' }> {
-  return ['crash', 'stop', 'pause', 'restart'].includes(fault.kind);
-}
+export const faultKindNames = Fault.options.map(({ shape }) => shape.kind.value);
 
-/** Whether the agent of a program applies a fault once, instead of keeping conditions up for some time. */
-export function isProgramFault<F extends Pick<Fault, 'kind'>>(
-  fault: F,
-): fault is Extract<F, { kind: 'crash' | 'stop' | 'pause' | 'restart' | 'move' }> {
-  return fault.kind === 'move' || isProcessFault(fault);
+/** The other side of a fault, if it names one. By default, a fault of paths has all nodes on its other side. */
+export function otherSideOf(fault: Fault): FaultNode[] | undefined {
+  if ('from' in fault) return fault.from;
+  return 'with' in fault ? fault.with : undefined;
 }
 
 export const cutsPower = (fault: object | undefined): boolean =>
@@ -186,8 +180,7 @@ export const cutsPower = (fault: object | undefined): boolean =>
 
 /** Whether a fault lists the control API on either side. Only then does it affect the reports of a program. */
 export function namesControlApi(fault: Fault): boolean {
-  const others = fault.kind === 'partition' ? fault.from : fault.kind === 'degrade' ? fault.with : undefined;
-  return [fault.nodes, others].some((nodes) => nodes?.includes(CONTROL_API_NODE));
+  return [fault.nodes, otherSideOf(fault)].some((nodes) => nodes?.includes(CONTROL_API_NODE));
 }
 
 export const FaultView = z

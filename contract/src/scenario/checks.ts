@@ -12,6 +12,7 @@ import {
 import { clusterKindOf, isTorrentPeer } from '../cluster/kinds.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
+import { isPathFault } from '../faults/kinds.ts';
 import { isOwnMetric, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
@@ -368,9 +369,7 @@ function countNodes(plan: ScenarioPlan): Record<string, number> {
 
 function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
   const found = broken([
-    choicesOf(fault.nodes).includes(CONTROL_API_NODE) &&
-      fault.kind !== 'partition' &&
-      fault.kind !== 'degrade',
+    choicesOf(fault.nodes).includes(CONTROL_API_NODE) && !isPathFault(fault),
     'nodes',
     `a ${fault.kind} fault cannot affect the control API: use a partition to take it away`,
   ]);

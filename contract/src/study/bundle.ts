@@ -17,6 +17,7 @@ import {
   type JournalEvent,
   type RunAction,
 } from '../events/events.ts';
+import { faultKindNames } from '../faults/fault.ts';
 import { reasonFields } from './outcome-reason.ts';
 import { RunnerName } from './runner-name.ts';
 
@@ -126,7 +127,9 @@ export type DownloadSummary = z.infer<typeof DownloadSummary>;
 /** A fault that the run injected. `forMs` is 0 for a crash or a restart. */
 export const FaultRecord = z.strictObject({
   atMs: RunTimeMs,
-  kind: z.string(),
+  kind: z.enum([...faultKindNames, 'upgrade']),
+  /** Completes "The nodes were …". */
+  words: z.string(),
   nodes: z.array(z.string()),
   forMs: z.number(),
   cutsPower: z.literal(true).optional(),

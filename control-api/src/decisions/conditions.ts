@@ -10,11 +10,15 @@ import {
   type Conditions,
   type Fault,
   type FaultNode,
+  isPathFault,
+  isProgramFault,
   latencyBetweenMs,
   linkOf,
   MAX_DELAY_MS,
   type NetworkSpec,
+  otherSideOf,
   type PathConditions,
+  unknownFault,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { addressedSlots, hostOf } from './addresses.ts';
@@ -103,7 +107,7 @@ export function faultConditions(
     derived.set(fault, known);
   }
   // A run expects the named nodes to confirm a network fault, even while its other end has no address.
-  const isAwaited = side !== 'other' && (fault.kind === 'partition' || fault.kind === 'degrade');
+  const isAwaited = side !== 'other' && isPathFault(fault);
   known[side] ??= sideConditions(fault, side, state, networkContext) ?? (isAwaited ? {} : undefined);
   const conditions = known[side];
   if (side !== 'both' || conditions?.paths === undefined) return conditions;
@@ -113,8 +117,8 @@ export function faultConditions(
 /** Only `degrade` can put a slot on both sides. A partition keeps the traffic within a group. */
 function sideOf(fault: Fault, slot: string): Side | undefined {
   const isNamed = setOf(fault.nodes).has(slot);
-  if (fault.kind !== 'partition' && fault.kind !== 'degrade') return isNamed ? 'named' : undefined;
-  const others = fault.kind === 'partition' ? fault.from : fault.with;
+  if (!isPathFault(fault)) return isNamed ? 'named' : undefined;
+  const others = otherSideOf(fault);
   const isOther = others === undefined || setOf(others).has(slot);
   if (!isNamed) return isOther ? 'other' : undefined;
   return isOther && fault.kind === 'degrade' ? 'both' : 'named';
@@ -126,6 +130,7 @@ function sideConditions(
   state: ClusterState,
   networkContext: NetworkContext,
 ): Conditions | undefined {
+  if (isProgramFault(fault)) return undefined;
   switch (fault.kind) {
     case 'clock':
       return { clock: { skewMs: fault.skewMs } };
@@ -162,7 +167,7 @@ function sideConditions(
       });
     }
     default:
-      return undefined;
+      return unknownFault(fault);
   }
 }
 

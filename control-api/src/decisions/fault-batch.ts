@@ -2,7 +2,7 @@
  * Turns crash, pause and restart faults, and the end of a pause, into effects on machines. Machines that do
  * not fit in one commit stay in `FaultRow.left` for the next decision.
  */
-import { cutsPower } from '@skep/contract';
+import { cutsPower, isProcessFault, unknownFault } from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -79,6 +79,8 @@ export class FaultBatch {
     machine: Attempt,
   ): { changes: readonly Change[]; events: readonly DecidedEvent[] } {
     const { fault } = row;
+    // Only programs can stop, and their agents do that.
+    if (!isProcessFault(fault) || fault.kind === 'stop') return nothing;
     const ends = row.state !== 'active';
     if (fault.kind === 'pause') {
       if (ends ? !isPresent(this.#state, machine) : !isRunning(this.#state, machine)) return nothing;
@@ -89,8 +91,9 @@ export class FaultBatch {
     const kills = isRunning(this.#state, machine);
     const kill = this.#effect('kill', machine, cutsPower(fault) ? { power: true } : {});
     if (fault.kind === 'crash') return kills ? { changes: [kill], events: [] } : nothing;
+    if (fault.kind !== 'restart') return unknownFault(fault);
     const slot = this.#state.slots.get(machine.slot);
-    if (fault.kind !== 'restart' || slot?.generation !== machine.generation || slot.leaving) return nothing;
+    if (slot?.generation !== machine.generation || slot.leaving) return nothing;
     const ask = {
       term: this.#state.lease.term,
       reason: 'restarted',

@@ -9,7 +9,10 @@ import {
   CONTROL_API_NODE,
   type Fault,
   type FaultNode,
+  faultKinds,
   faultRefusal,
+  isPathFault,
+  isProcessFault,
   isProgramFault,
   MAX_FAULTS,
   namesControlApi,
@@ -93,16 +96,10 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
 
 /** The machines that a fault kills, pauses or restarts when it is injected. */
 function targetsOf(state: ClusterState, fault: Fault): readonly Attempt[] {
+  if (!isProcessFault(fault)) return [];
   const slots = [...new Set(nodesHitIn('machine', fault.nodes))].filter((node) => state.slots.has(node));
-  switch (fault.kind) {
-    case 'crash':
-    case 'pause':
-      return runningMachines(state, slots).map(attemptOf);
-    case 'restart':
-      return slots.map((slot) => attemptOf(currentMachine(state, state.slots.get(slot)!)));
-    default:
-      return [];
-  }
+  if (faultKinds[fault.kind].needsRunningNode) return runningMachines(state, slots).map(attemptOf);
+  return slots.map((slot) => attemptOf(currentMachine(state, state.slots.get(slot)!)));
 }
 
 /** Cancels a fault. Does nothing if it is no longer active. */
@@ -174,11 +171,8 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
   }
   const unable = faultRefusal(fault, about.spec, input.abilities);
   if (unable !== undefined) return impossible(unable);
-  switch (fault.kind) {
-    case 'crash':
-    case 'stop':
-    case 'pause':
-    case 'restart':
+  switch (faultKinds[fault.kind].actsOn) {
+    case 'processes':
       if (namesControlApi(fault)) {
         return impossible('The control API cannot crash, pause or restart itself. Name only nodes.');
       }
@@ -191,11 +185,12 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
         return impossible('the machines of this runner cannot be paused');
       }
       return undefined;
-    case 'move':
+    case 'address':
       if (fault.nodes.length <= MAX_MOVED) return undefined;
       return impossible(`A move can name at most ${MAX_MOVED} nodes. Split it into several faults.`);
-    default: {
-      if ((fault.kind === 'partition' || fault.kind === 'degrade') && sharesHost(state)) {
+    case 'paths':
+    case 'host': {
+      if (isPathFault(fault) && sharesHost(state)) {
         return impossible(
           `The nodes of ${about.name} share one IP address, so a ${fault.kind} fault cannot tell them apart. Use \`skep up\` on Linux, or the docker runner.`,
         );

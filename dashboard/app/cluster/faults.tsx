@@ -4,6 +4,7 @@ import type { Fault } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
 import { kindOf } from '@skep/contract/cluster/kinds';
 import { roleOf } from '@skep/contract/cluster/slot-names';
+import { isPathFault, isProcessFault } from '@skep/contract/faults/kinds';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatDuration } from '../model/format.ts';
@@ -121,9 +122,9 @@ export const faultActions = Object.entries(forms).map(
 
 /** Why this cluster cannot take a fault, or undefined if it can. */
 export function refusalOf({ recording: { spec, kind: cluster } }: Player, kind: Kind): string | undefined {
-  if (kind === 'crash' || kind === 'restart' || kind === 'pause') return undefined;
+  if (isProcessFault({ kind })) return undefined;
   if (!cluster.hasEngine)
-    return spec?.shaping === 'kernel' && (kind === 'partition' || kind === 'degrade')
+    return spec?.shaping === 'kernel' && isPathFault({ kind })
       ? undefined
       : 'This fault would not reach the programs.';
   const isMix = Object.values(spec?.groups ?? {}).some(({ client }) => client);

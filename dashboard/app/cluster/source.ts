@@ -4,6 +4,7 @@ import { signal } from '@preact/signals';
 import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
 import { EventStreamParser } from '@skep/contract/api/server-sent-events';
 import { ownMetricsOf, sendersAmong } from '@skep/contract/cluster/node-figures';
+import { faultEventOf } from '@skep/contract/events/story';
 import { unpackDetail } from '@skep/contract/study/recorded-detail';
 import { Recording } from '../model/recording.ts';
 import { pause } from '../shell/hooks.ts';
@@ -34,6 +35,8 @@ export class LiveSource implements Source {
   readonly #uid: string;
   /** The torrents whose moments from before the page opened are in the recording. */
   readonly #hasPast = new Set<string>();
+  /** The ids of the faults whose fields are not in the recording yet. */
+  readonly #bareFaults = new Set<string>();
   readonly #closing = new AbortController();
   /** The control API's clock minus `performance.now`. */
   #offsetMs: number | undefined;
@@ -123,6 +126,7 @@ export class LiveSource implements Source {
           this.#onNodes(JSON.parse(data), isFirst);
           isFirst = false;
         }
+        if (this.#bareFaults.size > 0) void this.#readFaults().catch(() => {});
         this.#redrawSoon();
       }
     } finally {
@@ -136,7 +140,20 @@ export class LiveSource implements Source {
     if (sequence > this.#lastSequence + 1) this.recording.gapsMs.push(atMs);
     this.#lastSequence = sequence;
     this.recording.addEvent({ ...event, atMs: happenedAtMs });
+    if (kind === 'fault-injected') this.#bareFaults.add(event.data.fault);
     if (kind === 'torrent-added' && this.#offsetMs !== undefined) void this.refreshTorrents().catch(() => {});
+  }
+
+  /** The words of a fault depend on fields that the journal lacks. This records them as a run does. */
+  async #readFaults(): Promise<void> {
+    const ids = [...this.#bareFaults];
+    const views = await api.listFaults({ params: this.#params });
+    for (const id of ids.filter((each) => this.#bareFaults.has(each))) {
+      this.#bareFaults.delete(id);
+      const view = views.find((each) => each.id === id);
+      if (view) this.recording.addEvent({ ...faultEventOf(view.fault), atMs: view.injectedAtMs });
+    }
+    this.#redrawSoon();
   }
 
   #onSamples(samples: readonly Sample[]): void {

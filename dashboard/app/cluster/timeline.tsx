@@ -1,5 +1,6 @@
 /** The timeline at the bottom: the playhead, the faults, and either the downloads or a metric of each node. */
 
+import { faultKinds } from '@skep/contract/faults/kinds';
 import { countWhile, type Reading, roundStep } from '@skep/contract/study/readings';
 import { useMemo, useState } from 'preact/hooks';
 import { countOf, formatClock, formatRate, formatReading } from '../model/format.ts';
@@ -332,7 +333,7 @@ function Marks({ recording, frame, nowMs }: Omit<TracksProps, 'torrent'>) {
     ...faults.map((fault) => ({
       fromMs: fault.fromMs,
       toMs: Math.max(fault.untilMs, ends.get(fault.fromMs) ?? 0),
-      look: fault.kind === 'crash' || fault.kind === 'restart' ? ('dead' as const) : ('doubt' as const),
+      look: faultKinds[fault.kind].kills ? ('dead' as const) : ('doubt' as const),
       label: faultLabel(fault),
     })),
     ...healings

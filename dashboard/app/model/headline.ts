@@ -2,8 +2,8 @@
 
 import { kindOf } from '@skep/contract/cluster/kinds';
 import type { Healing } from '@skep/contract/events/story';
+import { faultWords, stateDuring } from '@skep/contract/faults/kinds';
 import { countOf, formatDuration, formatShare } from './format.ts';
-import { faultWords } from './lines.ts';
 import { isOpen, type Moment, type NodeMoment, type State, states } from './moment.ts';
 
 /** How long a finished healing stays in the headline. */
@@ -16,7 +16,7 @@ export const headlineOf = (moment: Moment): Words => [...mainWords(moment), down
 /** Completes "The leader …" or "peer-3 …". */
 export function fateOf({ cause, steps }: Healing): string {
   if (cause === 'operator') return 'was redeployed';
-  if (cause !== 'unknown') return `was ${faultWords[cause]}`;
+  if (cause !== 'unknown') return `was ${faultWords(cause)}`;
   return steps.suspected === undefined ? 'died' : 'fell silent';
 }
 
@@ -50,10 +50,7 @@ function mainWords(moment: Moment): Words {
   const [fault] = moment.faults;
   if (fault) {
     const subject = fault.slots.length > 1 ? `${fault.slots.length} nodes were` : `${fault.slots[0]} was`;
-    return [
-      `${subject} ${faultWords[fault.kind]}.`,
-      `That ends in ${formatDuration(fault.untilMs - timeMs)}.`,
-    ];
+    return [`${subject} ${faultWords(fault)}.`, `That ends in ${formatDuration(fault.untilMs - timeMs)}.`];
   }
   return calmWords(moment);
 }
@@ -81,7 +78,7 @@ function progressWords(
     return refusedMs <= timeMs
       ? 'Its replacement must wait, because there were too many in the last minute.'
       : `No replacement for ${slot} has been ordered yet.`;
-  const isCut = faults.some(({ kind, slots }) => kind === 'partition' && slots.includes(slot));
+  const isCut = faults.some((fault) => stateDuring(fault) === 'cut off' && fault.slots.includes(slot));
   return `A replacement for ${slot} is starting${isCut ? ', but it is cut off too' : ''}.`;
 }
 

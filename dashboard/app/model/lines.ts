@@ -1,6 +1,7 @@
 /** Puts events into words. */
 
-import { faultNodesOf, machineOf, type Story, type StoryEvent } from '@skep/contract/events/story';
+import { type FaultSpan, machineOf, type Story, type StoryEvent } from '@skep/contract/events/story';
+import { faultWords } from '@skep/contract/faults/kinds';
 import { countOf, formatDuration } from './format.ts';
 
 /** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */
@@ -25,19 +26,6 @@ export interface Line {
   readonly isDetail: boolean;
 }
 
-/** Completes "peer-1 was …" for each kind of fault. */
-export const faultWords: Readonly<Record<string, string>> = {
-  crash: 'killed',
-  stop: 'stopped',
-  restart: 'restarted',
-  pause: 'paused',
-  partition: 'cut off',
-  degrade: 'slowed down',
-  clock: 'given a wrong clock',
-  disk: 'given a bad disk',
-  move: 'given a new address',
-};
-
 type Words = readonly [SignName, string];
 
 /** Returns one line per event. `nameOf` returns the name of a torrent. */
@@ -52,7 +40,7 @@ export function linesOf(
     healed: new Map(
       story.healings.map((healing) => [`${healing.slot} ${healing.steps.serving}`, healing.fromMs]),
     ),
-    leaderHitMs: new Set(story.faults.filter(({ hitLeader }) => hitLeader).map(({ fromMs }) => fromMs)),
+    faults: new Map(story.faults.map((fault) => [fault.id ?? `${fault.slots[0]} ${fault.fromMs}`, fault])),
     // Every ring member reports the same death, and the first report is enough.
     isFirst(key) {
       const isNew = !told.has(key);
@@ -72,7 +60,8 @@ interface Context {
   nameOf(infoHash: string): string;
   /** Maps "SLOT TIME" of each finished healing to its start. */
   readonly healed: ReadonlyMap<string, number>;
-  readonly leaderHitMs: ReadonlySet<number>;
+  /** The faults by their ids. A kill without an id has the key "SLOT TIME". */
+  readonly faults: ReadonlyMap<string, FaultSpan>;
   isFirst(key: string): boolean;
   forget(key: string): boolean;
 }
@@ -107,13 +96,15 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'vote-granted':
       return ['ok', `${slot} votes for ${slotOf(data.candidate)} in term ${data.term}.`];
     case 'node-killed':
-      return faultLine('crash', [slot], 0, context.leaderHitMs.has(atMs));
+      return faultLine(context.faults.get(`${slot} ${atMs}`)!, 0);
     case 'fault-injected':
-      return faultLine(data.kind, faultNodesOf(data.nodes), data.forMs, context.leaderHitMs.has(atMs));
-    case 'fault-ended':
-      return data.kind === 'crash' || data.kind === 'restart'
-        ? undefined
-        : ['ok', `The ${data.kind} fault ${data.cancelled ? 'was ended early' : 'is over'}.`];
+      return faultLine(context.faults.get(data.fault)!, data.forMs);
+    case 'fault-ended': {
+      const fault = context.faults.get(data.fault);
+      return (
+        fault && ['ok', `A fault ${data.cancelled ? 'was ended early' : 'is over'}: ${faultLabel(fault)}.`]
+      );
+    }
     case 'member-suspected':
       return context.isFirst(`suspected ${data.member}`)
         ? ['doubt', `${slot} suspects ${slotOf(data.member)}: no answer.`]
@@ -182,17 +173,19 @@ function requesterOf(name: string): string {
   return name === 'watchdog' ? 'The control API' : name === 'operator' ? 'An operator' : 'A fault';
 }
 
-function faultLine(kind: string, slots: readonly string[], forMs: number, hitLeader: boolean): Words {
+function faultLine(fault: FaultSpan, forMs: number): Words {
+  const { slots, hitLeader } = fault;
   const subject =
     slots.length > 1 ? `${slots.join(', ')} were` : `${slots[0]}${hitLeader ? ', the leader,' : ''} was`;
   const duration = forMs > 0 ? ` for ${formatDuration(forMs)}` : '';
-  return [forMs > 0 ? 'cut' : 'dead', `${subject} ${faultWords[kind] ?? kind}${duration}.`];
+  return [forMs > 0 ? 'cut' : 'dead', `${subject} ${faultWords(fault)}${duration}.`];
 }
 
 /** A short label for the timeline, such as "Leader killed". */
-export function faultLabel({ slots, kind, hitLeader }: Story['faults'][number]): string {
+export function faultLabel(fault: FaultSpan): string {
+  const { slots, hitLeader } = fault;
   const subject = slots.length > 1 ? countOf(slots.length, 'node') : hitLeader ? 'Leader' : slots[0];
-  return `${subject} ${faultWords[kind] ?? kind}`;
+  return `${subject} ${faultWords(fault)}`;
 }
 
 const electionSteps: readonly string[] = ['election-started', 'vote-granted', 'elected', 'lease-granted'];

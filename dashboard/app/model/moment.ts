@@ -4,6 +4,7 @@ import type { NodeView } from '@skep/contract';
 import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
 import { roleOf } from '@skep/contract/cluster/slot-names';
 import type { Change, FaultSpan, Healing, Life } from '@skep/contract/events/story';
+import { stateDuring } from '@skep/contract/faults/kinds';
 import { formatReading } from './format.ts';
 import type { SignName } from './lines.ts';
 import type { RecordedTorrent, Recording } from './recording.ts';
@@ -129,12 +130,13 @@ export function momentOf(
     if (state === 'serving' && (live || faults.length > 0)) {
       // A pause affects only the machine of its time. A cut also affects a replacement.
       const fault = faults.find(
-        ({ kind, slots, fromMs }) =>
-          slots.includes(slot) &&
-          (kind === 'partition' ||
-            (kind === 'pause' && changeAt(recording, slot, fromMs)?.generation === change.generation)),
+        (each) =>
+          each.slots.includes(slot) &&
+          (stateDuring(each) === 'cut off' ||
+            (stateDuring(each) === 'paused' &&
+              changeAt(recording, slot, each.fromMs)?.generation === change.generation)),
       );
-      if (fault) [state, sinceMs] = [fault.kind === 'pause' ? 'paused' : 'cut', fault.fromMs];
+      if (fault) [state, sinceMs] = [stateDuring(fault) === 'paused' ? 'paused' : 'cut', fault.fromMs];
       else if (live?.suspectedSinceMs) [state, sinceMs] = ['suspected', live.suspectedSinceMs];
       else if (live?.silent) state = 'silent';
     }

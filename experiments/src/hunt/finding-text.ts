@@ -1,5 +1,5 @@
 /** Describes a finding: in one sentence, and as a bug report for a reader who does not know Skep. */
-import { cutsPower, type HuntFaultKind, programGroups } from '@skep/contract';
+import { cutsPower, faultWords, type HuntFaultKind, programGroups } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
 import { shellCommand } from '../study/shell-command.ts';
@@ -98,25 +98,35 @@ function instructionFor({ fault, role }: TimedFault): string {
   const data = 'disk' in fault && fault.disk === 'lose' ? 'an empty data folder' : 'the same data folder';
   const time = 'forMs' in fault ? seconds(fault.forMs!) : '';
   const restart = `Start the program again ${time ? `${time} later` : 'at once'}, with ${data}.`;
-  if (cutsPower(fault)) return `cut the power of ${nodes}. ${restart}`;
-  if (fault.kind === 'stop') return `stop the program on ${nodes} with SIGTERM. ${restart}`;
-  if (fault.kind === 'pause')
-    return `freeze the program on ${nodes} with SIGSTOP. Send SIGCONT ${time} later.`;
-  if (fault.kind === 'move') return `give ${nodes} a new IP address, without telling the program.`;
-  if (fault.kind === 'partition') {
-    const others = role
-      ? `the others of ${listed([...fault.nodes, ...fault.from!].sort())}`
-      : listed(fault.from!);
-    const ways = {
-      both: `between ${nodes} on one side and ${others} on the other`,
-      in: `from ${others} to ${nodes}`,
-      out: `from ${nodes} to ${others}`,
-    };
-    return `drop all packets ${ways[fault.way]} for ${time}.`;
+  switch (fault.kind) {
+    case 'crash':
+    case 'restart':
+      if (cutsPower(fault)) return `cut the power of ${nodes}. ${restart}`;
+      return `kill the program on ${nodes} with SIGKILL. ${restart}`;
+    case 'stop':
+      return `stop the program on ${nodes} with SIGTERM. ${restart}`;
+    case 'pause':
+      return `freeze the program on ${nodes} with SIGSTOP. Send SIGCONT ${time} later.`;
+    case 'move':
+      return `give ${nodes} a new IP address, without telling the program.`;
+    case 'partition': {
+      const others = role
+        ? `the others of ${listed([...fault.nodes, ...fault.from!].sort())}`
+        : listed(fault.from!);
+      const ways = {
+        both: `between ${nodes} on one side and ${others} on the other`,
+        in: `from ${others} to ${nodes}`,
+        out: `from ${nodes} to ${others}`,
+      };
+      return `drop all packets ${ways[fault.way]} for ${time}.`;
+    }
+    case 'degrade':
+      if (fault.lossRate === 1) return `drop all packets among ${nodes} for ${time}.`;
+      return `drop ${Math.round(fault.lossRate! * 100)} % of the packets to and from ${nodes} for ${time}.`;
+    case 'clock':
+    case 'disk':
+      return `make sure that ${nodes} is ${faultWords(fault)} for ${time}.`;
   }
-  if (fault.kind !== 'degrade') return `kill the program on ${nodes} with SIGKILL. ${restart}`;
-  if (fault.lossRate === 1) return `drop all packets among ${nodes} for ${time}.`;
-  return `drop ${Math.round(fault.lossRate! * 100)} % of the packets to and from ${nodes} for ${time}.`;
 }
 
 /** A list gets double quotes, because its words may use variables. */

@@ -320,7 +320,7 @@ describe('a hunt', () => {
     const { words } = await hunted(subject, { hunt: ACTIONS });
     expect(words[0]!.split(', and ').sort()).toEqual([
       expect.stringMatching(/^`.\/compact` ran at/),
-      expect.stringMatching(/^store-\d crashed/),
+      expect.stringMatching(/^store-\d was killed/),
     ]);
   });
 
@@ -447,7 +447,7 @@ describe('a hunt', () => {
     const { words, findings } = await hunted((trial) =>
       trial.phase === 'control' ? crashOf('store-1') : has(trial, 'crash') && lost,
     );
-    expect(words).toEqual([expect.stringMatching(/^store-\d crashed/), 'no faults']);
+    expect(words).toEqual([expect.stringMatching(/^store-\d was killed/), 'no faults']);
     expect(findings.map(({ reruns }) => reruns?.failed)).toEqual([5, undefined]);
   });
 

@@ -1,7 +1,7 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
 import {
-  cutsPower,
   type ExpectationOutcome,
+  faultWords,
   memberOf,
   prefixOf,
   type RunRecord,
@@ -115,26 +115,19 @@ function otherSideInWords(
 
 function effectInWords(fault: TimedFault['fault'], targets: Targets, isOfAnyNode: boolean): string {
   const was = fault.nodes.length > 1 ? 'were' : 'was';
-  const cuts = { both: `${was} cut off from`, in: 'could not receive from', out: 'could not send to' };
-  if (fault.kind === 'partition')
-    return `${cuts[fault.way]} ${otherSideInWords(fault, targets, isOfAnyNode)}`;
-  if (fault.kind === 'degrade' && fault.lossRate === 1) return 'were cut off from each other';
-  if (fault.kind === 'degrade') return `lost ${Math.round(fault.lossRate! * 100)} % of the packets`;
-  if (cutsPower(fault)) return 'lost power';
-  if (fault.kind === 'move') return 'changed address';
-  return { crash: 'crashed', stop: 'stopped', restart: 'restarted' }[fault.kind as string] ?? `${was} paused`;
+  const others = 'from' in fault ? ` from ${otherSideInWords(fault, targets, isOfAnyNode)}` : '';
+  return `${was} ${faultWords(fault)}${others}`;
 }
 
 function faultInWords(faults: readonly TimedFault[], targets: Targets): string {
   const { atMs, fault, role } = faults[0]!;
-  const disk = 'disk' in fault && fault.disk === 'lose' ? ' with disk loss' : '';
   const duration = 'forMs' in fault ? ` for ${fault.forMs! / 1_000} s` : '';
   const isSeries = faults.length > 1;
   const what = effectInWords(fault, targets, isSeries || role !== undefined);
   let subject = role ? `the node with ${role}` : nodesInWords(fault.nodes, targets);
   if (isSeries)
     subject = faults.length === targets.nodes.length ? 'each node' : `each of ${faults.length} nodes`;
-  return `${subject} ${what}${disk}${isSeries ? ' in turn from' : ' at'} ${atMs / 1_000} s${duration}`;
+  return `${subject} ${what}${isSeries ? ' in turn from' : ' at'} ${atMs / 1_000} s${duration}`;
 }
 
 function actionInWords(position: number, { plan }: Targets): string {
@@ -145,7 +138,7 @@ function actionInWords(position: number, { plan }: Targets): string {
   return `\`${scriptTitle({ file, source: command })}\` ran`;
 }
 
-/** For example "store-1 crashed at 2 s for 40 s". A long timeline gets only its length and its first entry. */
+/** For example "store-1 was killed at 2 s for 40 s". A long timeline gets only its length and its first entry. */
 export function timelineInWords(timeline: readonly Timed[], targets: Targets): string {
   const units = unitsOf(timeline);
   const [first, ...more] = units.map((unit) => {

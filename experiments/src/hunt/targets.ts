@@ -21,6 +21,7 @@ import {
   type ScenarioPlan,
   scriptFields,
   slotName,
+  stateDuring,
   type TimelineEntry,
   wordOf,
 } from '@skep/contract';
@@ -169,7 +170,8 @@ export class Targets {
   #outageOf(entry: TimelineEntry, fromMs: number): Outage {
     const { fault, leave, upgrade } = entry;
     const nodes = candidatesOf(this.plan, fault?.nodes ?? leave ?? upgrade?.nodes ?? []);
-    const staysDown = leave ?? ((fault?.kind === 'crash' || fault?.kind === 'stop') && !fault.forMs);
+    const staysDown =
+      leave ?? (fault && stateDuring({ kind: fault.kind }) === 'down' && faultDurationMs(fault) === 0);
     const untilMs = staysDown ? Infinity : fromMs + entryLength(this.plan, entry) + this.#startMs;
     return { nodes, fromMs, untilMs, areGone: leave !== undefined };
   }

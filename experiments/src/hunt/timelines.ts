@@ -5,7 +5,7 @@
  * - A *long* fault outlasts the timeouts of a program, and lets a node fall far behind.
  * - A *random* timeline mixes the kinds, lets them overlap, and has the user's own actions.
  */
-import { defaultHuntFaults, Fault, type HuntFaultKind, huntFaultKinds } from '@skep/contract';
+import { defaultHuntFaults, Fault, type HuntFaultKind, huntFaultKinds, unknownFault } from '@skep/contract';
 import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/host';
 import { allNodes, candidatesOf, type Targets, type Timed, type TimedFault } from './targets.ts';
 
@@ -94,7 +94,8 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
         forMs,
       });
     }
-    default: {
+    case 'partition':
+    case 'one-way': {
       // One fault cuts every link within a set of nodes. Partitions would need one entry per node.
       if (kind === 'partition' && scope === 'all' && pool.length > 1)
         return parse({ kind: 'degrade', with: nodes, lossRate: 1, forMs });
@@ -104,6 +105,8 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
       const way = kind === 'partition' ? 'both' : random.float() < 0.5 ? 'in' : 'out';
       return parse({ kind: 'partition', from, way, forMs });
     }
+    default:
+      return unknownFault(kind);
   }
 }
 

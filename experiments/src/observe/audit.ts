@@ -6,7 +6,9 @@ import {
   CONTROL_API_NODE,
   type Fault,
   faultDurationMs,
+  faultKinds,
   formatMetric,
+  isPathFault,
   isProcessFault,
   isProgramFault,
   isRunning,
@@ -16,7 +18,9 @@ import {
   type NodeView,
   namesControlApi,
   nodesHitIn,
+  otherSideOf,
   type ScenarioPlan,
+  unknownFault,
 } from '@skep/contract';
 import { isProgramBusy } from '../selectors.ts';
 import type { FaultLog } from './fault-log.ts';
@@ -129,8 +133,10 @@ export class Audit {
 
   /** `nodes` is the state just before the injection. A fault without a target is a problem. */
   expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
-    const needsTarget = isProcessFault(fault) && fault.kind !== 'restart';
-    if (needsTarget && !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))) {
+    if (
+      faultKinds[fault.kind].needsRunningNode &&
+      !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))
+    ) {
       const target = nodesHitIn('program', fault.nodes).length > 0 ? 'program' : 'machine';
       this.flag(
         `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`,
@@ -230,16 +236,29 @@ export class Audit {
   /** How the fault shows in a node's state. Undefined if samples cannot show it. */
   #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
     if (isProcessFault(fault) && kindOf(before.slot).faultTarget === 'program') return undefined;
-    if (fault.kind === 'move') return undefined;
     const isNamed = fault.nodes.includes(before.slot);
     const isReplaced = (node: NodeView) =>
       node.generation > before.generation || node.attempt > before.attempt;
     const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
-    if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
-    if (fault.kind === 'crash') return isNamed ? isAway : undefined;
-    // A short fault can end before a sample shows that the node is silent.
-    if (fault.forMs! < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
-    return blocksReports(fault, before.slot) ? isAway : undefined;
+    switch (fault.kind) {
+      case 'restart':
+        return isNamed ? isReplaced : undefined;
+      case 'crash':
+      case 'stop':
+        return isNamed ? isAway : undefined;
+      case 'pause':
+      case 'partition':
+        // A short fault can end before a sample shows that the node is silent.
+        if (fault.forMs < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
+        return blocksReports(fault, before.slot) ? isAway : undefined;
+      case 'degrade':
+      case 'clock':
+      case 'disk':
+      case 'move':
+        return undefined;
+      default:
+        return unknownFault(fault);
+    }
   }
 
   /** True if the node's reports are overdue. */
@@ -257,8 +276,8 @@ export class Audit {
 function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
   if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
   if (fault.nodes.includes(slot)) return true;
-  if (fault.kind !== 'partition' && fault.kind !== 'degrade') return false;
-  const others = fault.kind === 'partition' ? fault.from : fault.with;
+  if (!isPathFault(fault)) return false;
+  const others = otherSideOf(fault);
   // Ring members declare each other dead, so a node on either side of a cut can be replaced.
   return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(CONTROL_API_NODE));
 }

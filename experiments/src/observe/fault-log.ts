@@ -7,6 +7,8 @@ import {
   type Fault,
   type FaultRecord,
   faultDurationMs,
+  faultKinds,
+  faultWords,
   isProcessFault,
   type JournalEvent,
   type KernelFacts,
@@ -16,7 +18,7 @@ import {
 export class LoggedFault {
   readonly fault: Fault;
   /** The fault's kind, or the action that it belongs to, such as `upgrade`. */
-  readonly kind: string;
+  readonly kind: FaultRecord['kind'];
   /** When the run sent it. That is later than planned if it had to wait, as for a leader. */
   readonly atMs: number;
   /** The generation that each of its nodes had at that time. */
@@ -27,7 +29,7 @@ export class LoggedFault {
   readonly #lengthsMs: Map<string, number>;
   readonly #startsMs = new Map<string, number>();
 
-  constructor(fault: Fault, kind: string, atMs: number, nodes: readonly NodeView[]) {
+  constructor(fault: Fault, kind: FaultRecord['kind'], atMs: number, nodes: readonly NodeView[]) {
     this.fault = fault;
     this.kind = kind;
     this.atMs = atMs;
@@ -93,8 +95,16 @@ export class FaultLog {
   }
 
   /** Call this just before the injection. `nodes` is the cluster's state at that time. */
-  begin(fault: Fault, nodes: readonly NodeView[], atMs: number, kind: string = fault.kind): LoggedFault {
-    for (const earlier of this.#faults.filter((each) => ends(fault, each.fault)))
+  begin(
+    fault: Fault,
+    nodes: readonly NodeView[],
+    atMs: number,
+    kind: FaultRecord['kind'] = fault.kind,
+  ): LoggedFault {
+    // The audit makes sure that the later fault really takes effect.
+    for (const earlier of this.#faults.filter((each) =>
+      faultKinds[each.fault.kind].endedBy.includes(fault.kind),
+    ))
       for (const slot of fault.nodes) earlier.shorten(slot, atMs);
     const logged = new LoggedFault(fault, kind, atMs, nodes);
     this.#faults.push(logged);
@@ -130,22 +140,14 @@ export class FaultLog {
   records(kernel?: KernelFacts): FaultRecord[] {
     return this.#faults.map(({ fault, kind, atMs, forMs }) => {
       const madeWith = kernel && kernelMeans(fault, kernel);
-      const record: FaultRecord = { atMs: Math.floor(atMs), kind, nodes: fault.nodes, forMs };
+      const words = kind === 'upgrade' ? 'upgraded' : faultWords(fault);
+      const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
       if (cutsPower(fault)) record.cutsPower = true;
       if ('disk' in fault && fault.disk === 'lose') record.losesDisk = true;
       if (madeWith) record.madeWith = madeWith;
       return record;
     });
   }
-}
-
-/**
- * A restart brings back a node that another fault holds, and a pause ends with the processes that it froze. See
- * node-agent/src/programs/life.ts. The audit makes sure that the later fault really takes effect.
- */
-function ends(later: Fault, earlier: Fault): boolean {
-  if (!isProcessFault(later) || !isProcessFault(earlier)) return false;
-  return later.kind === 'restart' || (earlier.kind === 'pause' && later.kind !== 'pause');
 }
 
 function kernelMeans(fault: Fault, { delay }: KernelFacts): string[] | undefined {

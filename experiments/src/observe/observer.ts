@@ -203,8 +203,9 @@ export class Observer {
   /** The steps of each replacement since the cluster became ready. */
   redeployments(): RedeploymentRecord[] {
     // The run's own record replaces the journal's, which names only the first few nodes of a fault.
-    const faults = this.faults.records().map(({ atMs, kind, nodes, forMs }): StoryEvent => {
-      return { atMs, kind: 'fault-injected', data: { fault: '', kind, nodes: nodes.join(', '), forMs } };
+    const faults = this.faults.all.map(({ atMs, fault: { kind, nodes }, forMs }): StoryEvent => {
+      const data = { fault: '', kind, nodes: nodes.join(', '), forMs };
+      return { atMs: Math.floor(atMs), kind: 'fault-injected', data };
     });
     const others = this.#events.filter(({ kind }) => kind !== 'fault-injected');
     const records = redeploymentsOf(storyOf(inOrderOfTime([...faults, ...others])));
@@ -239,7 +240,7 @@ export class Observer {
   }
 
   /** Call this just before the injection. For `kind`, see `LoggedFault`. */
-  trackFault(fault: Fault, kind?: string): LoggedFault {
+  trackFault(fault: Fault, kind?: LoggedFault['kind']): LoggedFault {
     const logged = this.faults.begin(fault, this.#view.nodes, this.now(), kind);
     this.audit.expectFault(fault, this.#view.nodes, logged.atMs);
     this.healing.expectFault(logged);

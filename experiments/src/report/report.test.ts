@@ -6,7 +6,7 @@ import { renderReport } from './page.ts';
 import { renderFigures } from './standalone.ts';
 
 const healing = {
-  faults: [{ atMs: 5_000, kind: 'crash', nodes: ['peer-1'], forMs: 0 }],
+  faults: [{ atMs: 5_000, kind: 'crash' as const, words: 'killed', nodes: ['peer-1'], forMs: 0 }],
   redeployments: [{ slot: 'peer-1', generation: 2, atMs: 5_000, detectMs: 900, electMs: 0 }],
 };
 
@@ -19,7 +19,7 @@ test('curves, bands, faults, limits and dots are at their times', () => {
   expect(curves).toContain('class="curve" d="M0 100H50V0H100"');
   expect(curves).toContain('class="band" d="M0 100H25V0V0H75V100Z"');
   expect(curves).toContain('class="limit" x1="100%"');
-  expect(curves).toContain('<title>crash: peer-1</title><svg x="12.5%"');
+  expect(curves).toContain('<title>peer-1 was killed</title><svg x="12.5%"');
   expect(curves).not.toContain('var(');
   const dots = figures.get('download-median.svg')!.match(/(?<=cx=")[\d.]+/g);
   expect(dots).toEqual(['0', '25', '50', '75', '100']);
@@ -91,7 +91,7 @@ test('a long run of many programs gets a small plot that keeps a spike, a gap an
   const [, first] = /class="curve trace" d="(.*?)"/.exec(figure)!;
   expect(first).toContain(' 50.1 0.0 ');
   expect(first!.match(/M/g)).toHaveLength(2);
-  expect(figure).toContain('<title>crash: peer-1</title><svg x="5%"');
+  expect(figure).toContain('<title>peer-1 was killed</title><svg x="5%"');
   expect(figure).toContain('Only the first nodes');
   expect(html.length).toBeLessThan(150_000);
   expect(html).not.toMatch(/download|leech|seeder|torrent|NaN|undefined/i);
@@ -132,8 +132,15 @@ test('the evidence of a failure keeps its lines', () => {
 
 function failedReport(outcome: Partial<ExpectationOutcome>, history: HistoryEntry[] = []): string {
   const faults = [
-    { atMs: 2_000, kind: 'pause', nodes: ['app-1'], forMs: 500 },
-    { atMs: 9_000, kind: 'crash', nodes: ['app-1'], forMs: 1_000, cutsPower: true as const },
+    { atMs: 2_000, kind: 'pause' as const, words: 'paused', nodes: ['app-1'], forMs: 500 },
+    {
+      atMs: 9_000,
+      kind: 'crash' as const,
+      words: 'killed by a power cut',
+      nodes: ['app-1'],
+      forMs: 1_000,
+      cutsPower: true as const,
+    },
   ];
   const violation = { atMs: 5_000, slot: 'app-1' };
   const failure = {
@@ -154,7 +161,7 @@ function failedReport(outcome: Partial<ExpectationOutcome>, history: HistoryEntr
 test('the report of a failed run starts with the failure, the faults before it and the timeline', () => {
   const html = failedReport({});
   expect(html).toMatch(
-    /durable failed.*Faults before the failure.*<li>pause of app-1 at 2 s for 500 ms<.*What each node did.*A doubt/,
+    /durable failed.*Faults before the failure.*<li>app-1 was paused at 2 s for 500 ms<.*What each node did.*A doubt/,
   );
   expect(html).not.toContain('<li>crash');
   expect(html).not.toMatch(/confidence|--repeats 10/);
@@ -162,7 +169,7 @@ test('the report of a failed run starts with the failure, the faults before it a
 
 test('a fault after the last lost add still counts as before the failure', () => {
   const html = failedReport({ reason: { kind: 'workload', problem: 'lost', message: 'Lost.' } });
-  expect(html).toContain('<li>crash of app-1 at 9 s for 1 s, with a power cut<');
+  expect(html).toContain('<li>app-1 was killed by a power cut at 9 s for 1 s<');
 });
 
 test('the timeline marks an add that only some nodes lack', () => {

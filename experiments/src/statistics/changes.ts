@@ -1,5 +1,5 @@
 /** Says in words what happened to the cluster: which nodes died, were replaced or left. */
-import { kindOf, nodesHitIn, type RunRecord } from '@skep/contract';
+import { faultKinds, kindOf, nodesHitIn, type RunRecord } from '@skep/contract';
 
 const MAX_NAMED = 5;
 
@@ -7,7 +7,7 @@ const MAX_NAMED = 5;
 const changes: Record<string, (run: RunRecord) => readonly string[]> = {
   died: ({ faults }) =>
     faults.flatMap(({ kind, nodes }) =>
-      kind === 'crash' || kind === 'restart' ? nodesHitIn('machine', nodes) : [],
+      kind !== 'upgrade' && faultKinds[kind].kills ? nodesHitIn('machine', nodes) : [],
     ),
   replaced: ({ redeployments }) => redeployments.map(({ slot }) => slot),
   left: ({ left = [] }) => left,

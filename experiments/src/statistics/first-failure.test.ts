@@ -9,10 +9,16 @@ import { describeFirstFailure } from './first-failure.ts';
 function broken(expectation: string, detail: string, atMs?: number): ExpectationOutcome {
   return { expectation, outcome: 'failed', detail, violation: atMs ? { atMs, slot: 'app-2' } : undefined };
 }
-const faults = [1_000, 2_000, 8_000].map((atMs) => ({ atMs, kind: 'pause', nodes: ['app-1'], forMs: 500 }));
+const faults = [1_000, 2_000, 8_000].map((atMs) => ({
+  atMs,
+  kind: 'pause' as const,
+  words: 'paused',
+  nodes: ['app-1'],
+  forMs: 500,
+}));
 const failedRun = (...expectations: ExpectationOutcome[]) =>
   madeUpRun(1, { verdict: 'failed', faults, expectations });
-const FAULT = 'The last fault before it: pause of app-1 at 2 s for 500 ms.';
+const FAULT = 'The last fault before it: app-1 was paused at 2 s for 500 ms.';
 
 test('a failed report begins with the earliest failure and the fault before it', () => {
   const run = failedRun(broken('app.late', '1', 9_000), broken('app.lost', '89 on app-2 at 4 s', 4_000));

@@ -42,12 +42,16 @@ export function describeFirstFailure(run: RunRecord): string {
   return `${expectation} failed${place}: ${finding}.${before}`;
 }
 
-export function describeFault({ kind, nodes, atMs, forMs, cutsPower, losesDisk }: FaultRecord): string {
+/** For example "app-1 was paused". */
+export function faultTitle({ nodes, words }: FaultRecord): string {
   const targets = nodes.length > 3 ? `${nodes.length} nodes` : nodes.join(', ');
-  const length = forMs > 0 ? ` for ${time(forMs)}` : '';
-  const power = cutsPower ? ', with a power cut' : '';
-  const disk = losesDisk ? ', with the loss of the disk' : '';
-  return `${kind}${targets && ` of ${targets}`} at ${time(atMs)}${length}${power}${disk}`;
+  return `${targets} ${nodes.length > 1 ? 'were' : 'was'} ${words}`;
+}
+
+/** For example "app-1 was paused at 2 s for 500 ms". */
+export function describeFault(fault: FaultRecord): string {
+  const length = fault.forMs > 0 ? ` for ${time(fault.forMs)}` : '';
+  return `${faultTitle(fault)} at ${time(fault.atMs)}${length}`;
 }
 
 /** The same for the first failed run of a study. */

@@ -12,6 +12,7 @@ import {
   type UpgradePlan,
   VacantRole,
 } from '@skep/contract';
+import { faultEventOf } from '@skep/contract/events/story';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 import { seedersOf } from '../content.ts';
 import type { LoggedFault } from '../observe/fault-log.ts';
@@ -158,7 +159,7 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
 
 function injectNow(fault: Fault, run: ActionContext): Promise<void> {
   const logged = run.observer.trackFault(fault);
-  run.observer.emit({ kind: 'fault', data: eventDataOf(fault) });
+  run.observer.emit(faultEventOf(fault));
   run.onFault?.(fault);
   return send(logged, run);
 }
@@ -166,10 +167,4 @@ function injectNow(fault: Fault, run: ActionContext): Promise<void> {
 async function send(logged: LoggedFault, { observer, subject }: ActionContext): Promise<void> {
   logged.id = await subject.inject(logged.fault);
   observer.audit.expectConfirmation(logged.fault, logged.id, observer.view.nodes, observer.now());
-}
-
-function eventDataOf(fault: object): Record<string, string | number | boolean> {
-  return Object.fromEntries(
-    Object.entries(fault).map(([key, value]) => [key, Array.isArray(value) ? value.join(' ') : value]),
-  );
 }

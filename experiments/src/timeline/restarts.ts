@@ -2,7 +2,7 @@
  * Decides whether a crash, stop or pause must wait for a program that is about to start again. A restart can be late on
  * a busy computer, and the fault would then miss its node.
  */
-import { type Fault, isProcessFault, isRunning, isUp, type NodeView } from '@skep/contract';
+import { type Fault, faultKinds, isRunning, isUp, type NodeView } from '@skep/contract';
 import type { FaultLog } from '../observe/fault-log.ts';
 
 export interface Restart {
@@ -21,7 +21,7 @@ export function awaitedRestart(
   log: FaultLog,
   nowMs: number,
 ): Restart | undefined {
-  if (!isProcessFault(fault) || fault.kind === 'restart') return undefined;
+  if (!faultKinds[fault.kind].needsRunningNode) return undefined;
   const targets = nodes.filter((node) => fault.nodes.includes(node.slot) && isRunning(node));
   const restarts = targets.flatMap((node) => restartOf(node, log) ?? []);
   const hasOtherTarget = targets.some((node) => isUp(node) && restartOf(node, log) === undefined);
@@ -30,9 +30,7 @@ export function awaitedRestart(
 
 function restartOf({ slot, program }: NodeView, log: FaultLog): Restart | undefined {
   if (program === undefined) return undefined;
-  const kills = log.all.filter(
-    (each) => each.hits(slot) && isProcessFault(each.fault) && each.fault.kind !== 'pause',
-  );
+  const kills = log.all.filter((each) => each.hits(slot) && faultKinds[each.fault.kind].kills);
   const last = kills.at(-1);
   if (last === undefined) return undefined;
   // Until the node has confirmed that fault, its state may be from the time before it. A node applies its

@@ -166,7 +166,7 @@ it('does not say that a node was down before its power cut took effect', () => {
   log.begin({ kind: 'crash', nodes: ['store-2'], power: true, forMs: 5_000 }, [], 2_500);
   log.takeEvent({ kind: 'program-stopped', slot: 'store-2', data: {} } as JournalEvent, 3_400);
   const detail = detailOf({ ...evidenceOf(['durable'], withLoss), faults: log.all }, 'durable');
-  expect(detail).toMatch(/at [\d.]+ s\. No node has it\. store-2 lost power at 3\.4 s\./);
+  expect(detail).toMatch(/at [\d.]+ s\. No node has it\. store-2 was killed by a power cut at 3\.4 s\./);
 });
 
 it('names the power cut after a lost add, and counts no stale read for it', () => {
@@ -174,7 +174,9 @@ it('names the power cut after a lost add, and counts no stale read for it', () =
   for (const atMs of [0, 4_000, 6_000])
     log.begin({ kind: 'crash', nodes: ['store-2'], power: true }, [], atMs);
   const evidence = { ...evidenceOf(['durable'], withLoss), faults: log.all };
-  expect(detailOf(evidence, 'durable')).toContain('No node has it. store-2 lost power at 4.0 s.');
+  expect(detailOf(evidence, 'durable')).toContain(
+    'No node has it. store-2 was killed by a power cut at 4.0 s.',
+  );
   expect(staleReads(evidence.history, finalReads(evidence.history, evidence.running).lost)).toEqual([]);
 });
 

@@ -1,6 +1,12 @@
 /** Applies the checks of a workload, and describes each result in one sentence with its evidence. */
 
-import { cutsPower, type ExpectationOutcome, type WorkloadPlan } from '@skep/contract';
+import {
+  cutsPower,
+  type ExpectationOutcome,
+  faultWords,
+  stateDuring,
+  type WorkloadPlan,
+} from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import {
   type Add,
@@ -54,24 +60,16 @@ function describeOperation(operation: Add | Read, withTime = true): string {
   return `${kind} on ${slot}${withTime ? ` at ${time(beganMs)}` : ''} ${ending}, and printed ${printed}`;
 }
 
-const faultPhrases: Record<string, string> = {
-  partition: 'cut off',
-  pause: 'paused',
-  degrade: 'on a bad network',
-  crash: 'down',
-  stop: 'down',
-};
-
 /** For example ", while it was cut off". It names only a fault that hit this node during the operation. */
 function during({ slot, beganMs, endedMs }: Add | Read, { faults }: Evidence): string {
   const hit = faults.find(
     (each) =>
-      each.fault.kind in faultPhrases &&
+      stateDuring(each.fault) !== undefined &&
       each.hits(slot) &&
       each.startOn(slot) < endedMs &&
       beganMs < each.endOn(slot),
   );
-  return hit === undefined ? '' : `, while it was ${faultPhrases[hit.fault.kind]}`;
+  return hit === undefined ? '' : `, while it was ${stateDuring(hit.fault)}`;
 }
 
 /** For example "store-1 acknowledged 7 values between 4.1 s and 5.3 s, while it was cut off". */
@@ -103,7 +101,8 @@ function describePowerCut([first]: readonly Add[], { faults }: Evidence): string
   const cut = faults.find(({ fault, atMs }) => cutsPower(fault) && atMs + FAULT_DELAY_MS > first!.beganMs);
   if (cut === undefined) return '';
   const { nodes } = cut.fault;
-  return ` ${named(nodes)} lost power at ${time(Math.max(...nodes.map((slot) => cut.startOn(slot))))}.`;
+  const atMs = Math.max(...nodes.map((slot) => cut.startOn(slot)));
+  return ` ${named(nodes)} ${nodes.length > 1 ? 'were' : 'was'} ${faultWords(cut.fault)} at ${time(atMs)}.`;
 }
 
 /** Says so if a node lacked more of the `wanted` values in its first final read than in its last one. */

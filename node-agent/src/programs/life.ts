@@ -18,6 +18,7 @@
 import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
 import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
+import { faultKinds } from '@skep/contract/faults/kinds';
 import { type Backoff, backoffMs } from '@skep/host/timing';
 import { endingOf, endOfStop } from './exits.ts';
 import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
@@ -271,11 +272,11 @@ export class ProgramLife {
       this.#begin({ task: { kind: 'pause' }, fault }, outputs);
       return;
     }
-    // A pause ends with the processes that it froze. A restart also brings back a program that other faults hold.
-    const stillHolding = faults.holding.filter(({ kind }) => kind !== 'pause');
-    faults.holding = fault.kind === 'restart' ? [] : [...stillHolding, fault];
+    const graceMs = { crash: 0, restart: 0, stop: PROGRAM_STOP_MS }[fault.kind];
+    faults.holding = faults.holding.filter(({ kind }) => !faultKinds[kind].endedBy.includes(fault.kind));
+    if (fault.kind !== 'restart') faults.holding.push(fault);
     const state = faults.holding.some(isPermanent) ? 'stopped' : 'restarting';
-    this.#stop(nowMs, { state, graceMs: fault.kind === 'stop' ? PROGRAM_STOP_MS : 0, fault }, outputs);
+    this.#stop(nowMs, { state, graceMs, fault }, outputs);
   }
 
   #stop(

@@ -4,7 +4,13 @@
  * partitions machines. ShapedHost applies `degrade`, `clock` and `disk`, with the same code as on real
  * machines.
  */
-import { CONTROL_API_NODE, type Conditions, combineConditions, type Fault } from '@skep/contract';
+import {
+  CONTROL_API_NODE,
+  type Conditions,
+  combineConditions,
+  type Fault,
+  unknownFault,
+} from '@skep/contract';
 import type { Host } from '@skep/host';
 import { ShapedHost } from '@skep/host/shaped';
 import type { SimHost } from '../host/index.ts';
@@ -115,6 +121,13 @@ export class Injection {
       case 'lost-answers':
         for (const node of this.#targets(fault.nodes)) cluster.wire.dropResponses(node, fault.forMs);
         break;
+      case 'stop':
+      case 'move':
+        throw new Error(
+          `A ${fault.kind} fault needs a program, and the simulator runs none. Use another runner.`,
+        );
+      default:
+        unknownFault(fault);
     }
   }
 

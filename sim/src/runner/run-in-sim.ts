@@ -7,6 +7,8 @@ import {
   type ApiClient,
   CONTROL_API_NODE,
   type Fault,
+  isPathFault,
+  otherSideOf,
   type RunEvent,
   type RunRecord,
   type RunSample,
@@ -159,7 +161,7 @@ function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
 /** Records the nodes that a fault can make appear dead, so that replacing them is not a violation. */
 function noteImpaired(cluster: ClusterWorld, fault: Fault): void {
   if (!('forMs' in fault) || fault.forMs === undefined) return;
-  const others = fault.kind === 'partition' ? fault.from : fault.kind === 'degrade' ? fault.with : [];
+  const others = isPathFault(fault) ? otherSideOf(fault) : [];
   const concerned = new Set([...fault.nodes, ...(others ?? [...cluster.slots, CONTROL_API_NODE])]);
   for (const place of concerned) cluster.impairments.begin(place);
   cluster.world.at(cluster.nowMs + fault.forMs + FAULT_SLACK_MS, () => {

@@ -648,7 +648,19 @@ class RunRecordDownloadCounts(TypedDict):
 
 class RunRecordFault(TypedDict):
     atMs: float
-    kind: str
+    kind: Literal[
+        'crash',
+        'stop',
+        'pause',
+        'restart',
+        'partition',
+        'degrade',
+        'clock',
+        'disk',
+        'move',
+        'upgrade',
+    ]
+    words: str
     nodes: list[str]
     forMs: float
     cutsPower: NotRequired[Literal[True]]

@@ -2,6 +2,7 @@
 import {
   type ApiClient,
   type FaultView,
+  faultWords,
   formatMetric,
   groupFigure,
   type NodeView,
@@ -11,10 +12,11 @@ import { formatDuration, printable } from '../../basics/terminal/format.ts';
 
 const MAX_SHOWN_NODES = 4;
 
-/** Formats a fault, for example `pause of peer-1, peer-2`. */
-export function describeFault({ fault: { kind, nodes } }: FaultView): string {
+/** Formats a fault, for example `peer-1, peer-2 paused`. */
+export function describeFault({ fault }: FaultView): string {
+  const { nodes } = fault;
   const more = nodes.length > MAX_SHOWN_NODES ? ` and ${nodes.length - MAX_SHOWN_NODES} more` : '';
-  return printable(`${kind} of ${nodes.slice(0, MAX_SHOWN_NODES).join(', ')}${more}`);
+  return printable(`${nodes.slice(0, MAX_SHOWN_NODES).join(', ')}${more} ${faultWords(fault)}`);
 }
 
 /** Oldest first. */

@@ -1,4 +1,4 @@
-import { hasPrograms, kindOf, type NodeView } from '@skep/contract';
+import { faultWords, hasPrograms, kindOf, type NodeView } from '@skep/contract';
 import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
@@ -36,7 +36,7 @@ export function nodesCommand(perform: Perform): Command {
           const faultsOf = ({ slot }: NodeView) =>
             faults
               .filter(({ fault }) => fault.nodes.includes(slot))
-              .map((each) => `${each.fault.kind} (${timeLeft(each, context.host.clock.wallTime())})`);
+              .map((each) => `${faultWords(each.fault)} (${timeLeft(each, context.host.clock.wallTime())})`);
           const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
           const optional = ['GROUP', 'PROGRAM', 'STARTS', 'FAULTS', 'METRICS'];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');

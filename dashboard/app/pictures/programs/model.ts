@@ -3,9 +3,11 @@ import type { WorkloadCounts } from '@skep/contract';
 import { runsProgram } from '@skep/contract/cluster/kinds';
 import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
 import type { Story } from '@skep/contract/events/story';
+import { stateDuring } from '@skep/contract/faults/kinds';
 import { firstLineOf } from '@skep/contract/words';
 import { countOf, formatDuration } from '../../model/format.ts';
 import type { Words } from '../../model/headline.ts';
+import { faultLabel } from '../../model/lines.ts';
 import type { Moment } from '../../model/moment.ts';
 import type { Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';
@@ -36,17 +38,22 @@ function trafficAt({ traffic }: Recording, timeMs: number): Map<string, number> 
   return rates;
 }
 
-/** The busiest link comes first. A link is cut if it carried data until a partition separated its ends. */
+/** The busiest link comes first. A link is cut if it carried data until a fault separated its ends. */
 export const linksAt = cached(({ timeMs, faults }: Moment, recording: Recording): Link[] => {
   const rates = trafficAt(recording, timeMs);
-  for (const { slots, fromMs } of faults.filter(({ kind }) => kind === 'partition'))
-    for (const key of trafficAt(recording, fromMs).keys())
-      if (!rates.has(key) && key.split(',').filter((slot) => slots.includes(slot)).length === 1)
-        rates.set(key, 0);
+  for (const fault of faults.filter((each) => stateDuring(each) === 'cut off'))
+    for (const key of trafficAt(recording, fault.fromMs).keys())
+      if (!rates.has(key) && separates(fault, key.split(','))) rates.set(key, 0);
   return [...rates]
     .map(([key, bytesPerSecond]) => ({ ends: key.split(',') as [string, string], bytesPerSecond }))
     .sort((one, other) => other.bytesPerSecond - one.bytesPerSecond);
 });
+
+function separates({ kind, slots }: Story['faults'][number], ends: readonly string[]): boolean {
+  const count = ends.filter((slot) => slots.includes(slot)).length;
+  // Only a partition spares the links among its own nodes.
+  return kind === 'partition' ? count === 1 : count > 0;
+}
 
 function listOf(slots: readonly string[]): string {
   return slots.length > 3 ? `${slots.length} nodes` : new Intl.ListFormat('en').format(slots);
@@ -90,7 +97,7 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   });
   const ends = faults
     .slice(-2)
-    .map(({ kind, untilMs }) => `The ${kind} fault ends in ${formatDuration(untilMs - timeMs)}.`);
+    .map((fault) => `${faultLabel(fault)}, ${formatDuration(fault.untilMs - timeMs)} left.`);
   const background = [...workloadWords(recording, timeMs), ...ends, ...flags.slice(0, 3)];
   const [failure] = failuresOf(recording.outcomes, recording.endMs).filter(({ atMs }) => atMs <= timeMs);
   if (failure === undefined) return [state, ...background];

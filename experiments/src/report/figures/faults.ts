@@ -1,5 +1,6 @@
 import { clusterKindOf, formatMetric, type RunRecord } from '@skep/contract';
 import { h } from 'preact';
+import { faultTitle } from '../../statistics/first-failure.ts';
 import { conclusiveRuns } from '../../statistics/values.ts';
 import type { StudyResults } from '../../study/results.ts';
 import { type Figure, valueCell } from '../figure.ts';
@@ -13,10 +14,10 @@ const MAX_FAULTS = 100;
 
 /** The faults of a run, timed from `originMs`. */
 export function faultPeriods(run: RunRecord, originMs = 0): Period[] {
-  return run.faults.slice(0, MAX_FAULTS).map(({ atMs, forMs, kind, nodes }) => ({
-    from: atMs - originMs,
-    to: atMs + forMs - originMs,
-    title: `${kind}: ${nodes.length > 3 ? `${nodes.length} nodes` : nodes.join(', ')}`,
+  return run.faults.slice(0, MAX_FAULTS).map((fault) => ({
+    from: fault.atMs - originMs,
+    to: fault.atMs + fault.forMs - originMs,
+    title: faultTitle(fault),
     colour: FAULT_COLOUR,
   }));
 }
@@ -37,7 +38,7 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
     cells: [
       {
         text: String(run.faults.length),
-        detail: [...new Set(run.faults.map(({ kind }) => kind))].join(', '),
+        detail: [...new Set(run.faults.map(({ words }) => words))].join(', '),
       },
       valueCell(run.faults[0]?.atMs, 'ms'),
       ...withRing(valueCell(run.redeployments.length, 'count')),

@@ -1,0 +1,113 @@
+/**
+ * The one definition of each kind of fault: its target, its end, its effect on a node and its words.
+ * It imports no schemas, which keeps zod out of the dashboard.
+ */
+import type { Fault } from './fault.ts';
+
+export type FaultKind = Fault['kind'];
+
+/** The fields that the words of a fault depend on. Every `Fault` fits. */
+export interface FaultFields {
+  readonly kind: FaultKind;
+  readonly nodes?: readonly string[];
+  readonly with?: readonly string[];
+  readonly way?: 'both' | 'in' | 'out';
+  readonly lossRate?: number;
+  readonly power?: boolean;
+  readonly disk?: 'keep' | 'lose';
+}
+
+interface Definition {
+  /** Faults of `paths` have two sides. Faults of the `host` reach only Skep's own engine. */
+  readonly actsOn: 'processes' | 'address' | 'paths' | 'host';
+  /** Whether it ends the processes of a node. */
+  readonly kills: boolean;
+  /** Whether it has no effect on a node that is down. */
+  readonly needsRunningNode: boolean;
+  /** Whether other nodes stop hearing from a node that is still alive. */
+  readonly silences: 'always' | 'possibly' | 'never';
+  /** A fault ends after its `forMs`, if it has one. A later fault of these kinds ends it earlier. */
+  readonly endedBy: readonly FaultKind[];
+  /** The state of its nodes while it lasts, if it keeps them from their work. */
+  readonly state?: (fault: FaultFields) => 'down' | 'paused' | 'cut off' | 'slowed down';
+  readonly words: (fault: FaultFields) => string;
+}
+
+const killing = { actsOn: 'processes', kills: true, needsRunningNode: true, silences: 'never' } as const;
+const sparing = { kills: false, needsRunningNode: false, silences: 'never', endedBy: [] } as const;
+const ways = { both: '', in: ' (incoming only)', out: ' (outgoing only)' };
+
+const definitions = {
+  crash: { ...killing, endedBy: ['restart'], state: () => 'down', words: withLosses('killed') },
+  stop: { ...killing, endedBy: ['restart'], state: () => 'down', words: withLosses('stopped') },
+  restart: { ...killing, needsRunningNode: false, endedBy: [], words: withLosses('restarted') },
+  pause: {
+    actsOn: 'processes',
+    kills: false,
+    needsRunningNode: true,
+    silences: 'always',
+    endedBy: ['crash', 'stop', 'restart'],
+    state: () => 'paused',
+    words: () => 'paused',
+  },
+  partition: {
+    ...sparing,
+    actsOn: 'paths',
+    silences: 'always',
+    state: () => 'cut off',
+    words: ({ way = 'both' }) => `cut off${ways[way]}`,
+  },
+  degrade: {
+    ...sparing,
+    actsOn: 'paths',
+    silences: 'possibly',
+    state: ({ lossRate }) => (lossRate === 1 ? 'cut off' : 'slowed down'),
+    words: degradeWords,
+  },
+  clock: { ...sparing, actsOn: 'host', words: () => 'given a wrong clock' },
+  disk: { ...sparing, actsOn: 'host', words: () => 'given a bad disk' },
+  move: { ...sparing, actsOn: 'address', words: () => 'given a new address' },
+} satisfies Record<FaultKind, Definition>;
+
+export const faultKinds: Readonly<Record<FaultKind, Definition>> = definitions;
+
+function withLosses(verb: string): Definition['words'] {
+  return ({ power, disk }) =>
+    `${verb}${power ? ' by a power cut' : ''}${disk === 'lose' ? ' with disk loss' : ''}`;
+}
+
+function degradeWords({ lossRate, nodes = [], with: others = [] }: FaultFields): string {
+  if (!lossRate) return 'slowed down';
+  if (lossRate < 1) return `slowed down by ${Number((100 * lossRate).toPrecision(6))} % packet loss`;
+  const isMutual = nodes.length > 1 && nodes.toSorted().join() === others.toSorted().join();
+  return isMutual ? 'cut off from each other' : 'cut off';
+}
+
+/** Completes "peer-1 was …" or "3 nodes were …". */
+export const faultWords = (fault: FaultFields): string => faultKinds[fault.kind].words(fault);
+
+/** Completes "peer-1 is …" while the fault lasts. Undefined if the node goes on with its work. */
+export const stateDuring = (fault: FaultFields) => faultKinds[fault.kind].state?.(fault);
+
+type KindOn<Target> = {
+  [Kind in keyof typeof definitions]: (typeof definitions)[Kind]['actsOn'] extends Target ? Kind : never;
+}[keyof typeof definitions];
+
+function actingOn<Target extends Definition['actsOn']>(...targets: Target[]) {
+  return <F extends Pick<Fault, 'kind'>>(fault: F): fault is Extract<F, { kind: KindOn<Target> }> =>
+    targets.some((target) => target === faultKinds[fault.kind].actsOn);
+}
+
+/** Whether a fault acts on the processes of a node, and not on its network, clock or disk. */
+export const isProcessFault = actingOn('processes');
+/** Whether the agent of a program applies a fault once, instead of keeping conditions up for some time. */
+export const isProgramFault = actingOn('processes', 'address');
+/** Whether a fault acts on the traffic between its nodes and another side. */
+export const isPathFault = actingOn('paths');
+/** Whether a fault needs kernel shaping to reach programs and other clients. */
+export const isNetworkFault = actingOn('paths', 'address');
+
+/** Ends a switch over kinds of faults. The compiler rejects the call if the switch lacks a kind. */
+export function unknownFault(fault: never): never {
+  throw new Error(`The fault ${JSON.stringify(fault)} is not known. Use one version of Skep everywhere.`);
+}
