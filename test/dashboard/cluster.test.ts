@@ -182,7 +182,7 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     await tab.sees('h1', 'peer-3 was slowed down.');
     await tab.click('End it');
     await vi.waitFor(
-      async () => expect(await skep('fault', 'list')).toMatch(/degrade.*cancelled|cancelled.*degrade/),
+      async () => expect(await skep('fault', 'list')).toMatch(/peer-3 slowed down +cancelled/),
       patiently,
     );
     await tab.click('peer-3');

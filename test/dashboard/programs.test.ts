@@ -77,6 +77,10 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
     return labels.map((label) => label.textContent);
   });
   expect(overflowing).toEqual([]);
+  await skep('fault', '{kind: degrade, nodes: app, with: app, lossRate: 100%, for: 5m}');
+  await tab.sees('h1', 'app-1 and app-2 are cut off.');
+  await tab.sees('.rows rect title', 'app-1: cut off from each other');
+  await tab.sees('.feed li', 'app-1, app-2 were cut off from each other');
 
   const scenario = {
     name: 'apps',

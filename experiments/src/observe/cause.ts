@@ -51,6 +51,6 @@ function causeOf(tracker: DownloadTracker, observer: Observer): string | undefin
     return `${seeders.length === 1 ? 'the only seeder' : 'all seeders'} ${fate} before one full copy existed`;
   }
   const lasting = faults.find(({ kind, atMs, forMs }) => kind !== 'clock' && atMs + forMs > nowMs);
-  if (lasting !== undefined) return `a ${lasting.kind} fault was still active at the end`;
+  if (lasting !== undefined) return `a fault was still active at the end (${lasting.words})`;
   return isStalled ? undefined : 'the downloads were still making progress, and needed more time';
 }
