@@ -154,7 +154,7 @@ export function machineOf(name: string): { slot: string; generation: number } {
 }
 
 /** The nodes that a fault event names. It names only the first few of a long list. */
-export const faultNodesOf = (nodes: string): string[] => nodes.match(/[a-z]+-(\d+|api)/g) ?? [];
+const faultNodesOf = (nodes: string): string[] => nodes.match(/[a-z]+-(\d+|api)/g) ?? [];
 
 class Teller {
   readonly story: Story = {
