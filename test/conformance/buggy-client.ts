@@ -289,6 +289,18 @@ function talk(socket: Socket): void {
     for (const each of workers) each();
   }
 
+  function receiveHave(index: number): void {
+    if (bug('bad-peer/absurd-index')) info.pieces.readUint8(20 * index);
+    highestIndex = Math.max(highestIndex, index);
+    if (bug('asks-blindly')) offered.add(0);
+    if (!bug('peer/have')) offered.add(index);
+  }
+
+  function receiveBitfield(bits: Buffer): void {
+    if (bug('breaks-at-next-bitfield')) info.pieces.readUint8(20 * highestIndex);
+    for (let at = 0; at < 8 * bits.length; at++) if (bits[at >> 3]! & (128 >> (at & 7))) offered.add(at);
+  }
+
   function receive(id: number | undefined, body: Buffer): void {
     if (id === undefined && bug('peer/keep-alive')) throw new Error('a message without an ID');
     if (id === 0 || id === 1) isChoked = id === 0;
@@ -300,17 +312,27 @@ function talk(socket: Socket): void {
     if (id === 0 && !bug('peer/choke')) current = undefined;
     if (id === 2 && bug('crashes-at-leech')) throw new Error('cannot upload');
     if (id === 2) send(1);
-    if (id === 4 && bug('bad-peer/absurd-index')) info.pieces.readUint8(20 * body.readUint32BE(0));
-    if (id === 4) highestIndex = Math.max(highestIndex, body.readUint32BE(0));
-    if (id === 5 && bug('breaks-at-next-bitfield')) info.pieces.readUint8(20 * highestIndex);
-    if (id === 4 && bug('asks-blindly')) offered.add(0);
-    if (id === 4 && !bug('peer/have')) offered.add(body.readUint32BE(0));
-    if (id === 5)
-      for (let at = 0; at < 8 * body.length; at++) if (body[at >> 3]! & (128 >> (at & 7))) offered.add(at);
+    if (id === 4) receiveHave(body.readUint32BE(0));
+    if (id === 5) receiveBitfield(body);
     if (id === 6) serve(body);
     if (id === 7) receiveBlock(body);
     if (id === 20) receiveExtended(body[0]!, body.subarray(1));
     work();
+  }
+
+  /** Returns the bytes that it has not used. */
+  function receiveMessages(bytes: Buffer): Buffer {
+    let rest = bytes;
+    for (; !socket.destroyed; rest = rest.subarray(needed)) {
+      needed = 4 + (rest.length < 4 ? 0 : rest.readUint32BE(0));
+      if (needed > 2 ** 20 && !bug('bad-peer/absurd-length')) socket.destroy();
+      if (rest.length < needed) break;
+      receive(rest.subarray(4, needed)[0], rest.subarray(5, needed));
+      if (rest[4] !== 5 || !bug('peer/joined-unchoke')) continue;
+      [rest, needed] = [rest.subarray(needed), 4];
+      break;
+    }
+    return rest;
   }
 
   function greet(handshake: Buffer): void {
@@ -344,16 +366,7 @@ function talk(socket: Socket): void {
       greet(rest);
       rest = rest.subarray(bug('peer/joined-messages') ? Infinity : 68);
     }
-    for (; !socket.destroyed; rest = rest.subarray(needed)) {
-      needed = 4 + (rest.length < 4 ? 0 : rest.readUint32BE(0));
-      if (needed > 2 ** 20 && !bug('bad-peer/absurd-length')) socket.destroy();
-      if (rest.length < needed) break;
-      receive(rest.subarray(4, needed)[0], rest.subarray(5, needed));
-      if (rest[4] !== 5 || !bug('peer/joined-unchoke')) continue;
-      [rest, needed] = [rest.subarray(needed), 4];
-      break;
-    }
-    chunks = [rest];
+    chunks = [receiveMessages(rest)];
   });
 }
 

@@ -53,6 +53,21 @@ interface Step {
   readonly ms?: number;
 }
 
+/** Lets each new machine serve, until all slots serve or five minutes have passed. */
+async function serveAll(world: Awaited<ReturnType<typeof createWorld>>): Promise<void> {
+  for (let round = 0; round < 300; round++) {
+    for (const slot of slots) {
+      if (world.launcher.living(slot) !== undefined) {
+        const agent = await world.agent(slot);
+        await agent.serve().catch(() => undefined);
+      }
+    }
+    await world.advance(1_000);
+    const nodes = await world.nodes('bees');
+    if (nodes.every(({ state }) => state === 'serving')) break;
+  }
+}
+
 let replaced = 0;
 
 it('keeps the invariants of healing under any interleaving', {
@@ -70,15 +85,15 @@ it('keeps the invariants of healing under any interleaving', {
         for (const slot of slots) agents.set(slot, await (await world.agent(slot)).serve());
         const generations = new Map(slots.map((slot) => [slot, 1]));
         const last = { who: 0, term: 0 };
-        for (const {
-          do: what,
-          slot = 0,
-          ahead = 0,
-          back = 0,
-          times = 0,
-          ms = 0,
-          ...rest
-        } of steps as Step[]) {
+        const serve = async (name: string) => {
+          const living = world.launcher.living(name);
+          if (living === undefined) return;
+          const fresh = (await world.agent(name)) as FakeAgent;
+          generations.set(name, fresh.id.generation);
+          agents.set(name, fresh);
+          pending.push(fresh.serve().catch(() => undefined));
+        };
+        const act = async ({ do: what, slot = 0, ahead = 0, back = 0, times = 0, ms = 0, ...rest }: Step) => {
           const who = what === 'acquire' || rest.stale ? (rest.who ?? 0) : last.who;
           const term = Math.max(1, last.term + ahead);
           const agent = agents.get(slots[who]!)!;
@@ -100,31 +115,18 @@ it('keeps the invariants of healing under any interleaving', {
           } else if (what === 'crash') {
             const living = world.launcher.living(name);
             if (living !== undefined) world.launcher.crash(living.machine);
-          } else if (what === 'serve') {
-            const living = world.launcher.living(name);
-            if (living === undefined) continue;
-            const fresh = (await world.agent(name)) as FakeAgent;
-            generations.set(name, fresh.id.generation);
-            agents.set(name, fresh);
-            pending.push(fresh.serve().catch(() => undefined));
-          } else if (what === 'fail') world.launcher.failures = times;
+          } else if (what === 'serve') await serve(name);
+          else if (what === 'fail') world.launcher.failures = times;
           else if (what === 'wait') await world.advance(ms);
           else await world.restart();
+        };
+        for (const each of steps) {
+          await act(each);
           expect(world.launcher.maxAlive).toBeLessThanOrEqual(1);
         }
         await Promise.all([...pending, world.advance(1_000)]);
         // Every slot must recover eventually. Without a leader, the watchdog heals it.
-        for (let round = 0; round < 300; round++) {
-          for (const slot of slots) {
-            if (world.launcher.living(slot) !== undefined) {
-              const agent = await world.agent(slot);
-              await agent.serve().catch(() => undefined);
-            }
-          }
-          await world.advance(1_000);
-          const nodes = await world.nodes('bees');
-          if (nodes.every(({ state }) => state === 'serving')) break;
-        }
+        await serveAll(world);
         expect((await world.nodes('bees')).map(({ state }) => state)).toEqual(slots.map(() => 'serving'));
         expect(await world.launcher.list()).toHaveLength(slots.length);
         for (const [, of] of holders) expect(of.size).toBe(1);

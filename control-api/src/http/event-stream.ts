@@ -120,6 +120,13 @@ export function eventStream(
     return samples.length === 0 ? '' : format('samples', JSON.stringify(samples));
   }
 
+  function changes(isDue: boolean): string {
+    if (!isDue) return hasMoreSamples ? newSamples() : '';
+    const text = nodeChanges() + newSamples();
+    if (text !== '') shownAtMs = clock.now();
+    return text;
+  }
+
   async function next(): Promise<string | undefined> {
     while (!closing.signal.aborted && !wakeups.closed) {
       unread = false;
@@ -134,9 +141,7 @@ export function eventStream(
       const sinceShownMs = clock.now() - shownAtMs;
       // Comparing the nodes takes time, so a large cluster does it less often.
       const nodesIntervalMs = Math.max(250, record.slots.size);
-      const isDue = sinceShownMs >= nodesIntervalMs;
-      const text = (isDue ? nodeChanges() : '') + (isDue || hasMoreSamples ? newSamples() : '');
-      if (isDue && text !== '') shownAtMs = clock.now();
+      const text = changes(sinceShownMs >= nodesIntervalMs);
       if (text !== '') return text;
       const quietMs = clock.now() - sentAtMs;
       if (quietMs >= keepAliveMs) return ': still here\n\n';

@@ -8,7 +8,7 @@ import {
   parseOwnMetric,
 } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
-import { isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
+import { type Document, isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
 import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
 
 /** Time after the recovery for programs to become ready, and for the last reports. */
@@ -33,57 +33,31 @@ function amongFaults({ script, ...action }: { script?: string | object }): objec
   return { script: { ...(typeof script === 'string' ? { command: script } : script), mayFail: true } };
 }
 
-/**
- * `plan` is the parsed form of `text`, and `forMs` is a min length for the run. The result keeps the comments and the
- * layout of the user's file.
- */
-export function scenarioWith(
-  text: string,
-  plan: HuntPlan,
-  { timeline, forMs = 0 }: { timeline: readonly Timed[]; forMs?: number | undefined },
-): string {
-  const document = parseDocument(text, yamlOptions);
-  const actions: object[] = document.toJS(yamlOptions).hunt?.actions ?? [];
-  const faults = faultsIn(timeline);
-  const inOneLine = (value: object) =>
-    document.createNode(value, { flow: true, aliasDuplicateObjects: false });
-  const append = (path: string[], value: object) => {
-    if (!isSeq(document.getIn(path))) document.setIn(path, document.createNode([]));
-    document.addIn(path, inOneLine(value));
-  };
-  // Replace YAML aliases by copies. Otherwise an edit below would change every use of the anchor.
-  for (const key of ['expect', 'timeline']) {
-    let isShared = isAlias(document.get(key));
-    visit(document.get(key) as null, {
-      Alias() {
-        isShared = true;
-      },
-    });
-    if (isShared)
-      document.set(
-        key,
-        document.createNode(document.toJS(yamlOptions)[key], { aliasDuplicateObjects: false }),
-      );
-  }
-  document.delete('hunt');
-  // The runs without a power cut get the same disks, so that a control differs only in its faults.
-  if (plan.hunt.faults?.includes('power') && hasPrograms(plan.cluster))
-    document.setIn(['cluster', 'powerCuts'], true);
-  for (const each of timeline) {
-    if ('fault' in each) append(['timeline'], entryOf(each));
-    else {
-      const action = actions[each.action]!;
-      append(['timeline'], { at: seconds(each.atMs), ...(faults.length > 0 ? amongFaults(action) : action) });
-    }
-  }
+/** Adds a value to a list, in one line. */
+function append(document: Document, path: string[], value: object): void {
+  if (!isSeq(document.getIn(path))) document.setIn(path, document.createNode([]));
+  document.addIn(path, document.createNode(value, { flow: true, aliasDuplicateObjects: false }));
+}
 
-  const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
-  const { downloads, healed, metrics = [] } = plan.expect;
-  const { recoveryMs } = plan.hunt;
-  const endMs = Math.max(plan.forMs, forMs, quietMs + recoveryMs);
-  const hasFault = faults.length > 0 || plan.timeline.some(({ fault }) => fault);
-  // The recovery of programs starts when they are ready. Skep's own nodes get a fixed time, which includes their start.
-  const waitsForPrograms = hasOnlyPrograms(plan.cluster);
+/** Replaces YAML aliases by copies. Otherwise an edit would change every use of the anchor. */
+function expandAliases(document: Document, key: string): void {
+  let isShared = isAlias(document.get(key));
+  visit(document.get(key) as null, {
+    Alias() {
+      isShared = true;
+    },
+  });
+  if (!isShared) return;
+  document.set(key, document.createNode(document.toJS(yamlOptions)[key], { aliasDuplicateObjects: false }));
+}
+
+/** Moves the deadlines of the expected metrics behind the faults, which end at `quietMs`. */
+function postponeMetrics(
+  document: Document,
+  { cluster, expect: { metrics = [] } }: HuntPlan,
+  { quietMs, endMs, hasFault }: { quietMs: number; endMs: number; hasFault: boolean },
+): void {
+  const waitsForPrograms = hasOnlyPrograms(cluster);
   for (const [index, { metric, holds, withinMs, fromMs }] of metrics.entries()) {
     const entry = document.getIn(['expect', 'metrics', index]);
     const hasSamples = isOwnMetric(metric) || !isRunMetric(metric);
@@ -96,8 +70,42 @@ export function scenarioWith(
     if (withinMs !== undefined) for (const key of ['within', 'from']) entry.delete(key);
     if (!waitsForPrograms) entry.set('until', seconds(withinMs === undefined ? endMs : quietMs + withinMs));
   }
+}
+
+/**
+ * `plan` is the parsed form of `text`, and `forMs` is a min length for the run. The result keeps the comments and the
+ * layout of the user's file.
+ */
+export function scenarioWith(
+  text: string,
+  plan: HuntPlan,
+  { timeline, forMs = 0 }: { timeline: readonly Timed[]; forMs?: number | undefined },
+): string {
+  const document = parseDocument(text, yamlOptions);
+  const actions: object[] = document.toJS(yamlOptions).hunt?.actions ?? [];
+  const faults = faultsIn(timeline);
+  expandAliases(document, 'expect');
+  expandAliases(document, 'timeline');
+  document.delete('hunt');
+  // The runs without a power cut get the same disks, so that a control differs only in its faults.
+  if (plan.hunt.faults?.includes('power') && hasPrograms(plan.cluster))
+    document.setIn(['cluster', 'powerCuts'], true);
+  const steps = faults.length > 0 ? actions.map(amongFaults) : actions;
+  for (const each of timeline) {
+    const entry = 'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...steps[each.action] };
+    append(document, ['timeline'], entry);
+  }
+
+  const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
+  const { downloads, healed, metrics = [] } = plan.expect;
+  const { recoveryMs } = plan.hunt;
+  const endMs = Math.max(plan.forMs, forMs, quietMs + recoveryMs);
+  const hasFault = faults.length > 0 || plan.timeline.some(({ fault }) => fault);
+  // The recovery of programs starts when they are ready. Skep's own nodes get a fixed time, which includes their start.
+  const waitsForPrograms = hasOnlyPrograms(plan.cluster);
+  postponeMetrics(document, plan, { quietMs, endMs, hasFault });
   const expectAt = (untilMs: number, metric: string, atLeast: unknown) =>
-    append(['expect', 'metrics'], { metric, atLeast, until: seconds(untilMs) });
+    append(document, ['expect', 'metrics'], { metric, atLeast, until: seconds(untilMs) });
   if (downloads) document.setIn(['expect', 'downloads', 'within'], seconds(quietMs + downloads.withinMs));
   // `downloads` counts only a peer's first download, and not the one after it has lost its disk.
   if (downloads && faults.some(({ fault }) => 'disk' in fault && fault.disk === 'lose'))

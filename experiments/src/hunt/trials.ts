@@ -99,25 +99,28 @@ export class Trials {
       running.size < Math.min(jobs, this.#port.jobs()) &&
       goesOn?.() !== false &&
       !untaken.values().some((result) => result && isEnough?.(result));
+    const startTrials = () => {
+      while (mayStart()) {
+        const trial: Trial | undefined = unaffordable ?? waiting.next().value;
+        if (trial === undefined) break;
+        unaffordable = this.#port.canAfford?.(trial) === false ? trial : undefined;
+        if (unaffordable && running.size === 0) throw new BudgetSpent();
+        if (unaffordable) break;
+        const outcome = Promise.allSettled([this.#port.run(trial, cancel.signal)]);
+        running.set(
+          trial,
+          outcome.then(([settled]) => [trial, settled]),
+        );
+        untaken.set(trial, undefined);
+      }
+    };
     const receive = (result: TrialResult) => {
       this.#onResult(result);
       return endsAtOnce?.(result);
     };
     try {
       for (;;) {
-        while (mayStart()) {
-          const trial: Trial | undefined = unaffordable ?? waiting.next().value;
-          if (trial === undefined) break;
-          unaffordable = this.#port.canAfford?.(trial) === false ? trial : undefined;
-          if (unaffordable && running.size === 0) throw new BudgetSpent();
-          if (unaffordable) break;
-          const outcome = Promise.allSettled([this.#port.run(trial, cancel.signal)]);
-          running.set(
-            trial,
-            outcome.then(([settled]) => [trial, settled]),
-          );
-          untaken.set(trial, undefined);
-        }
+        startTrials();
         if (running.size === 0) return undefined;
         const [ended, settled] = await Promise.race(running.values());
         running.delete(ended);

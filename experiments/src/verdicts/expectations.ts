@@ -152,29 +152,23 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
   return {
     name: 'downloads',
     evaluate({ nowMs, timelineDone, downloads }) {
-      let [inTime, pending, leeches] = [0, 0, 0];
-      const wrong: string[] = [];
-      let failed = false;
-      for (const tracker of downloads) {
-        let [good, open] = [0, 0];
-        for (const { slot, sinceMs, finished, isCorrupt } of tracker.leeches) {
-          if (isCorrupt) wrong.push(slot);
-          if (finished !== undefined && finished.tookMs <= withinMs) good += 1;
-          else if (finished === undefined && !isCorrupt && nowMs <= sinceMs + withinMs) open += 1;
-        }
-        const count = tracker.leeches.length;
-        const needed = Math.ceil(share * count - 1e-9);
-        if (good + open < needed) failed = true;
-        inTime += good;
-        pending += open;
-        leeches += count;
-      }
-      let detail = `${inTime} of ${leeches} downloads complete within ${formatTime(withinMs)}`;
+      const all = downloads.flatMap((tracker) => tracker.leeches);
+      const isInTime = ({ finished }: (typeof all)[number]) =>
+        finished !== undefined && finished.tookMs <= withinMs;
+      const isPending = all.some(
+        ({ finished, isCorrupt, sinceMs }) =>
+          finished === undefined && !isCorrupt && nowMs <= sinceMs + withinMs,
+      );
+      const wrong = all.filter(({ isCorrupt }) => isCorrupt).map(({ slot }) => slot);
+      const failed = downloads.some(
+        ({ leeches }) => leeches.filter(isInTime).length < Math.ceil(share * leeches.length - 1e-9),
+      );
+      let detail = `${all.filter(isInTime).length} of ${all.length} downloads complete within ${formatTime(withinMs)}`;
       if (wrong.length > 0) detail += `; ${wrong.length} have the wrong SHA-256, such as ${wrong[0]}`;
       if (share < 1) detail += `; ${Math.round(share * 100)} % required`;
       // Do not pass before the timeline is done, because it may still add leeches.
-      if (!timelineDone || downloads.length === 0 || pending > 0) return { outcome: 'undecided', detail };
-      return { outcome: leeches > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', detail };
+      if (!timelineDone || downloads.length === 0 || isPending) return { outcome: 'undecided', detail };
+      return { outcome: all.length > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', detail };
     },
   };
 }

@@ -2,7 +2,6 @@
  * Magnet links (BEP 9) identify a torrent by its infohash and may list trackers and peers. They are untrusted
  * input, so the parser validates them and limits their size.
  */
-
 import { type Address, formatAddress, isHostName, parseAddress } from '@skep/host';
 import { concatBytes, encodeFileName, equalBytes, fromHex, toHex } from '@skep/host/bytes';
 import { listed, MetainfoError } from './errors.ts';
@@ -45,62 +44,65 @@ const wrappings = ['""', "''", '<>'];
  * invalid ones. Throws MetainfoError if the text is not a magnet link with an infohash.
  */
 export function parseMagnet(text: string): Magnet {
-  const link = unwrap(text.trim());
-  if (link.slice(0, SCHEME.length).toLowerCase() !== SCHEME)
-    throw notMagnet(`it does not begin with '${SCHEME}'`);
-  if (link.length > MAX_MAGNET_LENGTH) throw notMagnet(`it is longer than ${MAX_MAGNET_LENGTH} characters`);
-
-  const topics: string[] = [];
-  let displayName: string | undefined;
+  const parameters = parametersOf(text);
+  const valuesOf = (wanted: string) =>
+    parameters.filter(({ key }) => key === wanted).map(({ encoded }) => encoded);
   const trackers = new Set<string>();
   const peers = new Map<string, Address>();
-  const ignored: string[] = [];
-  const warnings: string[] = [];
   const webSeeds = new Set<string>();
   const selection: [number, number][] = [];
-  // A link copied from the source of a web page has '&amp;' between its parameters.
-  for (const parameter of link.slice(SCHEME.length).split(/&(?:amp;)?/i)) {
-    const equals = parameter.indexOf('=');
-    if (equals < 0) continue;
-    // Several topics or trackers may be numbered: xt.1, tr.2.
-    const key = parameter
-      .slice(0, equals)
-      .trim()
-      .toLowerCase()
-      .replace(/\.\d*$/, '');
-    const encoded = parameter.slice(equals + 1);
-    if (key === 'xt') {
-      topics.push(decodePercent(encoded).trim());
-    } else if (key === 'dn') {
-      // Many programs encode spaces as '+', as HTML forms do.
-      displayName ??= decodePercent(encoded.replaceAll('+', ' '));
-    } else if (key === 'tr' || key === 'ws') {
+  const ignored: string[] = [];
+  /** Stores the valid parts of a parameter. Returns false if it has others. */
+  const add = (key: string, encoded: string): boolean => {
+    if (key === 'tr' || key === 'ws') {
       const [urls, max] = key === 'tr' ? [trackers, MAX_TRACKERS] : [webSeeds, MAX_WEB_SEEDS];
       const url = decodeTrackerUrl(percentBytes(encoded));
-      if (url === undefined || /%(?![0-9a-f]{2})/i.test(encoded)) ignored.push(parameter);
-      else if (url !== '' && urls.size < max) urls.add(url);
+      if (url === undefined || /%(?![0-9a-f]{2})/i.test(encoded)) return false;
+      if (url !== '' && urls.size < max) urls.add(url);
     } else if (key === 'so') {
       const ranges = decodePercent(encoded).split(',').map(parseRange);
-      if (ranges.includes(undefined)) ignored.push(parameter);
       selection.push(...ranges.filter((range) => range !== undefined));
+      return !ranges.includes(undefined);
     } else if (key === 'x.pe') {
       const peer = parsePeer(decodePercent(encoded).trim());
-      if (peer === undefined) ignored.push(parameter);
-      else if (peers.size < MAX_PEERS) peers.set(formatAddress(peer), peer);
+      if (peer === undefined) return false;
+      if (peers.size < MAX_PEERS) peers.set(formatAddress(peer), peer);
     }
-  }
-  const { hasOthers, ...hashes } = findInfoHashes(topics);
+    return true;
+  };
+  for (const { parameter, key, encoded } of parameters) if (!add(key, encoded)) ignored.push(parameter);
+  // Many programs encode spaces as '+', as HTML forms do.
+  const [displayName] = valuesOf('dn').map((name) => decodePercent(name.replaceAll('+', ' ')));
+  const { hasOthers, ...hashes } = findInfoHashes(valuesOf('xt').map((topic) => decodePercent(topic).trim()));
+  const warnings: string[] = [];
   if (hasOthers) warnings.push('The magnet link lists several torrents. Skep uses the first.');
   if (ignored.length > 0) warnings.push(`Invalid parts of the magnet link were ignored: ${listed(ignored)}.`);
   return {
     ...hashes,
-    ...(webSeeds.size === 0 ? {} : { webSeeds: [...webSeeds] }),
-    ...(selection.length === 0 ? {} : { selection }),
-    ...(displayName === undefined ? {} : { displayName }),
+    ...(webSeeds.size > 0 && { webSeeds: [...webSeeds] }),
+    ...(selection.length > 0 && { selection }),
+    ...(displayName !== undefined && { displayName }),
     trackers: [...trackers],
     peers: [...peers.values()],
     warnings,
   };
+}
+
+/** Splits a link into its parameters. Throws MetainfoError if the text is not a magnet link. */
+function parametersOf(text: string) {
+  const link = unwrap(text.trim());
+  if (link.slice(0, SCHEME.length).toLowerCase() !== SCHEME)
+    throw notMagnet(`it does not begin with '${SCHEME}'`);
+  if (link.length > MAX_MAGNET_LENGTH) throw notMagnet(`it is longer than ${MAX_MAGNET_LENGTH} characters`);
+  // A link copied from the source of a web page has '&amp;' between its parameters.
+  const parameters = link.slice(SCHEME.length).split(/&(?:amp;)?/i);
+  return parameters.flatMap((parameter) => {
+    const equals = parameter.indexOf('=');
+    if (equals < 0) return [];
+    const name = parameter.slice(0, equals).trim().toLowerCase();
+    // Several topics or trackers may be numbered: xt.1, tr.2.
+    return { parameter, key: name.replace(/\.\d*$/, ''), encoded: parameter.slice(equals + 1) };
+  });
 }
 
 /** Inverse of `parseMagnet`. */

@@ -29,6 +29,12 @@ function splitTerms(seed: number, planted: Planted = {}, replacing = true): numb
     },
   });
   const pick = () => slots[Math.floor(world.random() * slots.length)]!;
+  const declareDead = (target: string) => {
+    const member = world.node(target).id;
+    for (const slot of slots)
+      if (slot !== target)
+        world.step(slot, { type: 'death-observed', member, evidence: 'injected by the test' });
+  };
   for (let round = 0; round < 60; round += 1) {
     world.run(world.random() * 120);
     const what = world.random();
@@ -42,14 +48,8 @@ function splitTerms(seed: number, planted: Planted = {}, replacing = true): numb
       const one = pick();
       world.partition([[one], slots.filter((slot) => slot !== one)]);
     } else if (what < 0.92) world.partition(undefined);
-    else if (what < 0.96) {
-      const target = pick();
-      for (const slot of slots) {
-        const member = world.node(target).id;
-        if (slot !== target)
-          world.step(slot, { type: 'death-observed', member, evidence: 'injected by the test' });
-      }
-    } else if (what < 0.98) {
+    else if (what < 0.96) declareDead(pick());
+    else if (what < 0.98) {
       // Trigger a leadership transfer. The node rejoins only after a crash and restart.
       world.step(world.leader() ?? pick(), { type: 'leave' });
     } else if (replacing) world.replace(pick(), highestTerm(world));

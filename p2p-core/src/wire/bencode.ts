@@ -79,6 +79,8 @@ export interface DecodedBencode {
   readonly ranges: ReadonlyMap<string, ByteRange>;
 }
 
+type Container = BencodeValue[] | BencodeDict;
+
 const DEFAULT_MAX_DEPTH = 100;
 const DEFAULT_MAX_TOKENS = 3_000_000;
 const DEFAULT_MAX_BYTES = 10_000_000;
@@ -178,68 +180,53 @@ export class BencodeReader {
     /** Where the current value of the outermost dictionary starts. */
     let start = 0;
     // The stack of enclosing containers, with the pending key of each dictionary.
-    const parents: (BencodeValue[] | BencodeDict)[] = [];
-    const parentKeys: (string | undefined)[] = [];
-    let list: BencodeValue[] | undefined;
-    let dict: BencodeDict | undefined;
-    let key: string | undefined;
+    const parents: (Container | undefined)[] = [];
+    const parentKeys: string[] = [];
+    let container: Container | undefined;
+    let key = '';
 
     for (;;) {
-      const byte = bytes[this.end];
       let value: BencodeValue;
-
-      if (byte === END && key === undefined && (list !== undefined || dict !== undefined)) {
+      if (container !== undefined && bytes[this.end] === END) {
         this.end++;
-        value = list ?? dict!;
-        const parent = parents.pop();
-        key = parentKeys.pop();
-        list = undefined;
-        dict = undefined;
-        if (parent instanceof Map) dict = parent;
-        else list = parent;
+        value = container;
+        container = parents.pop();
+        key = parentKeys.pop()!;
       } else {
-        if (--this.#tokensLeft < 0) {
-          throw new BencodeError('too-many-tokens', 'too many values', this.end);
-        }
-        if (dict !== undefined && key === undefined) {
+        if (container instanceof Map) {
+          this.#countToken();
           key = this.#readKey();
-          if (parents.length === 0) start = this.end;
-          continue;
         }
+        if (parents.length === 1) start = this.end;
+        this.#countToken();
+        const byte = bytes[this.end];
         if (byte === DICTIONARY || byte === LIST) {
-          const outer = list ?? dict;
-          if (outer !== undefined) {
-            parents.push(outer);
-            parentKeys.push(key);
-          }
-          if (parents.length >= this.#maxDepth) {
-            throw new BencodeError('too-deep', 'lists and dictionaries are nested too deeply', this.end);
-          }
-          this.end++;
-          key = undefined;
-          list = byte === LIST ? [] : undefined;
-          dict = byte === LIST ? undefined : new Map();
+          parents.push(container);
+          parentKeys.push(key);
+          container = this.#openContainer(parents.length);
           continue;
         }
         value = byte === INTEGER ? this.#readInteger() : this.#readString();
       }
 
-      if (dict !== undefined && this.#isTolerant && dict.has(key!)) {
-        key = undefined;
-      } else if (dict !== undefined) {
-        const sizeBefore = dict.size;
-        dict.set(key!, value);
-        if (dict.size === sizeBefore) {
-          throw new BencodeError('duplicate-key', 'a dictionary has the same key twice', this.end);
-        }
-        if (parents.length === 0) ranges?.set(key!, { start, end: this.end });
-        key = undefined;
-      } else if (list !== undefined) {
-        list.push(value);
-      } else {
-        return value;
-      }
+      if (container === undefined) return value;
+      if (Array.isArray(container)) container.push(value);
+      else if (!container.has(key)) {
+        container.set(key, value);
+        if (parents.length === 1) ranges?.set(key, { start, end: this.end });
+      } else if (!this.#isTolerant)
+        throw new BencodeError('duplicate-key', 'a dictionary has the same key twice', this.end);
     }
+  }
+
+  #countToken(): void {
+    if (--this.#tokensLeft < 0) throw new BencodeError('too-many-tokens', 'too many values', this.end);
+  }
+
+  #openContainer(depth: number): Container {
+    if (depth > this.#maxDepth)
+      throw new BencodeError('too-deep', 'lists and dictionaries are nested too deeply', this.end);
+    return this.#bytes[this.end++] === LIST ? [] : new Map();
   }
 
   #readKey(): string {

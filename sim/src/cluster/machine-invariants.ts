@@ -2,6 +2,7 @@
 import { formatMachineId } from '@skep/contract';
 import type { ClusterParts } from './cluster-parts.ts';
 import type { Finding, Invariant } from './invariant.ts';
+import type { Exchange } from './wire.ts';
 
 export function oldGenerationsAreRefused(): Invariant {
   const stopRevisions = new Set<string>();
@@ -30,22 +31,23 @@ export function oldGenerationsAreRefused(): Invariant {
       const { slot, generation } = request.machine;
       const fenced = generation < currentOf(world, slot);
       const name = formatMachineId(request.machine);
+      // A replaced machine may keep reporting, but it must receive only the `stop` command.
+      const checkReport = ({ commands, revision }: Exchange['answer']): Finding => {
+        const stops = commands?.length === 1 && commands[0].kind === 'stop';
+        if (stops) stopRevisions.add(revision);
+        if (!fenced || stops || (commands === undefined && stopRevisions.has(revision))) return undefined;
+        // Most reports write nothing. The control API answers them from memory, so it knows of a
+        // replacement only after the store has confirmed the commit.
+        if (world.nowMs - replacedAtMs.get(slot)! <= world.rows.maxLatencyMs) return undefined;
+        return `a report from ${name} was accepted, but its slot is at generation ${currentOf(world, slot)}`;
+      };
       return ({ status, answer }) => {
         if (status >= 300) return undefined;
         switch (request.kind) {
           case 'join':
             return fenced ? `${name} joined after it was replaced` : undefined;
-          case 'report': {
-            // A replaced machine may keep reporting, but it must receive only the `stop` command.
-            const { commands, revision } = answer;
-            const stops = commands?.length === 1 && commands[0].kind === 'stop';
-            if (stops) stopRevisions.add(revision);
-            if (!fenced || stops || (commands === undefined && stopRevisions.has(revision))) return undefined;
-            // Most reports write nothing. The control API answers them from memory, so it knows of a
-            // replacement only after the store has confirmed the commit.
-            if (world.nowMs - replacedAtMs.get(slot)! <= world.rows.maxLatencyMs) return undefined;
-            return `a report from ${name} was accepted, but its slot is at generation ${currentOf(world, slot)}`;
-          }
+          case 'report':
+            return checkReport(answer);
           case 'lease':
             return fenced && answer.granted
               ? `${name} was granted the lease after it was replaced`

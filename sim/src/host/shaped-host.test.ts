@@ -100,11 +100,15 @@ test('bytes arrive intact and in order under randomly changing conditions', asyn
           );
           const { client, server } = await connect(a, b, B);
           const sent: Record<'a' | 'b', Uint8Array[]> = { a: [], b: [] };
+          const sides = {
+            a: { host: a, connection: client.connection, file: content[0]! },
+            b: { host: b, connection: server.connection, file: content[1]! },
+          };
           let round = 0;
           for (const { pauseMs, side, conditions, send } of steps) {
             round++;
-            const { connection } = side === 'a' ? client : server;
-            if (conditions !== undefined) (side === 'a' ? a : b).setConditions(conditions);
+            const { host, connection, file } = sides[side];
+            if (conditions !== undefined) host.setConditions(conditions);
             if (typeof send === 'number') {
               const bytes = new Uint8Array(send).fill(round);
               sent[side].push(bytes);
@@ -112,7 +116,7 @@ test('bytes arrive intact and in order under randomly changing conditions', asyn
             } else {
               const header = Uint8Array.of(255, round);
               connection.sendBlocks(
-                side === 'a' ? content[0]! : content[1]!,
+                file,
                 send.map(([offset, length]) => ({ header: header.slice(), offset, length })),
               );
               for (const [offset, length] of send)

@@ -174,24 +174,25 @@ async function check(context: Context, command: string | undefined, flags: Check
   const ok = judged.every((result) => !result.isProblem);
   const durationMs = Math.round(host.clock.now() - startMs);
   printSummary(context, judged, durationMs);
-  const write = (path: string, text: string) => host.files.writeAtomic(path, new TextEncoder().encode(text));
   if (flags.junit) writeJunit(flags.junit, 'skep check', judged.map(junitCaseOf));
   const file = flags.expectedFailures;
-  if (flags.update && ok) await write(file!, formatExpected(results));
-  const problems = judged
-    .filter((result) => result.isProblem && result.verdict !== 'skipped')
-    .map(({ id }) => id);
-  if (flags.update)
-    output.line(ok ? `Wrote ${file}.` : `Did not write ${file}, because the first case must pass.`);
-  else if (file)
-    output.line(
-      ok ? `The results match ${file}.` : `The results differ from ${file}: ${problems.join(', ')}`,
-    );
+  if (flags.update && ok)
+    await host.files.writeAtomic(file!, new TextEncoder().encode(formatExpected(results)));
+  if (file) output.line(comparisonOf(judged, flags));
   output.result({ ok, client: subject.name, counts: countVerdicts(results), durationMs, cases: judged });
   if (ok) return exitCodes.ok;
   const verdicts = new Set(judged.flatMap(({ isProblem, verdict }) => (isProblem ? [verdict] : [])));
   verdicts.delete('skipped');
   return verdicts.size === 1 && verdicts.has('inconclusive') ? exitCodes.inconclusive : exitCodes.failed;
+}
+
+/** Says how the results relate to the file of expected failures. */
+function comparisonOf(judged: readonly Judged[], { update, expectedFailures: file }: CheckFlags): string {
+  const problems = judged.filter((result) => result.isProblem);
+  if (problems.length === 0) return update ? `Wrote ${file}.` : `The results match ${file}.`;
+  if (update) return `Did not write ${file}, because the first case must pass.`;
+  const ids = problems.filter(({ verdict }) => verdict !== 'skipped').map(({ id }) => id);
+  return `The results differ from ${file}: ${ids.join(', ')}`;
 }
 
 function choose(names: readonly string[] | undefined): readonly Case[] {

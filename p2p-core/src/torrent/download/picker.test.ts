@@ -325,6 +325,7 @@ test('under churn, requests only missing blocks, repeats them only in the end ga
       const world = new World({ pieces: 12, blocks: 3, tail: 20_000, maxPieces: 4, seed });
       const peers: P[] = [];
       const some = () => [...Array(12).keys()].filter(() => random.float() < 0.5);
+      const newPeer = () => world.peer('p', random.float() < 0.3 ? 'all' : some());
       const ask = (peer: P, count: number) => {
         const others = new Set(peers.filter((other) => other !== peer).flatMap((other) => [...other.asked]));
         const before = new Set(peer.asked);
@@ -348,20 +349,21 @@ test('under churn, requests only missing blocks, repeats them only in the end ga
           peer.late?.clear();
         }
       };
-      const answer = (peer: P, outcome: 'stored' | 'corrupt') => {
-        const [key] = peer.asked;
-        if (key !== undefined) world.deliver(peer, world.picker.blockAt(key), outcome);
+      const answer = (peer: P, outcome: 'stored' | 'corrupt', count = 1) => {
+        for (let i = 0; i < count; i++) {
+          const [key] = peer.asked;
+          if (key !== undefined) world.deliver(peer, world.picker.blockAt(key), outcome);
+        }
       };
       for (const { action, target, count } of steps) {
         const peer = peers[target % Math.max(1, peers.length)];
-        if (action === 0 || peer === undefined)
-          peers.push(world.peer('p', random.float() < 0.3 ? 'all' : some()));
+        if (action === 0 || peer === undefined) peers.push(newPeer());
         else if (action === 1) world.picker.removePeer(peers.splice(peers.indexOf(peer), 1)[0]!);
         else if (action === 2) world.picker.releaseAll(peer);
         else if (action === 3) world.picker.peerHas(peer, target % 12);
         else if (action === 4) answer(peer, 'corrupt');
         else if (action < 7) ask(peer, count);
-        else for (let i = 0; i < count; i++) answer(peer, 'stored');
+        else answer(peer, 'stored', count);
         expect(world.buffers).toBeLessThanOrEqual(4);
       }
       for (const peer of peers) world.picker.removePeer(peer);

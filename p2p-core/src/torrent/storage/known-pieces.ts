@@ -110,24 +110,29 @@ export function classifyFiles<File extends FileOnDisk>(
       unfinished.push(file);
       continue;
     }
-    // After a power loss or a stop during the first piece, only the inode identifies our file.
-    const isSameFile = inodeOf(now.identity) === recordedInode(record);
-    // A file that is too long is not ours, because Skep never exceeds the length in the torrent.
-    const mayBeCut = now.sizeBytes === length || now.sizeBytes % BLOCK_BYTES === 0;
-    const isOwn = record !== undefined && now.sizeBytes <= length && (mayBeCut || matchingBytes > 0);
-    if (isOwn && (isSameFile || matchingBytes > 0)) changed.push(file);
+    if (isOwnFile(file, record, matchingBytes)) changed.push(file);
     else if (isWrong) differing.push({ file, wrong });
     else unverified.push(file);
   }
   // Do not blame a file for a bad piece that it shares with an incomplete or wrongly sized file.
-  const explained = new Set(
-    [...unfinished, ...changed].flatMap((file) => [file.firstPiece, file.endPiece - 1]),
-  );
   const hasWrongSize = (file: File) => file.stat!.sizeBytes !== file.length;
-  for (const { file, wrong } of differing)
-    if (hasWrongSize(file)) for (const piece of wrong) explained.add(piece);
+  const explained = new Set([
+    ...[...unfinished, ...changed].flatMap((file) => [file.firstPiece, file.endPiece - 1]),
+    ...differing.flatMap(({ file, wrong }) => (hasWrongSize(file) ? wrong : [])),
+  ]);
   const foreign: File[] = [];
   for (const { file, wrong } of differing)
     (hasWrongSize(file) || wrong.some((piece) => !explained.has(piece)) ? foreign : unverified).push(file);
   return { foreign, unverified, changed };
+}
+
+/** Whether Skep wrote this file, which exists and has changed since `record`. */
+function isOwnFile({ length, stat }: FileOnDisk, record: FileRecord | undefined, validBytes: number) {
+  const { sizeBytes, identity } = stat!;
+  // A file that is too long is not ours, because Skep never exceeds the length in the torrent.
+  if (record === undefined || sizeBytes > length) return false;
+  if (validBytes > 0) return true;
+  // After a power loss or a stop during the first piece, only the inode identifies our file.
+  const mayBeCut = sizeBytes === length || sizeBytes % BLOCK_BYTES === 0;
+  return mayBeCut && inodeOf(identity) === recordedInode(record);
 }

@@ -327,12 +327,15 @@ describe('reliability', () => {
             for (const end of heals.splice(0)) end();
           };
           const heals: (() => void)[] = [];
+          const send = (from: TcpConnection, log: Uint8Array[], amount: number) => {
+            const bytes = pattern(amount).map((byte) => byte ^ sent.length);
+            log.push(bytes);
+            from.send(bytes);
+          };
           const act = ({ what, amount }: Step): void => {
-            if (what === 'send' || what === 'sendBack') {
-              const bytes = pattern(amount).map((byte) => byte ^ sent.length);
-              (what === 'send' ? sent : sentBack).push(bytes);
-              (what === 'send' ? connection : accepted!).send(bytes);
-            } else if (what === 'pause') far.pause();
+            if (what === 'send') send(connection, sent, amount);
+            else if (what === 'sendBack') send(accepted!, sentBack, amount);
+            else if (what === 'pause') far.pause();
             else if (what === 'resume') far.resume();
             else if (what === 'cut') heals.push(world.partition([near.address], [far.address]));
             else if (what === 'cutOut') heals.push(world.cutOneWay([near.address], [far.address]));
