@@ -190,13 +190,8 @@ class Teller {
     else if (kind === 'node-removed') this.#leave(slot, 'removed');
     else if (kind === 'node-killed') this.#fault({ kind: 'crash', slots: [slot] }, 0);
     else if (kind === 'node-dead') this.#died({ slot, generation });
-    else if (kind === 'member-dead' && !this.#isSilenced(slot)) this.#died(machineOf(data.member), slot);
-    else if (kind === 'member-suspected' && !this.#isSilenced(slot)) this.#suspect(machineOf(data.member));
-    else if (kind === 'member-refuted') this.#refute(machineOf(data.member));
     else if (kind === 'redeployment-accepted') this.#replace(slot, generation, data.cause);
     else if (kind === 'generation-gone') this.#gone(slot, generation);
-    else if (kind === 'lease-granted') this.#lead(slot ?? 'watchdog', data.term);
-    else if (kind === 'lease-lost' && data.term === this.story.leaderships.at(-1)?.term) this.#depose(slot);
     else if (kind === 'torrent-added') torrents.set(data.infoHash, { fromMs: atMs, untilMs: Infinity });
     else if (kind === 'torrent-removed') {
       const { infoHash } = data;
@@ -206,7 +201,15 @@ class Teller {
     } else if (kind === 'fault-ended') {
       const fault = faults.findLast(({ id }) => id === data.fault);
       if (fault) fault.untilMs = Math.min(fault.untilMs, atMs);
-    }
+    } else this.#readRing(event);
+  }
+
+  #readRing({ kind, data, slot }: StoryEvent): void {
+    if (kind === 'member-dead' && !this.#isSilenced(slot)) this.#died(machineOf(data.member), slot);
+    else if (kind === 'member-suspected' && !this.#isSilenced(slot)) this.#suspect(machineOf(data.member));
+    else if (kind === 'member-refuted') this.#refute(machineOf(data.member));
+    else if (kind === 'lease-granted') this.#lead(slot ?? 'watchdog', data.term);
+    else if (kind === 'lease-lost' && data.term === this.story.leaderships.at(-1)?.term) this.#depose(slot);
   }
 
   get #leader(): string | undefined {

@@ -123,6 +123,32 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return context.isFirst(`dead ${slot}@${generation}`)
         ? ['dead', `${slot} has exited: ${data.evidence}.`]
         : undefined;
+    case 'torrent-added':
+      return ['seed', `${context.nameOf(data.infoHash)} was added.`];
+    case 'torrent-removed':
+      return ['gone', `${context.nameOf(data.infoHash)} was removed.`];
+    case 'content-complete':
+      return ['done', `${slot} has a verified copy of ${context.nameOf(data.infoHash)}.`];
+    case 'peer-banned':
+      return ['cut', `${slot} banned a peer. ${data.reason}`];
+    case 'program-event':
+      return ['ok', `${slot} reports: ${data.message}`];
+    case 'program-ready':
+      return data.start > 1 ? ['ok', `The program of ${slot} is ready again.`] : undefined;
+    case 'program-exited':
+      return ['gone', `The program of ${slot} has finished.`];
+    case 'program-failed':
+      return ['dead', `The program of ${slot} failed: ${data.message}`];
+    case 'events-lost':
+      return ['doubt', `${countOf(data.count, 'event')} of ${slot} did not arrive.`];
+    default:
+      return replacementWordsOf(event, context);
+  }
+}
+
+function replacementWordsOf(event: StoryEvent, context: Context): Words | undefined {
+  const { kind, slot, generation, data, atMs } = event;
+  switch (kind) {
     case 'redeployment-accepted':
       return ['new', `${requesterOf(data.by)} asked for a new ${slot}.`];
     case 'redeployment-refused':
@@ -143,24 +169,6 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
         ? undefined
         : ['ok', `${slot} serves again after ${formatDuration(atMs - fromMs)}.`];
     }
-    case 'torrent-added':
-      return ['seed', `${context.nameOf(data.infoHash)} was added.`];
-    case 'torrent-removed':
-      return ['gone', `${context.nameOf(data.infoHash)} was removed.`];
-    case 'content-complete':
-      return ['done', `${slot} has a verified copy of ${context.nameOf(data.infoHash)}.`];
-    case 'peer-banned':
-      return ['cut', `${slot} banned a peer. ${data.reason}`];
-    case 'program-event':
-      return ['ok', `${slot} reports: ${data.message}`];
-    case 'program-ready':
-      return data.start > 1 ? ['ok', `The program of ${slot} is ready again.`] : undefined;
-    case 'program-exited':
-      return ['gone', `The program of ${slot} has finished.`];
-    case 'program-failed':
-      return ['dead', `The program of ${slot} failed: ${data.message}`];
-    case 'events-lost':
-      return ['doubt', `${countOf(data.count, 'event')} of ${slot} did not arrive.`];
     default:
       return undefined;
   }

@@ -1,5 +1,4 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
-
 import type { NodeView } from '@skep/contract';
 import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
 import { roleOf } from '@skep/contract/cluster/slot-names';
@@ -118,10 +117,7 @@ export function momentOf(
   const metric =
     metrics.find((name) => name === wantedMetric) ?? (recording.torrents.size > 0 ? undefined : metrics[0]);
   const isPresent = recording.isLive && timeMs >= nowMs;
-  const nodes: NodeMoment[] = [];
-  for (const slot of recording.slots) {
-    const change = changeAt(recording, slot, timeMs);
-    if (change === undefined || change.life === 'removed') continue;
+  const stateOf = (slot: string, change: NonNullable<ReturnType<typeof changeAt>>) => {
     const program = recording.programs.get(slot)?.findLast(({ atMs }) => atMs <= timeMs);
     const shown = change.life === 'serving' && program?.generation === change.generation ? program : change;
     let state = shown.life as State;
@@ -140,6 +136,12 @@ export function momentOf(
       else if (live?.suspectedSinceMs) [state, sinceMs] = ['suspected', live.suspectedSinceMs];
       else if (live?.silent) state = 'silent';
     }
+    return { state, sinceMs };
+  };
+  const nodes: NodeMoment[] = [];
+  for (const slot of recording.slots) {
+    const change = changeAt(recording, slot, timeMs);
+    if (change === undefined || change.life === 'removed') continue;
     const { generation } = change;
     const series = bySlot?.get(slot);
     const share = shareAt(series, torrent, timeMs);
@@ -148,8 +150,7 @@ export function momentOf(
     nodes.push({
       slot,
       role: roleOf(slot),
-      state,
-      sinceMs,
+      ...stateOf(slot, change),
       generation,
       leads: slot === leader,
       share,
