@@ -21,3 +21,7 @@ export function createLog(clock: Clock, write: (line: string) => void): Log {
     warn: (message, fields) => line('warn', message, fields),
   };
 }
+
+/** An error as a text for the log, with its stack if it has one. */
+export const stackOf = (error: unknown): string =>
+  error instanceof Error ? (error.stack ?? error.message) : String(error);

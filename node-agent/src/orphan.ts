@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AgentConfig } from '@skep/contract';
-import { isAlive, type ProcessIdentity } from '@skep/host/process-identity';
+import { isAlive } from '@skep/host/process-identity';
 
 /** Each of these files holds the pid and start time of a process that uses the cluster's directory. */
 const identityFiles = new Set(['machine.json', 'owner.json']);
@@ -20,30 +20,27 @@ export function removeEphemeralData(
   for (const path of own === undefined ? [] : [config.dataDirectory, own])
     rmSync(path, { recursive: true, force: true });
   if (root === undefined) return;
-  const others = identitiesBelow(root).filter((identity) => identity.pid !== process.pid);
-  if (!others.some(isAlive)) rmSync(root, { recursive: true, force: true });
+  if (!isInUse(root)) rmSync(root, { recursive: true, force: true });
 }
 
-function identitiesBelow(root: string): ProcessIdentity[] {
-  return filesBelow(root).flatMap((path) => {
-    try {
-      const { pid, startTime } = JSON.parse(readFileSync(path, 'utf8'));
-      return typeof pid === 'number' && typeof startTime === 'string' ? [{ pid, startTime }] : [];
-    } catch {
-      return [];
-    }
-  });
-}
-
-/** Finds identity files. Ignores errors because other agents may be removing their directories. */
-function filesBelow(directory: string): string[] {
+/** Ignores errors, because other agents may be removing their directories. */
+function isInUse(directory: string): boolean {
   try {
-    return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    return readdirSync(directory, { withFileTypes: true }).some((entry) => {
       const path = join(directory, entry.name);
-      if (entry.isDirectory() && entry.name !== 'content') return filesBelow(path);
-      return identityFiles.has(entry.name) ? [path] : [];
+      if (entry.isDirectory()) return entry.name !== 'content' && isInUse(path);
+      return identityFiles.has(entry.name) && namesAnotherProcess(path);
     });
   } catch {
-    return [];
+    return false;
+  }
+}
+
+function namesAnotherProcess(path: string): boolean {
+  try {
+    const { pid, startTime } = JSON.parse(readFileSync(path, 'utf8'));
+    return pid !== process.pid && typeof startTime === 'string' && isAlive({ pid, startTime });
+  } catch {
+    return false;
   }
 }

@@ -7,7 +7,7 @@ import { networkInterfaces, release } from 'node:os';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import type { AgentConfig } from '@skep/contract';
-import { type NetworkHelper, openKernelNetwork } from './kernel-network.ts';
+import { type KernelOptions, type NetworkHelper, openKernelNetwork } from './kernel-network.ts';
 import type { KernelTarget } from './target.ts';
 
 /** The abstract Unix socket of skep-network-helper.py. */
@@ -15,12 +15,12 @@ const HELPER_SOCKET = '\0skep-network';
 const RETRY_MS = 20;
 const MAX_TRIES = 2_000;
 
+/** Sets up the network of the machine on which this process runs. */
 export async function connectKernel({ apiUrl, nat, listen }: AgentConfig): Promise<KernelTarget> {
-  const helper = helperAt(await reachHelper());
+  const helper = await connectHelper();
   const api = await lookup(new URL(apiUrl).hostname, { all: true, family: 4 }).catch(() => []);
-  const congestionControl = readFileSync('/proc/sys/net/ipv4/tcp_congestion_control', 'utf8').trim();
   return openKernelNetwork(helper, {
-    system: { release: release(), congestionControl },
+    system: systemFacts(),
     address: listen.host,
     device: deviceOf(listen.host),
     // The control link also needs the name servers.
@@ -31,19 +31,28 @@ export async function connectKernel({ apiUrl, nat, listen }: AgentConfig): Promi
   });
 }
 
+/** The kernel's version and its algorithm for TCP. */
+export function systemFacts(): KernelOptions['system'] {
+  const congestionControl = readFileSync('/proc/sys/net/ipv4/tcp_congestion_control', 'utf8').trim();
+  return { release: release(), congestionControl };
+}
+
 /** The network device with this address. Node omits a device until it has a carrier, which a new `eth0` may lack. */
 function deviceOf(host: string): string {
   const devices = Object.entries(networkInterfaces());
   return devices.find(([, addresses]) => addresses?.some(({ address }) => address === host))?.[0] ?? 'eth0';
 }
 
-/** The helper starts at the same time as the agent, so it may not listen yet. */
-async function reachHelper(): Promise<Socket> {
+/**
+ * Opens a connection to the helper. A shared helper has `agentsPid` in its name.
+ * The helper starts at the same time as the agent, so this waits for it. Rejects after 40 s.
+ */
+export async function connectHelper(agentsPid?: number): Promise<NetworkHelper & Disposable> {
   for (let tries = 0; tries < MAX_TRIES; tries++) {
-    const socket = connect(HELPER_SOCKET);
+    const socket = connect(agentsPid === undefined ? HELPER_SOCKET : `${HELPER_SOCKET}-${agentsPid}`);
     try {
       await once(socket, 'connect');
-      return socket;
+      return helperAt(socket);
     } catch {
       await setTimeout(RETRY_MS);
     }
@@ -51,13 +60,15 @@ async function reachHelper(): Promise<Socket> {
   throw new Error('The network helper did not start. Run `skep doctor`.');
 }
 
-function helperAt(socket: Socket): NetworkHelper {
+function helperAt(socket: Socket): NetworkHelper & Disposable {
   const ended = new Error('The network helper has ended.');
   const lines = createInterface({ input: socket }).on('error', () => undefined);
   const answers = lines[Symbol.asyncIterator]();
   return {
     lost: new Promise((resolve) => socket.on('error', () => undefined).once('close', () => resolve(ended))),
+    [Symbol.dispose]: () => socket.end(),
     async ask(request) {
+      if (!socket.writable) throw ended;
       socket.write(`${JSON.stringify(request)}\n`);
       const { done, value } = await answers.next();
       if (done) throw ended;

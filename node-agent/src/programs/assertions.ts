@@ -47,7 +47,7 @@ export class Assertions {
 
   /** Prepares `path`, and then reads the assertions until `signal` aborts. Only the first call has an effect. */
   open(signal: AbortSignal): Promise<void> {
-    this.#opened ??= this.#turn.run(() => this.#prepare(signal)).then(() => void this.#keepReading(signal));
+    this.#opened ??= this.#turn.run(() => this.#prepare(signal));
     return this.#opened;
   }
 
@@ -63,12 +63,15 @@ export class Assertions {
     const { host, log, separateWriters } = this.#context;
     await host.files.remove(this.#folder);
     await host.files.makeDirectory(this.#folder);
-    await separateWriters!(this.path, signal).catch((error) =>
+    const separated = await separateWriters!(this.path, signal).catch((error) =>
       log.warn('a process may erase the Antithesis assertions of another', { error: messageOf(error) }),
     );
+    void this.#keepReading(separated?.firstWriter, signal);
   }
 
-  async #keepReading(signal: AbortSignal): Promise<void> {
+  /** Most programs have no assertions, so the polling begins with the first writer. */
+  async #keepReading(firstWriter: Promise<unknown> | undefined, signal: AbortSignal): Promise<void> {
+    await firstWriter;
     while (!signal.aborted) {
       await this.read();
       await sleep(this.#context.host.clock, POLL_MS, signal).catch(() => undefined);

@@ -1,6 +1,7 @@
 /** A disk for a program's data, whose power a fault can cut. skep-disk.py does the work, and needs root. */
 import { Semaphore } from '@skep/host/timing';
-import { runPython } from './python-scripts.ts';
+import type { NodeAccess } from './node-programs.ts';
+import { python, runTool } from './python-scripts.ts';
 
 /** The operations run in the order of their calls. Each rejects with the message of the tool that failed. */
 export interface Disk {
@@ -16,11 +17,12 @@ export interface Disk {
 }
 
 /** An ext4 file system in a loop device, mounted at `mountPoint`. Its image lies beside that folder. */
-export function loopDisk(mountPoint: string): Disk {
+export function loopDisk(mountPoint: string, access?: NodeAccess): Disk {
   const turn = new Semaphore(1);
 
   async function run(operation: 'mount' | 'sync' | 'cut' | 'unmount'): Promise<string> {
-    const start = () => runPython('skep-disk.py', operation, mountPoint);
+    const start = () =>
+      runTool([...(access?.asAdmin() ?? []), ...python('skep-disk.py'), operation, mountPoint]);
     const { stdout } = await turn.run(start).catch((error) => {
       throw new Error(
         `Cannot ${operation} the disk for power cuts: ${error.stderr?.trim() || error.message}`,

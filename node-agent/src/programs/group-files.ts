@@ -21,16 +21,28 @@ export function startFolder(context: MachineContext, { packs, directory }: Comma
 /** Call this once per machine. Rejects if a download fails too often, or with the signal's reason. */
 export async function fetchFiles(context: MachineContext, { packs }: Command, signal: AbortSignal) {
   if (packs === undefined) return;
-  const { host, config, client, unpack, log } = context;
+  const { host, shareFiles } = context;
   // The slot's previous machine may have left a copy. Removing it can fail if an image's user owns a file in it.
   await host.files.remove(folderOf(context)).catch(() => undefined);
+  const downloadTo = (folder: string) => download(context, packs, folder, signal);
+  if (shareFiles === undefined) await downloadTo(folderOf(context));
+  else await shareFiles(packs, folderOf(context), downloadTo);
+}
+
+async function download(
+  context: MachineContext,
+  packs: readonly string[],
+  folder: string,
+  signal: AbortSignal,
+) {
+  const { host, config, client, unpack, log } = context;
   let failures = 0;
   let at = 0;
   while (at < packs.length) {
     try {
       const params = { cluster: config.cluster, pack: packs[at]! };
       const { body } = await client().getPack({ params, signal, timeoutMs: DOWNLOAD_MS });
-      await unpack!(body!, params.pack, folderOf(context));
+      await unpack!(body!, params.pack, folder);
       at += 1;
     } catch (error) {
       signal.throwIfAborted();

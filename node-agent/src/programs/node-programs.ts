@@ -9,7 +9,8 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { delimiter, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout } from 'node:timers/promises';
+import type { Readable } from 'node:stream';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import {
   MAX_OUTPUT_BYTES,
@@ -27,13 +28,18 @@ const DRAIN_MS = 1_000;
 const DAEMON_POLL_MS = 250;
 /** The same, while a program starts or ends. */
 const QUICK_POLL_MS = 20;
+/** Other agents may run in this thread, so output is handled in small parts, and only for so long at a time. */
+const OUTPUT_PART_BYTES = 2_048;
+const OUTPUT_TURN_MS = 5;
 /** Marks are amounts of memory in KiB. They lie far above any real amount, in case a program reads its limit. */
 const LOWEST_MARK = 2 ** 40;
 
 /** The place where programs run. */
 export interface Shell {
-  /** False if the child process only stands for a process in another container. */
+  /** False if the child process only stands for a process in another container or PID namespace. */
   readonly isLocal: boolean;
+  /** Absent for another container. `run` creates the folder there, so that the container's user owns it. */
+  makeDirectory?(path: string): Promise<unknown>;
   /** Runs a script of this folder, with the mark and the command of `spec` as its arguments. */
   run(
     script: 'start.sh' | 'skep-guard.sh',
@@ -44,7 +50,7 @@ export interface Shell {
 
 export function guardedPrograms(shell: Shell): Programs {
   async function newGuard(): Promise<Guard> {
-    const mark = randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
+    const mark = newMarkValue();
     return new Guard(await spawned(shell.run('skep-guard.sh', mark)), mark);
   }
 
@@ -61,8 +67,7 @@ export function guardedPrograms(shell: Shell): Programs {
     newMark: newGuard,
 
     async start(spec) {
-      // Another container creates the folder itself, so that its user owns it.
-      if (shell.isLocal) await mkdir(spec.directory, { recursive: true });
+      await shell.makeDirectory?.(spec.directory);
       const guard = await newGuard();
       try {
         const child = await spawned(shell.run('start.sh', guard.mark, spec));
@@ -70,8 +75,8 @@ export function guardedPrograms(shell: Shell): Programs {
         guard.watch(shell.isLocal ? child.pid! : '');
         const program = supervise(child, guard, spec);
         guards.set(program, guard);
-        // In another container, the program starts a moment later. Wait for it, or an early signal would miss it.
-        while (!shell.isLocal && child.exitCode === null && !(await guard.send('0')))
+        // Behind a proxy, the program starts a moment later. Wait for it, or an early signal would miss it.
+        while (!shell.isLocal && (child.exitCode ?? child.signalCode) === null && !(await guard.send('0')))
           await setTimeout(QUICK_POLL_MS);
         return program;
       } catch (error) {
@@ -82,28 +87,51 @@ export function guardedPrograms(shell: Shell): Programs {
   };
 }
 
-/** Runs programs on this machine. With a `user`, that user runs them and owns their folders, which needs root. */
-export const localPrograms = (user?: string) =>
-  guardedPrograms({
-    isLocal: true,
+/** How an agent reaches a node from outside its namespaces. The methods throw if the node has ended. */
+export interface NodeAccess {
+  /** The start of a command line that runs a tool of Skep's in the node, with the right to mount. */
+  asAdmin(): string[];
+  /** The start of a command line that runs a user's command in this folder of the node. */
+  asProgram(folder: string): string[];
+  /** The path at which the agent sees a file of the node. */
+  pathOf(path: string): string;
+}
+
+/** Runs programs on this computer. With a `user`, that user runs them and owns their folders, which needs root. */
+export function localPrograms(user?: string, access?: NodeAccess): Programs {
+  const pathOf = (path: string) => access?.pathOf(path) ?? path;
+  const exists = (path: string) => existsSync(pathOf(path));
+  const programs = guardedPrograms({
+    isLocal: access === undefined,
+    makeDirectory: (path) => mkdir(pathOf(path), { recursive: true }),
     run(script, mark, { command, args = [], directory, startIn, env: given = {} } = {}) {
-      const home = directory && resolve(directory);
-      const cwd = startIn !== undefined && existsSync(startIn) ? startIn : (home ?? '/');
+      const line = ['/bin/sh', join(import.meta.dirname, script), String(mark)];
+      if (command === undefined)
+        return startLine([...(access?.asAdmin() ?? []), ...line], '/', { PATH: process.env.PATH });
+      const home = resolve(directory!);
+      const cwd = startIn !== undefined && exists(startIn) ? startIn : home;
       const env: NodeJS.ProcessEnv = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' };
       for (const [name, value] of Object.entries(given))
         env[name] = splitAtOwnName(name, value).join(env[name] ?? '');
-      const words = command === undefined ? [] : [command === 'node' ? process.execPath : command, ...args];
-      const folders = words[0]?.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
-      if (command !== undefined && !folders.some((folder) => existsSync(resolve(cwd, folder, words[0]!))))
+      const file = command === 'node' ? process.execPath : command;
+      const folders = file.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
+      if (!folders.some((folder) => exists(resolve(cwd, folder, file))))
         throw new ProgramNotFound(command, env.PATH === given.PATH ? given.PATH : undefined);
-      const prefix = user === undefined || command === undefined ? [] : asUser(user);
-      return spawn('/bin/sh', [join(import.meta.dirname, script), String(mark), ...prefix, ...words], {
-        cwd,
-        env,
-        detached: true,
-      });
+      line.push(...(user === undefined ? [] : asUser(user)), file, ...args);
+      return access === undefined
+        ? startLine(line, cwd, env)
+        : startLine([...access.asProgram(cwd), ...line], '/', env);
     },
   });
+  if (access === undefined) return programs;
+  // All processes end with the node's PID namespace, so a mark needs no guard there.
+  return { ...programs, newMark: async () => ({ mark: newMarkValue(), killAll: async () => {} }) };
+}
+
+const newMarkValue = () => randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
+
+const startLine = ([command, ...args]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
+  spawn(command!, args, { cwd, env, detached: true });
 
 export const nodePrograms = localPrograms();
 
@@ -165,13 +193,23 @@ class Guard {
 
 function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: ProgramSpec): Program {
   let tail = Buffer.alloc(0);
-  for (const name of ['stdout', 'stderr'] as const) {
-    child[name].on('data', (chunk: Buffer) => {
+  let hasEnded = false;
+  async function read(name: 'stdout' | 'stderr'): Promise<void> {
+    let busyMs = 0;
+    for await (const chunk of chunksOf(child[name])) {
       tail = Buffer.concat([tail, chunk]).subarray(-MAX_OUTPUT_BYTES);
-      spec.onOutput?.(chunk, name);
-    });
+      for (let at = 0; at < chunk.length; at += OUTPUT_PART_BYTES) {
+        const sinceMs = performance.now();
+        spec.onOutput?.(chunk.subarray(at, at + OUTPUT_PART_BYTES), name);
+        busyMs += performance.now() - sinceMs;
+        // After the end, only the content of the pipe is left. A pause could lose it to `DRAIN_MS`.
+        if (busyMs < OUTPUT_TURN_MS || hasEnded) continue;
+        busyMs = 0;
+        await setImmediate();
+      }
+    }
   }
-  const drained = new Promise((done) => child.once('close', done));
+  const drained = Promise.all([read('stdout'), read('stderr')]);
   let isStopping = false;
   const exited = exitOf(child).then(async (exit) => {
     // SIGTERM ends a shell at once, but the program behind it may need time to save its data.
@@ -179,6 +217,7 @@ function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: Pr
     while (mayGoOn() && (await guard.send('0')))
       await setTimeout(isStopping ? QUICK_POLL_MS : DAEMON_POLL_MS);
     await guard.killAll();
+    hasEnded = true;
     await waitAtMost(DRAIN_MS, drained);
     for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
     return exit;
@@ -199,6 +238,14 @@ function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: Pr
       return exited;
     },
   };
+}
+
+async function* chunksOf(pipe: Readable): AsyncGenerator<Buffer> {
+  try {
+    yield* pipe;
+  } catch {
+    // The pipe was destroyed after `DRAIN_MS`.
+  }
 }
 
 function exitOf(child: ChildProcess): Promise<ProgramExit> {

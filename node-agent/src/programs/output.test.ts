@@ -93,11 +93,17 @@ it('does not buffer a line without end', () => {
   expect(read(...Array(200).fill('x'.repeat(65_536))).problems).toHaveLength(1);
 });
 
-it('sums the Prometheus samples that have the wanted labels', () => {
+it('sums the Prometheus samples that have the wanted labels', async () => {
   const text =
     '# HELP up x\nup 1\nupper 5\nsent{to="a b",ok="y"} 2 170\nsent{ok="y",to="}"} 1e1\nsent{ok="n"} NaN';
   const series = ['up', 'sent', 'sent{to="a b"}', 'sent{ok="n"}', 'down'];
-  expect(series.map((each) => sumOfSeries(text, each))).toEqual([1, 12, 2, undefined, undefined]);
+  expect(await Promise.all(series.map((each) => sumOfSeries(text, each)))).toEqual([
+    1,
+    12,
+    2,
+    undefined,
+    undefined,
+  ]);
 });
 
 const page = String.raw`hits{code="200",path="/a b"} 1 170
@@ -124,8 +130,8 @@ it.each([
   [`hits{path='say "hi"\\n'}`, 4],
   ['hits{path="c:\\\\new"}', 8],
   ['hits{path="\\x2fa\\u0020b"}', 1],
-])('reads %s as PromQL does', (selector, sum) => {
-  expect(sumOfSeries(page, selector)).toBe(sum);
+])('reads %s as PromQL does', async (selector, sum) => {
+  expect(await sumOfSeries(page, selector)).toBe(sum);
 });
 
 it('replaces known variables in lists and in env, and leaves a text to the shell', () => {

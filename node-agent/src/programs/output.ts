@@ -21,6 +21,7 @@ const eventLimit = { perSecond: 5, burst: 80 };
 const MAX_LINE_LENGTH = 16_384;
 const MAX_EVENT_LENGTH = 300;
 const MAX_OBSERVATION = Math.floor(Number.MAX_SAFE_INTEGER / OBSERVATION_SCALE);
+const SCRAPE_PART_LENGTH = 2 ** 17;
 const fields = ['metrics', 'observe', 'event'];
 const logEnd = { lines: 15, characters: 1_400 };
 
@@ -190,15 +191,28 @@ const isDictionary = (value: unknown) => value instanceof Object && !Array.isArr
 /**
  * The sum of the samples that match a selector such as `name{label="value"}`, in Prometheus' text format.
  * Without any, the selector's default. See https://prometheus.io/docs/instrumenting/exposition_formats/.
+ * It awaits `pause` between the parts of a long text, because other agents may run in this thread.
  */
-export function sumOfSeries(text: string, series: string): number | undefined {
+export async function sumOfSeries(
+  text: string,
+  series: string,
+  pause?: () => Promise<void>,
+): Promise<number | undefined> {
   const { name, defaultValue, matches } = parseSelector(series);
   const sample = new RegExp(
     `^[ \\t]*${name}(?:[ \\t]*\\{((?:"(?:\\\\.|[^"\\\\])*"|[^"}])*)\\}|[ \\t])[ \\t]*(\\S+)`,
     'gm',
   );
-  const samples = [...text.matchAll(sample)].filter(([, labels = '']) => matches(labels));
+  const samples: number[] = [];
+  for (let from = 0; from < text.length; ) {
+    if (from > 0) await pause?.();
+    const lineEnd = text.indexOf('\n', from + SCRAPE_PART_LENGTH);
+    const to = lineEnd === -1 ? text.length : lineEnd + 1;
+    for (const [, labels = '', value] of text.slice(from, to).matchAll(sample))
+      if (matches(labels)) samples.push(Number(value));
+    from = to;
+  }
   if (samples.length === 0) return defaultValue;
-  const values = samples.map(([, , value]) => Number(value)).filter(Number.isFinite);
+  const values = samples.filter(Number.isFinite);
   return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value);
 }

@@ -1,6 +1,7 @@
 /** Asks a running program whether it is ready, and reads its Prometheus endpoint. */
 import type { RunProgram } from '@skep/contract';
 import { readAtMost } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import type { MachineContext } from '../services/service.ts';
 import { tryWithin } from '../services/trial.ts';
 import { sumOfSeries } from './output.ts';
@@ -39,9 +40,10 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
 /** Returns false if the endpoint did not answer. Its metrics then have no value, because an old one would mislead. */
 export async function scrape(target: ProbeTarget): Promise<boolean> {
   const text = await get(target, target.command.scrape!);
+  const pause = () => sleep(target.context.host.clock, 0);
   const values: Record<string, number> = {};
   for (const [name, series] of Object.entries(target.command.metrics ?? {})) {
-    const value = text === undefined ? undefined : sumOfSeries(text, series);
+    const value = text === undefined ? undefined : await sumOfSeries(text, series, pause);
     if (value !== undefined) values[name] = value;
   }
   target.onScraped(values);
@@ -59,9 +61,10 @@ async function problemOf(target: ProbeTarget, command: RunProgram['command']): P
   return `its ready command ${ending}. ${probe.output().slice(-200)}`.trim();
 }
 
-function accepts({ context: { host }, address }: ProbeTarget, port: number): Promise<boolean> {
+function accepts({ context, address }: ProbeTarget, port: number): Promise<boolean> {
+  if (context.accepts !== undefined) return context.accepts({ host: address, port });
   return new Promise((resolve) => {
-    const connection = host.net.connectTcp(
+    const connection = context.host.net.connectTcp(
       { host: address, port },
       {
         onOpen: () => {

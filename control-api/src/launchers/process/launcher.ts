@@ -32,7 +32,7 @@ import { fixedAddresses, ProcessAddresses } from './addresses.ts';
 import { type MachineName, ProcessDirectories } from './directories.ts';
 import { isStartedWith } from './environments.ts';
 import { rotateLog, tailOfLog } from './logs.ts';
-import { localAbilities, Namespaces } from './namespaces.ts';
+import { localAbilities, type MachineStart, Namespaces } from './namespaces.ts';
 import { signalDescendants } from './tree.ts';
 
 export interface ProcessLauncherOptions {
@@ -79,7 +79,8 @@ export class ProcessLauncher implements Launcher {
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
   readonly #directories: ProcessDirectories;
-  readonly #namespaces = new Namespaces();
+  readonly #namespaces: Namespaces;
+  readonly #agentLine: readonly string[];
   readonly #watched = new WatchedMachines<Watched>();
   /** Running child processes by token, including duplicates that found the token already claimed. */
   readonly #children = new Map<string, Set<ProcessIdentity>>();
@@ -93,6 +94,8 @@ export class ProcessLauncher implements Launcher {
   constructor(components: { host: Host }, options: ProcessLauncherOptions) {
     this.#host = components.host;
     this.#options = options;
+    this.#agentLine = [process.execPath, ...agentFlags, options.agentProgram];
+    this.#namespaces = new Namespaces(this.#agentLine, options.environment);
     this.#addresses = new ProcessAddresses(components.host, options.host ?? '127.0.0.1');
     this.#directories = new ProcessDirectories(options.directory);
   }
@@ -215,21 +218,19 @@ export class ProcessLauncher implements Launcher {
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn({ machine, config }: LaunchRequest): Promise<ProcessIdentity> {
     const cluster = this.#directories.cluster(machine.clusterUid);
-    const own = config.shapesInKernel && (await this.#namespaces.enter(cluster, config));
-    const [command, ...args] = [
-      ...(own?.prefix ?? []),
-      process.execPath,
-      ...agentFlags,
-      this.#options.agentProgram,
-    ];
+    const { line, input, lifeline }: MachineStart = config.shapesInKernel
+      ? await this.#namespaces.prepare(cluster, config)
+      : { line: this.#agentLine };
+    const [command, ...args] = line;
     const log = openSync(this.#directories.log(machine), 'a', OWNER_ONLY);
-    const child = spawn(command, args, {
+    const child = spawn(command!, args, {
       cwd: this.#directories.machine(machine),
       detached: true,
-      stdio: ['ignore', log, log, ...(own ? [own.lifeline] : [])],
+      stdio: [input ?? 'ignore', log, log, lifeline ?? 'ignore'],
       env: { ...this.#options.environment, SKEP_CONFIG: this.#directories.config(machine) },
     });
     closeSync(log);
+    input?.destroy();
     child.unref();
     const self = child.pid === undefined ? undefined : identifyProcess(child.pid);
     let ended: string | undefined;
@@ -349,7 +350,11 @@ export class ProcessLauncher implements Launcher {
     this.#timer = undefined;
     this.#polls += 1;
     for (const { process, machine, evidence } of this.#watched.values()) {
-      if (evidence !== undefined || !isAlive(process))
+      const isChild = this.#children
+        .get(machine.token)
+        ?.values()
+        .some(({ pid }) => pid === process.pid);
+      if (evidence !== undefined || !(isChild || isAlive(process)))
         this.#watched.exited(machine, evidence ?? 'its process is gone');
       else if (this.#polls % LOG_CHECK_EVERY_POLLS === 0) rotateLog(this.#directories.log(machine));
     }

@@ -15,11 +15,6 @@ become_user() {
   PATH=$user_path exec unshare --map-user="$uid" --map-group="$gid" "$@" 3>&-
 }
 
-# Runs a command as the real root, but without rights over the network.
-stay_root() {
-  PATH=$user_path exec setpriv --bounding-set=-net_admin "$@" 3>&-
-}
-
 # Forwards packets between the machines until stdin closes.
 run_router() {
   ip link set lo up
@@ -29,12 +24,24 @@ run_router() {
   exec cat >/dev/null 2>&1
 }
 
-# Usage: run_machine ROUTER_PID ADDRESS HELPER HOST_NAME (become_user UID GID | stay_root) COMMAND...
-# Connects this new network namespace to the router, and then becomes the agent. Only programs have a host name.
-run_machine() {
-  router_pid=$1 in_router="nsenter --target $1 --net" address=$2 helper=$3 name=$4
-  shift 4
-  link=to$(echo "$address" | cut -d. -f3,4)
+start_helper() {
+  # The helper is not the agent's child, so a pause does not stop it.
+  (env -i PATH="$PATH" python3 -IS "${0%/*}/skep-network-helper.py" "$@" >&2 &)
+}
+
+# Usage: run_agents COMMAND...
+# Becomes the process that runs the agents of programs, in the router's network.
+run_agents() {
+  start_helper $$
+  PATH=$user_path exec "$@"
+}
+
+# Usage: connect ROUTER_PID ADDRESS FUNCTION ARGUMENT...
+# Connects this new network namespace to the router, and then calls the function.
+connect() {
+  in_router="nsenter --target $1 --net" address=$2
+  shift 2
+  link=to${address#*.*.}
   # The link of the slot's previous machine can outlive it, while the kernel still closes its connections.
   $in_router ip link del "$link" 2>/dev/null || true
   # Both ends of the link have the same hardware address, so they need no ARP.
@@ -43,16 +50,48 @@ run_machine() {
     "route replace $address dev $link" | $in_router ip -batch -
   printf '%s\n' 'link set lo up' 'link set eth0 arp off up' "address add $address/32 dev eth0" \
     "route add default via $router dev eth0 onlink" | ip -batch -
-  if [ -n "$name" ]; then
-    echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
-    # Not every system has the command `hostname`.
-    python3 -IS -c 'import socket, sys; socket.sethostname(sys.argv[1])' "$name"
-    cat /etc/hosts >hosts
-    mount --bind hosts /etc/hosts
-  fi
-  # The helper is not the agent's child, so a pause does not stop it.
-  (env -i PATH="$PATH" python3 -IS "$helper" "$router_pid" "$link" &)
   "$@"
+}
+
+# Usage: run_agent UID GID COMMAND...
+# Becomes a machine that has its own agent.
+run_agent() {
+  start_helper
+  become_user "$@"
+}
+
+# Usage: run_holder HOST_NAME PID_OFFSET [PREFIX...]
+# Becomes a machine that only holds the namespaces of a program's node. Stdin is a connection to the process that runs
+# its agent. node-agent/src/shared/holder.ts is the other end.
+run_holder() {
+  echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
+  # Not every system has the command `hostname`.
+  hostname "$1" 2>/dev/null || python3 -IS -c 'import socket, sys; socket.sethostname(sys.argv[1])' "$1"
+  shift
+  cat /etc/hosts >hosts
+  mount --no-mtab --bind hosts /etc/hosts
+  exec unshare --pid sh "$0" wait_for_init "$$ $link $PWD" "$@"
+}
+
+wait_for_init() {
+  exec 4<&0
+  trap 'echo stop >&4; is_interrupted=1' TERM INT
+  setpriv --pdeathsig KILL sh "$0" run_init "$@" <&4 3>&- 4>&- &
+  until is_interrupted='' && wait $!; do
+    [ -n "$is_interrupted" ] || exit 1
+  done
+}
+
+# Process 1 of the node. When it ends, the kernel kills all others.
+run_init() {
+  greeting=$1 offset=$2
+  shift 2
+  mount --no-mtab -t proc proc /proc
+  # The offset is in millionths of all process IDs. The shell's `read` would get only the first digit of this file.
+  echo $(($(cat /proc/sys/kernel/pid_max) * offset / 1000000)) >/proc/sys/kernel/ns_last_pid
+  # While SIGCHLD is ignored, the kernel removes the zombies of daemons.
+  # shellcheck disable=SC2016 # The inner shell expands it.
+  LC_ALL=C exec "$@" sh -c 'printf "%s\n" "$0" >&0 && exec env --ignore-signal=CHLD grep -q ok' "$greeting"
 }
 
 # Usage: run_alone UID GID COMMAND...

@@ -1,24 +1,29 @@
-"""The only program of a node that has NET_ADMIN.
+"""Usage: skep-network-helper.py [AGENTS_PID]
 
-It sets the agent's rules, reads their counters, and delays packets on kernels without netem. It is written in Python,
-because Node has no netlink sockets.
+The program that sets an agent's rules, reads their counters, and delays packets on kernels without netem. A node's own
+programs lack NET_ADMIN. It is written in Python, because Node has no netlink sockets.
 
 It accepts one connection, which the agent makes before it starts any program, and exits when that closes.
-On the process runner, its arguments are the router's process ID and the router's link to this node.
 Each request and each answer is a line of JSON. An answer has the field `error` if the request failed.
+
+With AGENTS_PID, it serves a process that runs the agents of many nodes. It then runs in the router's network, and accepts
+further connections. Each has a thread, which enters the network of one node. So no node waits for another.
 """
-import heapq, json, os, random, select, socket, struct, subprocess, sys, threading, time  # noqa: I001
+import collections, contextlib, ctypes, heapq, itertools, json, math, os, random, resource  # noqa: I001
+import select, socket, struct, subprocess, sys, threading, time, traceback
 
 TOOLS = {'ip': ['-batch', '-'], 'tc': ['-batch', '-'], 'nft': ['-f', '-'], 'iptables-restore': ['--noflush']}
-NETFILTER, SO_RCVBUFFORCE, SOL_NETLINK, NO_ENOBUFS = 12, 33, 270, 5
+NETFILTER, SO_TIMESTAMP, SO_RCVBUFFORCE, SOL_NETLINK, NO_ENOBUFS = 12, 29, 33, 270, 5
 PACKET, VERDICT, CONFIG = 0x300, 0x301, 0x302
 GET_SET_ELEMENTS, DUMP, ERROR, DONE = 0xa0d, 0x301, 2, 3
 DELETE_CONNECTIONS, WITH_ANSWER = 0x102, 5
-ACCEPT, BIND, COPY_META, GSO, HEADER, MARK = 1, 1, 1, 4, 1, 3
+ACCEPT, BIND, COPY_META, GSO, HEADER, MARK, TIMESTAMP = 1, 1, 1, 4, 1, 3, 4
+SCHED_SETATTR = {'x86_64': 314, 'aarch64': 274}
+CONNECT_SECONDS = 2
 word = struct.Struct('>I').pack
 # An abstract socket belongs to the network namespace. connect.ts has the same name.
-SOCKET = '\0skep-network'
-delays = {}
+SOCKET = '-'.join(['\0skep-network', *sys.argv[1:]])
+libc = ctypes.CDLL(None, use_errno=True)
 
 def message(kind, *attributes, family=0, flags=1):
     body = struct.pack('>BBH', family, 0, 1)
@@ -37,6 +42,11 @@ def nested(data, *numbers):
         data = dict(attributes(data)).get(number, b'')
     return data
 
+def in_background(work, *values):
+    threading.Thread(target=work, args=values, daemon=True).start()
+
+# ---- Delays
+
 def open_queue():
     link = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER)
     try:
@@ -46,28 +56,116 @@ def open_queue():
     link.setsockopt(SOL_NETLINK, NO_ENOBUFS, 1)
     link.send(message(CONFIG, (1, struct.pack('>BxH', BIND, 0))))
     link.send(message(CONFIG, (2, struct.pack('>IB', 0, COPY_META)), (3, word(100000)), (4, word(GSO)), (5, word(GSO))))
-    threading.Thread(target=delay, args=[link], daemon=True).start()
+    return link
 
-# The packets stay in the kernel, and only their numbers come here. A packet's mark selects its delay
-# and jitter from `delays`.
-def delay(link):
-    held, last = [], {}
+class Queue:
+    """The delayed packets of one node. They stay in the kernel, and only their numbers come here."""
+    verdict = message(VERDICT, (2, word(ACCEPT) + bytes(4)))[:-4]
+
+    def __init__(self, link, control):
+        self.link, self.control = socket.socket(fileno=link), socket.socket(fileno=control)
+        # Both are by the mark of a packet.
+        self.delays, self.last_due = {}, {}
+        # Counts the packets by the logarithm of their lateness in microseconds, in four steps for each doubling.
+        self.lateness = collections.Counter()
+
+    def receive(self):
+        """Returns when the next packet is due and its number, or None if the kernel sent something else."""
+        data = self.link.recv(4096)
+        if struct.unpack_from('=H', data, 4)[0] != PACKET:
+            return None
+        found = dict(attributes(data, 20))
+        arrival = time.monotonic()
+        # The time for which the packet has waited for this process is a part of its delay.
+        if TIMESTAMP in found:
+            seconds, microseconds = struct.unpack('>QQ', found[TIMESTAMP])
+            waited = time.time() - seconds - microseconds / 1e6
+            arrival = time.monotonic() - max(0, waited)
+        mark = found[MARK]
+        fixed, jitter = self.delays[mark]
+        # Packets with the same mark keep their order, or TCP would take jitter for loss.
+        self.last_due[mark] = max(self.last_due.get(mark, 0), arrival + (fixed + random.random() * jitter) / 1000)
+        return self.last_due[mark], found[HEADER][:4]
+
+    def release(self, packet, late_seconds):
+        if self.link.fileno() >= 0:
+            self.link.send(self.verdict + packet)
+            self.lateness[round(4 * math.log2(1 + late_seconds * 1e6))] += 1
+
+    def answer(self):
+        """Takes the node's delays, and answers with the lateness. Returns False if the node has ended."""
+        request = self.control.recv(1 << 17)
+        if request:
+            self.delays = {word(at + 1): each for at, each in enumerate(json.loads(request))}
+            counts = [[round(2 ** (step / 4)) / 1000, count] for step, count in self.lateness.items()]
+            self.control.send(json.dumps(counts).encode())
+        return bool(request)
+
+def hurry():
+    """Asks the scheduler to prefer this thread. Lowering the programs instead would starve them on a busy computer."""
+    # Since Linux 6.12, any thread may ask for a short time slice, and then runs sooner when it wakes up.
+    if number := SCHED_SETATTR.get(os.uname().machine):
+        libc.syscall(number, 0, struct.pack('=IIQiIQQQ', 48, 0, 0, os.nice(0), 0, 100_000, 0, 0), 0)
+
+def delay(new_queues):
+    """Delays the packets of all queues that arrive at the socket `new_queues`, until that closes."""
+    hurry()
+    poll, queues, held, order = select.epoll(), {}, [], itertools.count()
+    poll.register(new_queues, select.EPOLLIN)
+    # The kernel notes the arrival of packets only while some socket asks for that.
+    stamps = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    stamps.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMP, 1)
     while True:
-        if select.select([link], [], [], max(0, held[0][0] - time.monotonic()) if held else None)[0]:
-            for _ in range(64):
-                try:
-                    data = link.recv(4096, socket.MSG_DONTWAIT)
-                except BlockingIOError:
-                    break
-                if struct.unpack_from('=H', data, 4)[0] == PACKET:
-                    found = dict(attributes(data, 20))
-                    mark = found[MARK]
-                    fixed, jitter = delays[mark]
-                    # Packets with the same mark keep their order, or TCP would take jitter for loss.
-                    last[mark] = max(last.get(mark, 0), time.monotonic() + (fixed + random.random() * jitter) / 1000)
-                    heapq.heappush(held, (last[mark], found[HEADER][:4]))
-        while held and held[0][0] <= time.monotonic():
-            link.send(message(VERDICT, (2, word(ACCEPT) + heapq.heappop(held)[1])))
+        ready = poll.poll(0)
+        if not ready:
+            # The timeout of epoll has only whole milliseconds.
+            select.select([poll], [], [], max(0, held[0][0] - time.monotonic()) if held else None)
+        for file, _ in ready:
+            if file == new_queues.fileno():
+                files = socket.recv_fds(new_queues, 1, 2)[1]
+                if not files:
+                    return
+                queues.update(dict.fromkeys(files, Queue(*files)))
+                for each in files:
+                    poll.register(each, select.EPOLLIN)
+                continue
+            queue = queues[file]
+            if file == queue.link.fileno():
+                if packet := queue.receive():
+                    heapq.heappush(held, (packet[0], next(order), queue, packet[1]))
+            elif not queue.answer():
+                for each in (queue.link, queue.control):
+                    poll.unregister(each)
+                    del queues[each.fileno()]
+                    each.close()
+                # The rest of `ready` may name a closed file.
+                break
+        while held and (late_seconds := time.monotonic() - held[0][0]) >= 0:
+            _, _, queue, packet = heapq.heappop(held)
+            queue.release(packet, late_seconds)
+
+def start_delays(is_shared):
+    """Returns the socket that takes new queues."""
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    if not is_shared:
+        in_background(delay, theirs)
+        return ours
+    # Python runs one thread at a time, so the requests of many nodes would make packets late.
+    if os.fork() == 0:
+        ours.close()
+        # Linux may share the processor equally among sessions.
+        os.setsid()
+        delay(theirs)
+        os._exit(0)
+    theirs.close()
+
+    def watch():
+        ours.recv(1)
+        raise OSError('The process that delays packets has ended.')
+    in_background(watch)
+    return ours
+
+# ---- Requests
 
 # Starting `nft` for this would cost each node several milliseconds per second.
 def counters(name):
@@ -88,10 +186,8 @@ def counters(name):
             data = data[length:]
 
 def has_overflowed():
-    if not delays:
-        return False
     # These two columns count the packets that found the queue full, or the buffer of its socket.
-    with open('/proc/net/netfilter/nfnetlink_queue') as queues:
+    with open('/proc/thread-self/net/netfilter/nfnetlink_queue') as queues:
         return any(line.split()[5:7] != ['0', '0'] for line in queues)
 
 def forget_connections():
@@ -105,38 +201,138 @@ def run(tool, text, prefix=()):
     done = subprocess.run([*prefix, tool, *TOOLS[tool]], input=text, text=True, capture_output=True, check=False)
     return {'error': ' '.join([f'{tool}:', *done.stderr.split()])} if done.returncode else {'output': done.stdout}
 
-# Without any route, the router would tell the senders that the old address is unreachable.
-def reroute(old, new):
-    router, link = sys.argv[1:]
-    routes = f'route replace {new} dev {link}\nroute replace blackhole {old}\n'
-    return run('ip', routes, ['nsenter', '--target', router, '--net'])
+def socket_for(address):
+    """An address is the path of a Unix socket, or a host and a port. Returns a new socket, and the address for it."""
+    if isinstance(address, str):
+        return socket.socket(socket.AF_UNIX), address
+    return socket.socket(), (address['host'], address['port'])
 
-def handle(request):
-    if 'reroute' in request:
-        return reroute(*request['reroute'])
-    if 'forgetConnections' in request:
-        forget_connections()
-        return {}
-    if 'counters' in request:
-        return {'sent': counters(b'sent'), 'received': counters(b'received'), 'hasOverflowed': has_overflowed()}
-    if 'delays' in request:
-        if not delays:
-            open_queue()
-        delays.update((word(at + 1), each) for at, each in enumerate(request['delays']))
-        return {}
-    return run(request['tool'], request['input'])
+@contextlib.contextmanager
+def connection_to(address):
+    link, target = socket_for(address)
+    with link:
+        link.settimeout(CONNECT_SECONDS)
+        link.connect(target)
+        link.settimeout(None)
+        yield link
 
-# Without the delay thread, the kernel would drop packets unnoticed.
-threading.excepthook = lambda failure: (print(repr(failure.exc_value), flush=True), os._exit(1))
+def relay(client, address):
+    """Copies bytes in both directions, until either side closes."""
+    with contextlib.suppress(OSError), client, connection_to(address) as server:
+        ends = {client.fileno(): (client, server), server.fileno(): (server, client)}
+        poll = select.poll()
+        for file in ends:
+            poll.register(file, select.POLLIN)
+        while True:
+            source, target = ends[poll.poll()[0][0]]
+            data = source.recv(1 << 16)
+            if not data:
+                return
+            target.sendall(data)
+
+def relay_all(listener, address):
+    with contextlib.suppress(OSError):
+        while True:
+            in_background(relay, listener.accept()[0], address)
+
+class Node(contextlib.ExitStack):
+    """The state of one connection. `NetworkHelper` in kernel-network.ts describes the requests."""
+    router_link = queue = delays = None
+
+    def enter(self, pid, link):
+        # This moves only the current thread, and the sockets, threads and processes that it creates from now on.
+        with open(f'/proc/{pid}/ns/net') as namespace:
+            if libc.setns(namespace.fileno(), 0):
+                raise OSError(f'Cannot enter the network of the node: {os.strerror(ctypes.get_errno())}')
+        self.router_link = link
+
+    def reroute(self, old, new):
+        # Without any route, the router would tell the senders that the old address is unreachable.
+        routes = f'route replace {new} dev {self.router_link}\nroute replace blackhole {old}\n'
+        return run('ip', routes, ['nsenter', f'--target={os.getpid()}', '--net'])
+
+    def forward(self, source, target):
+        listener, address = socket_for(source)
+        self.enter_context(listener)
+        listener.bind(address)
+        listener.listen()
+        # Only this wakes the thread that waits for a client.
+        self.callback(listener.shutdown, socket.SHUT_RDWR)
+        in_background(relay_all, listener, target)
+
+    def set_delays(self, delays):
+        if self.queue is None:
+            self.queue, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+            self.enter_context(self.queue)
+            with open_queue() as link, theirs:
+                socket.send_fds(new_queues, [b'+'], [link.fileno(), theirs.fileno()])
+        self.delays = json.dumps(delays).encode()
+        self.ask_queue()
+
+    def ask_queue(self):
+        self.queue.send(self.delays)
+        return json.loads(self.queue.recv(1 << 14))
+
+    def counters(self):
+        answer = {'sent': counters(b'sent'), 'received': counters(b'received')}
+        if self.queue is not None:
+            answer.update(hasOverflowed=has_overflowed(), lateness=self.ask_queue())
+        return answer
+
+    def handle(self, request):
+        if 'counters' in request:
+            return self.counters()
+        if 'enter' in request:
+            return self.enter(**request['enter'])
+        if 'reroute' in request:
+            return self.reroute(*request['reroute'])
+        if 'forward' in request:
+            return self.forward(*request['forward'])
+        if 'connect' in request:
+            with connection_to(request['connect']):
+                return None
+        if 'forgetConnections' in request:
+            return forget_connections()
+        if 'delays' in request:
+            return self.set_delays(request['delays'])
+        return run(request['tool'], request['input'])
+
+def serve(agent):
+    with contextlib.suppress(ConnectionError), agent, agent.makefile() as lines, Node() as node:
+        for line in lines:
+            # The agent can end in the middle of a request.
+            if not line.endswith('\n'):
+                return
+            try:
+                answer = node.handle(json.loads(line)) or {}
+            except OSError as error:
+                answer = {'error': str(error)}
+            agent.sendall(json.dumps(answer).encode() + b'\n')
+
+def serve_all(server):
+    while True:
+        in_background(serve, server.accept()[0])
+
+# Without the thread for delays, for example, the kernel would drop packets unnoticed.
+def exit_after(failure):
+    traceback.print_exception(failure.exc_type, failure.exc_value, failure.exc_traceback)
+    os._exit(1)
+
+threading.excepthook = exit_after
 os.environ['PATH'] += ':/usr/sbin:/sbin'
-with socket.socket(socket.AF_UNIX) as server:
-    server.bind(SOCKET)
-    server.listen()
-    server.settimeout(60)
-    agent = server.accept()[0]
-for line in agent.makefile():
-    try:
-        answer = handle(json.loads(line))
-    except OSError as error:
-        answer = {'error': str(error)}
-    agent.sendall(json.dumps(answer).encode() + bytes([10]))
+max_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+is_shared = len(sys.argv) > 1
+new_queues = start_delays(is_shared)
+server = socket.socket(socket.AF_UNIX)
+server.bind(SOCKET)
+server.listen(socket.SOMAXCONN)
+server.settimeout(60)
+first = server.accept()[0]
+if is_shared:
+    server.settimeout(None)
+    in_background(serve_all, server)
+else:
+    server.close()
+serve(first)
+os._exit(0)
