@@ -145,14 +145,6 @@ it('ends a run as soon as a script fails on one node', async () => {
   expect(said).toMatch(/✗ script .*failed on 1 of 2 nodes\. app-2/);
 });
 
-it('replaces a machine that dies, and calls the run inconclusive', async () => {
-  const command = '[ $SKEP_GENERATION != 1 ] || { sleep 2; kill -9 $PPID; }; sleep 60';
-  const { code, said, read } = await run('dies', { command }, { for: '6s' });
-  expect(said).toContain('The machine of app-1 died');
-  expect(code).toBe(9);
-  expect(read('events.ndjson')).toContain('redeployment-accepted');
-});
-
 it('mixes programs with BitTorrent peers, and pauses a program for longer than the grace period', async () => {
   const cluster = { bootstrap: 1, peers: 3, grace: '2s', groups: { app: { command: 'sleep 60' } } };
   const { code, said, read } = await run(

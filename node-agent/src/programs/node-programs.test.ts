@@ -148,3 +148,19 @@ it('kills several programs together, also their daemons, and no other', {
   await spared!.stop();
   expect(alive).toEqual([true, false, false, false]);
 });
+
+it('lets other work run during a flood of output, and loses none of it', async () => {
+  let turns = 0;
+  const timer = setInterval(() => turns++, 1);
+  onTestFinished(() => clearInterval(timer));
+  const bytesByTurn = new Map<number, number>();
+  const onOutput = (chunk: Uint8Array) => {
+    bytesByTurn.set(turns, (bytesByTurn.get(turns) ?? 0) + chunk.length);
+    // Blocks the thread, as the handling of many short lines does.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, chunk.length / 1_000);
+  };
+  const program = await nodePrograms.start({ ...shell('head -c 200000 /dev/zero; sleep 99'), onOutput });
+  await expect.poll(() => bytesByTurn.values().reduce((sum, each) => sum + each, 0)).toBe(200_000);
+  await program.stop();
+  expect(Math.max(...bytesByTurn.values())).toBeLessThan(20_000);
+});

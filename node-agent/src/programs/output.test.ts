@@ -152,3 +152,12 @@ it('does not blame an error that the program has survived', () => {
   print('connected\n');
   expect(output.crashReason).toBeUndefined();
 });
+
+it('pauses within a long page of metrics, and counts each sample once', async () => {
+  let pauses = 0;
+  const pause = async () => {
+    pauses += 1;
+  };
+  expect(await sumOfSeries('hits{a="b"} 12\n'.repeat(50_000), 'hits', pause)).toBe(600_000);
+  expect(pauses).toBeGreaterThan(3);
+});

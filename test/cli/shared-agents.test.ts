@@ -1,0 +1,155 @@
+/** On processes, the nodes of programs share one process for their agents, and its helpers. */
+import { globSync, mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { identifyProcess, isAlive } from '@skep/host/process-identity';
+import { runCli, startCli } from 'skep/testing';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { expectNothingLeft } from './leftovers.ts';
+
+const patient = { timeout: 60_000, interval: 200 };
+let folder: string;
+const at = (name: string) => join(folder, name);
+const start = (...args: string[]) => startCli(args, at('state'), { TMPDIR: at('scratch') });
+const read = (file: string) => readFileSync(globSync(at(`out/*/${file}`))[0]!, 'utf8');
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'skep-shared-'));
+  mkdirSync(at('scratch'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+});
+
+/** Each node runs `before`, notes that it has started, and sleeps. */
+function scenario(count: number, { before = 'true', app = {}, cluster = {}, fields = {} } = {}): string {
+  const command = `${before}; echo $$ >${folder}/started-$SKEP_SLOT; echo up; exec sleep 600`;
+  const groups = { app: { count, command, ready: { log: 'up' }, ...app } };
+  const content = { name: 'shared', cluster: { groups, ...cluster }, network: { latency: '5ms' }, ...fields };
+  writeFileSync(at('shared.yaml'), JSON.stringify(content));
+  return at('shared.yaml');
+}
+
+const startedFiles = () => globSync(at('started-*'));
+
+/** Skep's processes and the programs all work in the test's folder. */
+function processes(pattern = /./) {
+  return globSync('/proc/[0-9]*').flatMap((path) => {
+    try {
+      const line = readFileSync(`${path}/cmdline`, 'utf8').replaceAll('\0', ' ');
+      const isOurs = readlinkSync(`${path}/cwd`).startsWith(folder) && pattern.test(line);
+      return isOurs ? (identifyProcess(Number(basename(path))) ?? []) : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+async function expectAllGone(): Promise<void> {
+  await expect.poll(() => processes(), patient).toEqual([]);
+  await expectNothingLeft(at('scratch'), 20_000);
+}
+
+it('runs 50 programs with one process for their agents', async () => {
+  writeFileSync(at('note'), 'first\n');
+  const checks = [
+    'test "$(xargs <note)" = "first $SKEP_SLOT"',
+    'sync note',
+    // The node sees its own program, and no other.
+    'test "$(pgrep -c sleep)" = 1',
+    `until [ -e ${folder}/counted ]; do sleep 1; done`,
+  ];
+  const timeline = [
+    { at: '0s', fault: { kind: 'crash', nodes: 'app-50' } },
+    { at: '1s', script: { nodes: ['app-1', 'app-49'], command: checks.join(' && ') } },
+  ];
+  const options = {
+    before: 'echo $SKEP_SLOT >>note',
+    app: { files: ['note'] },
+    fields: { timeline, for: '3s' },
+  };
+  const run = start('run', scenario(50, options), '--out', at('out'));
+  await expect.poll(startedFiles, patient).toHaveLength(50);
+  await expect.poll(() => processes(/^sleep 600/), patient).toHaveLength(49);
+  expect(processes(/agent\.cjs/)).toHaveLength(1);
+  expect(processes(/^python3/)).toHaveLength(3);
+  expect(globSync(at('scratch/**/network/files-*/note')).map((path) => readFileSync(path, 'utf8'))).toEqual([
+    'first\n',
+  ]);
+  writeFileSync(at('counted'), '');
+  const { code, stdout, stderr } = await run.finished;
+  expect(code, stdout + stderr).toBe(0);
+  // The JVM names files in /tmp after its process ID.
+  expect(new Set(startedFiles().map((path) => readFileSync(path, 'utf8'))).size).toBe(50);
+  await expectAllGone();
+}, 180_000);
+
+it.each([
+  ['one machine', /wait_for_init.*app-1/, 0],
+  ['the process of the agents', /agent\.cjs/, 0],
+  ['one process of the network helper', /skep-network-helper/, 0],
+  ['the other process of the network helper', /skep-network-helper/, 1],
+  ['the helper for assertions', /skep-assertion-files/, 0],
+  ['the router', /^cat /, 0],
+])('calls a run inconclusive if %s dies, and leaves nothing', async (_, pattern, index) => {
+  const timeline = [{ at: '0s', script: { command: `touch ${folder}/begun` } }];
+  const run = start('run', scenario(1, { fields: { timeline, for: '7s' } }), '--out', at('out'));
+  let progress = '';
+  run.child.stderr!.on('data', (text) => {
+    progress += text;
+  });
+  await vi.waitUntil(() => progress.includes('script-result'), patient);
+  process.kill(processes(pattern)[index]!.pid, 'SIGKILL');
+  const { code, stdout } = await run.finished;
+  expect(stdout).toContain('The machine of app-1 died');
+  expect(code).toBe(9);
+  expect(read('events.ndjson')).toContain('redeployment-accepted');
+  expect(read('events.ndjson')).not.toContain('program-failed');
+  await expectAllGone();
+});
+
+it('cleans up after a killed command', async () => {
+  writeFileSync(at('note'), '');
+  const run = start(
+    'run',
+    scenario(3, { app: { files: ['note'] }, fields: { for: '4m' } }),
+    '--out',
+    at('out'),
+  );
+  await expect.poll(startedFiles, patient).toHaveLength(3);
+  run.child.kill('SIGKILL');
+  await expectAllGone();
+}, 120_000);
+
+it('keeps a cluster through a restart of the control API, and heals it after the death of its agents', async () => {
+  const skep = (...args: string[]) => runCli(args, at('state'));
+  const programs = () => processes(/^sleep 600/);
+  async function generations() {
+    const { stdout } = await skep('nodes');
+    return [...stdout.matchAll(/^app-\d+ +(\d+) +(serving|ready)/gm)].map(([, generation]) =>
+      Number(generation),
+    );
+  }
+  onTestFinished(async () => {
+    await skep('down');
+  });
+  expect(await skep('up', scenario(8, { fields: { for: '1s' } }))).toMatchObject({ code: 0 });
+  const first = programs();
+  expect(first).toHaveLength(8);
+
+  const apiPid = () => JSON.parse(readFileSync(at('state/control-api.json'), 'utf8')).pid;
+  const oldPid = apiPid();
+  process.kill(oldPid, 'SIGKILL');
+  await expect.poll(apiPid, patient).not.toBe(oldPid);
+  expect(await skep('kill', 'app-1')).toMatchObject({ code: 0 });
+  await expect.poll(generations, patient).toEqual([2, 1, 1, 1, 1, 1, 1, 1]);
+  expect(first.filter(isAlive)).toHaveLength(7);
+  expect(processes(/agent\.cjs/)).toHaveLength(1);
+
+  process.kill(processes(/agent\.cjs/)[0]!.pid, 'SIGKILL');
+  await expect.poll(generations, patient).toEqual([3, 2, 2, 2, 2, 2, 2, 2]);
+  expect(first.filter(isAlive)).toEqual([]);
+  expect(programs()).toHaveLength(8);
+  const health = await skep('exec', 'app-2', '--', 'curl', '-s', 'http://127.0.0.1:61883/healthz');
+  expect(JSON.parse(health.stdout)).toEqual({ state: 'serving', slot: 'app-2', generation: 2 });
+  expect(await skep('down')).toMatchObject({ code: 0 });
+  await expectAllGone();
+}, 240_000);
