@@ -4,16 +4,12 @@
  * A run has one list of checks, and asks all of them however it ends. The model is Jepsen's checker.clj.
  */
 import type { ClusterView, ExpectationOutcome, RunRecord } from '@skep/contract';
-import type { Audit, Shortage } from '../observe/audit.ts';
-import type { Collector, Observer } from '../observe/observer.ts';
 import { type Expectation, type Observations, outcomeOf } from './expectations.ts';
 import type { Sample } from './readings.ts';
 
 export interface Check {
   /** Called when the cluster serves, before the run's clock starts. May throw `InconclusiveRun`. */
   prepare?(view: ClusterView): Promise<void>;
-  /** Called just before the timeline starts. */
-  begin?(observer: Observer): void;
   /** Called once for each sample, before the methods below. */
   sample?(sample: Sample): void | Promise<void>;
   /** Whether it has found a failure after which the run should not go on. */
@@ -38,33 +34,8 @@ export interface Check {
   metrics?(): RunRecord['metrics'];
   /** Observations that do not change the verdict. */
   warnings?(): readonly string[];
-  /** Passes on its data for the bundle, however a run ends after `begin`. */
-  save?(collector: Collector): void;
   /** Ends its work in a cluster that stays, or whose data will be saved. It may be called twice, and never rejects. */
   stop?(): Promise<void>;
-}
-
-const withoutOutcomes: Check = {
-  endsRun: () => false,
-  isDecided: () => true,
-  outcomes: () => [],
-  outcomesSoFar: () => [],
-};
-
-/** The invariants count even if the scenario does not expect them. Only the simulator has some. */
-export function invariantsCheck(violations: Check['violations']): Check {
-  return { ...withoutOutcomes, violations };
-}
-
-/** A failure says nothing about the subject if the platform has had a problem. A doubt only prevents a pass. */
-export function auditCheck(audit: Audit, onShortage: (shortage: Shortage | undefined) => void): Check {
-  return {
-    ...withoutOutcomes,
-    sample: async () => onShortage(audit.shortage),
-    isDecided: () => audit.doubt === undefined,
-    problem: (isComplete) => audit.problem ?? (isComplete ? audit.doubt : undefined),
-    excuse: () => audit.shortage?.reason,
-  };
 }
 
 /** Asks every check. `isComplete` is false if the run ended early, or if the platform had a problem. */

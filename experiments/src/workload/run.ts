@@ -22,9 +22,10 @@ import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
 import type { Collector, Observer } from '../observe/observer.ts';
+import type { RunCheck } from '../observe/run-checks.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
-import { type Check, stillUndecided } from '../verdicts/checks.ts';
+import { stillUndecided } from '../verdicts/checks.ts';
 import {
   type Add,
   acknowledgedIn,
@@ -64,7 +65,7 @@ export interface WorkloadParts {
   sleep(ms: number): Promise<void>;
 }
 
-export class WorkloadRun implements Check {
+export class WorkloadRun implements RunCheck {
   readonly #scenario: ScenarioPlan;
   readonly #plan: WorkloadPlan;
   readonly #parts: WorkloadParts;
