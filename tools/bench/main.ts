@@ -47,6 +47,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'rates, delay, loss and NAT of kernel shaping, measured from inside the nodes',
     options: '[--image IMAGE]',
   },
+  nodes: {
+    description: 'time to start, memory and processor time of idle nodes, compared with Mininet (needs root)',
+    options: '[--nodes N,N] [--round-trip SCENARIO] [--against SKEP] [--json]',
+  },
   sim: {
     description: 'speed and memory use of the simulator on one core',
     options: '[dht|swarm|all] [--nodes N] [--peers N] [--mib N] [--piece-mib N] [--neighbours N]',

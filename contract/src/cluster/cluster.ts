@@ -154,7 +154,7 @@ export const ClusterSpec = z
       .max(60_000)
       .default(1_000)
       .describe(
-        "Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.",
+        "Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers report less often.",
       ),
     orphanMs: z
       .int()

@@ -10,3 +10,8 @@ it.each([
 ])('the peers of $nodes nodes report every $expectedMs ms', ({ nodes, expectedMs, ...spec }) => {
   expect(peerReportIntervalMs(spec, nodes)).toBe(expectedMs);
 });
+
+it('lets programs report less often from 101 nodes on', () => {
+  const spec = { reportIntervalMs: 200, groups: { app: { count: 1, command: 'true' } } };
+  expect([100, 101, 250].map((nodes) => peerReportIntervalMs(spec, nodes))).toEqual([200, 2_000, 3_000]);
+});

@@ -1,7 +1,11 @@
 /** Peers of a large cluster report less often, because one report costs the control API about 1 ms. */
 import type { ClusterSpec } from './cluster.ts';
+import { hasPrograms } from './groups.ts';
 
 const REPORTS_PER_SECOND = 500;
+/** Programs often share one computer with their agents and the control API, and need its time themselves. */
+const PROGRAM_REPORTS_PER_SECOND = 100;
+const MANY_PROGRAMS = 20;
 const MAX_INTERVAL_MS = 20_000;
 /** An agent counts `orphanMs` from its last response, so a long poll must use only a small part of that time. */
 const INTERVALS_PER_ORPHAN = 3;
@@ -11,15 +15,18 @@ const DEFAULT_ORPHAN_MS = 60_000;
 /** How long agents run without the control API. The control API writes a runner's own default into the spec. */
 export const orphanMsOf = (spec: Pick<ClusterSpec, 'orphanMs'>): number => spec.orphanMs ?? DEFAULT_ORPHAN_MS;
 
-export const isLargeCluster = (nodes: number): boolean => nodes > REPORTS_PER_SECOND;
+type Spec = Pick<ClusterSpec, 'reportIntervalMs' | 'orphanMs'> & Partial<Pick<ClusterSpec, 'groups'>>;
+
+/** In a large cluster, the control API spreads the peers' reports over the interval, and wakes the peers less often. */
+export function isLargeCluster(spec: Spec, nodes: number): boolean {
+  return nodes > (hasPrograms(spec) ? MANY_PROGRAMS : REPORTS_PER_SECOND);
+}
 
 /** The peers' report interval in a cluster of this many nodes. Other roles keep the interval of the spec. */
-export function peerReportIntervalMs(
-  spec: Pick<ClusterSpec, 'reportIntervalMs' | 'orphanMs'>,
-  nodes: number,
-): number {
+export function peerReportIntervalMs(spec: Spec, nodes: number): number {
   const { reportIntervalMs } = spec;
-  if (!isLargeCluster(nodes)) return reportIntervalMs;
+  const perSecond = hasPrograms(spec) ? PROGRAM_REPORTS_PER_SECOND : REPORTS_PER_SECOND;
+  if (nodes <= perSecond) return reportIntervalMs;
   const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMsOf(spec) / INTERVALS_PER_ORPHAN));
-  return Math.max(reportIntervalMs, Math.min(maxMs, 1_000 * Math.ceil(nodes / REPORTS_PER_SECOND)));
+  return Math.max(reportIntervalMs, Math.min(maxMs, 1_000 * Math.ceil(nodes / perSecond)));
 }

@@ -237,8 +237,8 @@ export class AgentReports {
   }
 }
 
-function isPeerOfLargeCluster({ slots }: ClusterRecord, { slot }: MachineId): boolean {
-  return isLargeCluster(slots.size) && slots.get(slot)?.role === 'peer';
+function isPeerOfLargeCluster({ about, slots }: ClusterRecord, { slot }: MachineId): boolean {
+  return isLargeCluster(about.spec, slots.size) && slots.get(slot)?.role === 'peer';
 }
 
 /**

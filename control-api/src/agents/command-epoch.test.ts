@@ -1,8 +1,9 @@
 /** `commandEpoch` invalidates cached commands. If it misses a change, agents receive their commands late. */
 import { createHash } from 'node:crypto';
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { commandsFor, revisionOf } from '../decisions/commands.ts';
-import { currentMachine, type Decision } from '../decisions/decision.ts';
+import { currentMachine, type Decision, put } from '../decisions/decision.ts';
 import { decideDelete } from '../decisions/deletion.ts';
 import { decideFaultsDue, decideInjectFault } from '../decisions/faults.ts';
 import { decideLease } from '../decisions/healing/lease.ts';
@@ -117,4 +118,36 @@ it('advances on changes that affect commands, but not on routine commits', () =>
     if (changed.length > 0) expect(state.commandEpoch, what).toBeGreaterThan(epoch);
     expect(state.commandEpoch > epoch, what).toBe(moves);
   }
+});
+
+it('wakes the peers only a few times while programs start, and never misses a change of their commands', () => {
+  const groups = {
+    first: { count: 6, command: 'true' },
+    second: { count: 6, command: 'true', after: ['first'] },
+  };
+  const steps = [{ state: 'joined' }, { name: 'm' }, { state: 'serving' }] as const;
+  // Each of the 12 machines takes its three steps, in any order between the machines.
+  const turns = Array.from({ length: 36 }, (_, at) => at % 12);
+  fc.assert(
+    fc.property(fc.shuffledSubarray(turns, { minLength: turns.length }), (order) => {
+      const state = serving({ peers: 12, groups, powerCuts: true });
+      const peers = () => [...state.machines.values()].filter(({ slot }) => !slot.startsWith('bootstrap'));
+      for (const { name: _, ...machine } of peers())
+        state.apply(put.machine({ ...machine, state: 'launching' }));
+      const taken = Array<number>(12).fill(0);
+      const epochs = new Set<number>();
+      for (const at of order) {
+        const ofOthers = () =>
+          peers()
+            .toSpliced(at, 1)
+            .map((each) => JSON.stringify(commandsFor(state, each, networkContext, T0)));
+        const [before, epoch] = [ofOthers(), state.peerEpoch];
+        state.apply(put.machine({ ...peers()[at]!, ...steps[taken[at]!++] }));
+        if (state.peerEpoch === epoch) expect(ofOthers()).toEqual(before);
+        else epochs.add(state.peerEpoch);
+      }
+      expect(epochs.size).toBeLessThanOrEqual(6);
+    }),
+    { numRuns: 10 },
+  );
 });

@@ -1,6 +1,7 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
 import { hasPrograms, type RingConfiguration } from '@skep/contract';
 import type { Change, ClusterState } from '../decisions/decision.ts';
+import { hasSlowerPeer } from '../decisions/programs.ts';
 import {
   type AboutRow,
   type EffectRow,
@@ -171,17 +172,21 @@ export class ClusterRecord implements ClusterState {
     if (tablesWithoutCommands.has(table)) return false;
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);
+    // Programs wait until each launch has returned its name.
+    if (value?.state === 'joined' && before?.name !== value.name) return true;
     return before?.state !== value?.state || before?.reason !== value?.reason || before?.host !== value?.host;
   }
 
   /** A peer's start concerns no other peer, unless it makes a new address known or programs wait for it. */
   #isPeerStarting({ table, id, value }: Change): boolean {
     if (table !== 'machines' || value === undefined) return false;
-    // The row `about` is missing until the last commit that creates a large cluster.
-    if (hasPrograms(this.#maps.about.get(SINGLE)?.spec ?? {})) return false;
     const before = this.#maps.machines.get(id);
     if (value.host !== undefined && (before?.host !== value.host || before.state !== 'joined')) return false;
-    return this.slots.get(value.slot)?.role === 'peer' && ['joined', 'serving'].includes(value.state);
+    if (this.slots.get(value.slot)?.role !== 'peer' || !['joined', 'serving'].includes(value.state))
+      return false;
+    // The row `about` is missing until the last commit that creates a large cluster.
+    if (!hasPrograms(this.#maps.about.get(SINGLE)?.spec ?? {})) return true;
+    return before !== undefined && hasSlowerPeer(this, before);
   }
 
   #set(table: TableName, id: string, value: unknown): void {

@@ -99,13 +99,14 @@ const unhashedFields: ReadonlySet<string> = new Set([
 /** Max deaths, and max silent machines, in one command. The rest follow once these have been replaced. */
 const MAX_LISTED = 1_000;
 
-/** A path of a fault can list thousands of hosts. Many machines share such a list, so it is hashed only once. */
+/** These fields can list thousands of hosts. Many machines share such a list, so it is hashed only once. */
+const hostLists: ReadonlySet<string> = new Set(['with', 'nodes']);
 const hostHashes = new WeakMap<object, string>();
 
 /** A short hash that changes when the commands change. `hash` returns SHA-256 in hex. */
 export function revisionOf(commands: readonly PublicCommand[], hash: (text: string) => string): string {
   const shorten = (key: string, value: unknown) => {
-    if (key !== 'with' || !Array.isArray(value)) return unhashedFields.has(key) || value;
+    if (!hostLists.has(key) || !Array.isArray(value)) return unhashedFields.has(key) || value;
     if (!hostHashes.has(value)) hostHashes.set(value, hash(JSON.stringify(value)));
     return hostHashes.get(value);
   };

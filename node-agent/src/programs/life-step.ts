@@ -4,7 +4,7 @@ import type { ProgramExit } from './programs.ts';
 
 /** The part of the control API's command that decides when the program runs. */
 export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'restartsOnFailure'> &
-  Partial<Pick<RunProgram, 'hasActiveFaults'>>;
+  Partial<Pick<RunProgram, 'hasActiveFaults' | 'nodes'>>;
 
 /** Work on the program's processes or files. It takes time, and ends with the input `task-done`. */
 export type Task =

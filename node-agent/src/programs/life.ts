@@ -31,6 +31,8 @@ const DEFAULT_WITHIN_MS = 60_000;
 const READY_POLL_MS = 100;
 /** A ready command costs more than the other checks, so it runs less often. */
 const COMMAND_POLL_MS = 250;
+/** Larger clusters check less often. Otherwise the checks would take the time that the programs need to start. */
+const NODES_AT_FULL_RATE = 25;
 
 /** The program has been launched, and nothing has ended it. */
 interface Running {
@@ -222,7 +224,11 @@ export class ProgramLife {
     } else if (ranMs - running.waitsSinceMs > withinMs) {
       const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
       this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
-    } else running.nextCheckMs = ranMs + (ready?.command ? COMMAND_POLL_MS : READY_POLL_MS);
+    } else {
+      const crowding = Math.max(1, (this.#command!.nodes?.length ?? 0) / NODES_AT_FULL_RATE);
+      const pollMs = ready?.command ? COMMAND_POLL_MS : READY_POLL_MS;
+      running.nextCheckMs = ranMs + Math.round(pollMs * crowding);
+    }
   }
 
   #becomeReady(running: Running, outputs: LifeOutput[]): void {
