@@ -5,7 +5,7 @@ import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
-import { isTorrentPeer } from './kinds.ts';
+import { hasPrograms, isProgram, isTorrentPeer } from './kinds.ts';
 import { commandFields, type Packs, programFields } from './programs.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
@@ -324,16 +324,6 @@ export function hasGroupWith(
   field: 'client' | 'attack' | 'strategy' | 'command' | 'image' | 'nat' | 'region',
 ): boolean {
   return Object.values(groups).some((group) => group[field] !== undefined);
-}
-
-/** Whether a group's peers run a program of the user's. A BitTorrent client is not such a program. */
-export function isProgram(group: { client?: unknown; command?: unknown; image?: unknown }): boolean {
-  return group.client === undefined && (group.command ?? group.image) !== undefined;
-}
-
-/** Whether any group runs a program. */
-export function hasPrograms({ groups = {} }: Pick<Grouping, 'groups'>): boolean {
-  return Object.values(groups).some(isProgram);
 }
 
 /** The groups that run programs, with their numbers of initial peers. */

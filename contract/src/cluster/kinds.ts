@@ -83,3 +83,17 @@ export const clusterKinds = {
 export function clusterKindOf({ bootstrap }: { readonly bootstrap: number }): ClusterKind {
   return bootstrap === 0 ? clusterKinds.withoutRing : clusterKinds.withRing;
 }
+
+/** Whether a group's peers run a program of the user's. A BitTorrent client is not such a program. */
+export function isProgram(group: { client?: unknown; command?: unknown; image?: unknown }): boolean {
+  return group.client === undefined && (group.command ?? group.image) !== undefined;
+}
+
+/** Whether any group runs a program. */
+export function hasPrograms({
+  groups = {},
+}: {
+  readonly groups?: Readonly<Record<string, Parameters<typeof isProgram>[0]>> | undefined;
+}): boolean {
+  return Object.values(groups).some(isProgram);
+}

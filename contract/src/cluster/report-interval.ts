@@ -1,6 +1,6 @@
 /** Peers of a large cluster report less often, because one report costs the control API about 1 ms. */
 import type { ClusterSpec } from './cluster.ts';
-import { hasPrograms } from './groups.ts';
+import { hasPrograms } from './kinds.ts';
 
 const REPORTS_PER_SECOND = 500;
 /** Programs often share one computer with their agents and the control API, and need its time themselves. */

@@ -5,7 +5,8 @@ import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { hasGroupWith, hasOnlyPrograms, hasPrograms, sizedGroups } from './groups.ts';
+import { hasGroupWith, hasOnlyPrograms, sizedGroups } from './groups.ts';
+import { hasPrograms } from './kinds.ts';
 import { isTrafficMetric } from './node-figures.ts';
 
 export interface Abilities {

@@ -1,15 +1,8 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
-import {
-  groupNames,
-  hasOnlyPrograms,
-  hasPrograms,
-  joinRefusal,
-  memberOf,
-  peerNames,
-} from '../cluster/groups.ts';
-import { clusterKindOf, isTorrentPeer } from '../cluster/kinds.ts';
+import { groupNames, hasOnlyPrograms, joinRefusal, memberOf, peerNames } from '../cluster/groups.ts';
+import { clusterKindOf, hasPrograms, isTorrentPeer } from '../cluster/kinds.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';

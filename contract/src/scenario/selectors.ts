@@ -1,16 +1,9 @@
 /** Selectors name nodes in scenarios, in the REST API, on the command line and in Python. */
 
 import * as z from 'zod';
-import {
-  type Grouping,
-  groupNames,
-  hasOnlyPrograms,
-  hasPrograms,
-  isProgram,
-  slotName,
-} from '../cluster/groups.ts';
+import { type Grouping, groupNames, hasOnlyPrograms, slotName } from '../cluster/groups.ts';
 import { Role, SLOT_PATTERN, SlotName } from '../cluster/identity.ts';
-import { clusterKindOf, type NodeKind, nodeKinds } from '../cluster/kinds.ts';
+import { clusterKindOf, hasPrograms, isProgram, type NodeKind, nodeKinds } from '../cluster/kinds.ts';
 import { prefixOf, roleOf } from '../cluster/slot-names.ts';
 import { MAX_REMOTES } from '../faults/conditions.ts';
 import { CONTROL_API_NODE, Fault } from '../faults/fault.ts';

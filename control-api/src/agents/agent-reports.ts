@@ -7,6 +7,7 @@ import {
   type MachineId,
   type Report,
   type ReportAnswer,
+  runsProgram,
   type SlotName,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
@@ -73,6 +74,8 @@ const none: readonly Silent[] = [];
 const commandAllowance = { perSecond: 4_000_000, burst: 60_000_000 };
 /** Interval between checks of a machine that has used up its command allowance. */
 const POLL_MS = 1_000;
+/** The agents of programs may share a process. It handles several reports in a row much faster than each alone. */
+const PROGRAMS_AT_ONCE = 10;
 
 export class AgentReports {
   readonly reputation: ReputationQuestions;
@@ -248,7 +251,9 @@ function isPeerOfLargeCluster({ about, slots }: ClusterRecord, { slot }: Machine
 function longPollMs(record: ClusterRecord, { machine, waitMs }: Report, nowMs: number): number {
   if (!isPeerOfLargeCluster(record, machine)) return waitMs;
   const intervalMs = reportIntervalOf(record, 'peer');
-  const offsetMs = (intervalMs * record.slots.get(machine.slot)!.ordinal) / record.slots.size;
+  const { ordinal } = record.slots.get(machine.slot)!;
+  const position = runsProgram(machine.slot) ? ordinal - (ordinal % PROGRAMS_AT_ONCE) : ordinal;
+  const offsetMs = (intervalMs * position) / record.slots.size;
   return Math.min(waitMs, intervalMs - (Math.floor(nowMs + offsetMs) % intervalMs));
 }
 

@@ -7,10 +7,12 @@ import type { MachineContext, Service } from './service.ts';
 
 /** A rate covers this time, or two reports if that is longer. So slow heartbeats and missed reports leave no gaps. */
 const MIN_RATE_WINDOW_MS = 2_000;
+const READ_AT_SHARE = 0.8;
 
 export function createTrafficService(context: MachineContext, kernel: KernelTarget): Service {
   const { clock } = context.host;
   const closed = new AbortController();
+  let reported = Promise.withResolvers<void>();
   const readings: (Counters & { atMs: number })[] = [];
   /** A program's traffic counts only with these, because an EC2 instance has traffic of its own at the same address. */
   const nodes = new Set<string>();
@@ -26,7 +28,10 @@ export function createTrafficService(context: MachineContext, kernel: KernelTarg
       readings.push({ ...counters, atMs: clock.now() });
       const fromMs = clock.now() - Math.max(MIN_RATE_WINDOW_MS, 2 * context.reportIntervalMs());
       while ((readings[1]?.atMs ?? Infinity) <= fromMs) readings.shift();
-      await sleep(clock, context.reportIntervalMs() / 2, closed.signal);
+      // The next reading comes shortly before the next regular report.
+      reported = Promise.withResolvers();
+      await reported.promise;
+      await sleep(clock, context.reportIntervalMs() * READ_AT_SHARE, closed.signal);
     }
   }
   // `kernel.lost` reports a failure. If this service ended the agent first, nobody would learn the reason.
@@ -38,6 +43,7 @@ export function createTrafficService(context: MachineContext, kernel: KernelTarg
         nodes.add(address);
     },
     report(): { traffic?: NodeTraffic } {
+      reported.resolve();
       const [first, last] = [readings[0], readings.at(-1)];
       if (first === undefined || last === undefined) return {};
       const seconds = (last.atMs - first.atMs) / 1_000;

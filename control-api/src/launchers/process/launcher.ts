@@ -64,7 +64,7 @@ interface Watched {
 }
 
 const POLL_MS = 150;
-const CLAIM_POLL_MS = 5;
+const CLAIM_POLL_MS = 20;
 const exitPoll: Backoff = { firstMs: 2, maxMs: 50 };
 /** How long a launch waits for the agent to claim its token. */
 const CLAIM_TIMEOUT_MS = 15_000;

@@ -29,10 +29,18 @@ start_helper() {
   (env -i PATH="$PATH" python3 -IS "${0%/*}/skep-network-helper.py" "$@" >&2 &)
 }
 
+# Runs a command with a real-time priority, if this user may have one. Nobody can get that inside a user namespace.
+# Only the process that delays packets keeps it.
+prefer() {
+  chrt --fifo --pid 1 $$ 2>/dev/null || true
+  PATH=$user_path exec "$@"
+}
+
 # Usage: run_agents COMMAND...
 # Becomes the process that runs the agents of programs, in the router's network.
 run_agents() {
   start_helper $$
+  chrt --other --pid 0 $$ || true
   PATH=$user_path exec "$@"
 }
 

@@ -20,6 +20,8 @@ DELETE_CONNECTIONS, WITH_ANSWER = 0x102, 5
 ACCEPT, BIND, COPY_META, GSO, HEADER, MARK, TIMESTAMP = 1, 1, 1, 4, 1, 3, 4
 SCHED_SETATTR = {'x86_64': 314, 'aarch64': 274}
 CONNECT_SECONDS = 2
+# Waking up costs more than a packet does. So while many packets wait, they are handled in batches.
+MANY_PACKETS, BATCH_SECONDS = 20, 0.0005
 word = struct.Struct('>I').pack
 # An abstract socket belongs to the network namespace. connect.ts has the same name.
 SOCKET = '-'.join(['\0skep-network', *sys.argv[1:]])
@@ -104,7 +106,8 @@ class Queue:
 def hurry():
     """Asks the scheduler to prefer this thread. Lowering the programs instead would starve them on a busy computer."""
     # Since Linux 6.12, any thread may ask for a short time slice, and then runs sooner when it wakes up.
-    if number := SCHED_SETATTR.get(os.uname().machine):
+    number = SCHED_SETATTR.get(os.uname().machine)
+    if number and os.sched_getscheduler(0) == os.SCHED_OTHER:
         libc.syscall(number, 0, struct.pack('=IIQiIQQQ', 48, 0, 0, os.nice(0), 0, 100_000, 0, 0), 0)
 
 def delay(new_queues):
@@ -117,7 +120,9 @@ def delay(new_queues):
     stamps.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMP, 1)
     while True:
         ready = poll.poll(0)
-        if not ready:
+        if not ready and len(held) > MANY_PACKETS:
+            time.sleep(BATCH_SECONDS)
+        elif not ready:
             # The timeout of epoll has only whole milliseconds.
             select.select([poll], [], [], max(0, held[0][0] - time.monotonic()) if held else None)
         for file, _ in ready:
@@ -158,6 +163,9 @@ def start_delays(is_shared):
         delay(theirs)
         os._exit(0)
     theirs.close()
+    # See `prefer` in namespaces.sh.
+    if os.sched_getscheduler(0) == os.SCHED_FIFO:
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
     def watch():
         ours.recv(1)
@@ -168,27 +176,25 @@ def start_delays(is_shared):
 # ---- Requests
 
 # Starting `nft` for this would cost each node several milliseconds per second.
-def counters(name):
+def read_set(link, name):
     found = {}
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER) as link:
-        link.send(message(GET_SET_ELEMENTS, (1, b'skep_traffic\0'), (2, name + b'\0'), family=socket.AF_INET, flags=DUMP))
-        data = b''
-        while True:
-            data = data or link.recv(1 << 16)
-            length, kind = struct.unpack_from('=IH', data)
-            if kind == DONE:
-                return found
-            if kind == ERROR:
-                raise OSError('The kernel has no traffic counters.')
-            # The numbers are those of nf_tables.h: the elements, and the key and the counter of each.
-            for _, element in attributes(nested(data[20:length], 3)):
-                found[socket.inet_ntoa(nested(element, 1, 1))] = int.from_bytes(nested(element, 7, 2, 1), 'big')
-            data = data[length:]
+    link.send(message(GET_SET_ELEMENTS, (1, b'skep_traffic\0'), (2, name + b'\0'), family=socket.AF_INET, flags=DUMP))
+    data = b''
+    while True:
+        data = data or link.recv(1 << 16)
+        length, kind = struct.unpack_from('=IH', data)
+        if kind == DONE:
+            return found
+        if kind == ERROR:
+            raise OSError('The kernel has no traffic counters.')
+        # The numbers are those of nf_tables.h: the elements, and the key and the counter of each.
+        for _, element in attributes(nested(data[20:length], 3)):
+            found[socket.inet_ntoa(nested(element, 1, 1))] = int.from_bytes(nested(element, 7, 2, 1), 'big')
+        data = data[length:]
 
-def has_overflowed():
+def has_overflowed(statistics):
     # These two columns count the packets that found the queue full, or the buffer of its socket.
-    with open('/proc/thread-self/net/netfilter/nfnetlink_queue') as queues:
-        return any(line.split()[5:7] != ['0', '0'] for line in queues)
+    return any(line.split()[5:7] != [b'0', b'0'] for line in os.pread(statistics, 4096, 0).splitlines())
 
 def forget_connections():
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER) as link:
@@ -237,7 +243,7 @@ def relay_all(listener, address):
 
 class Node(contextlib.ExitStack):
     """The state of one connection. `NetworkHelper` in kernel-network.ts describes the requests."""
-    router_link = queue = delays = None
+    router_link = netfilter = queue = statistics = delays = None
 
     def enter(self, pid, link):
         # This moves only the current thread, and the sockets, threads and processes that it creates from now on.
@@ -266,6 +272,8 @@ class Node(contextlib.ExitStack):
             self.enter_context(self.queue)
             with open_queue() as link, theirs:
                 socket.send_fds(new_queues, [b'+'], [link.fileno(), theirs.fileno()])
+            self.statistics = os.open('/proc/thread-self/net/netfilter/nfnetlink_queue', os.O_RDONLY)
+            self.callback(os.close, self.statistics)
         self.delays = json.dumps(delays).encode()
         self.ask_queue()
 
@@ -274,9 +282,11 @@ class Node(contextlib.ExitStack):
         return json.loads(self.queue.recv(1 << 14))
 
     def counters(self):
-        answer = {'sent': counters(b'sent'), 'received': counters(b'received')}
+        if self.netfilter is None:
+            self.netfilter = self.enter_context(socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER))
+        answer = {name: read_set(self.netfilter, name.encode()) for name in ('sent', 'received')}
         if self.queue is not None:
-            answer.update(hasOverflowed=has_overflowed(), lateness=self.ask_queue())
+            answer.update(hasOverflowed=has_overflowed(self.statistics), lateness=self.ask_queue())
         return answer
 
     def handle(self, request):
