@@ -6,6 +6,7 @@ export {
   runExperiment,
   SLOW_CLUSTER_MS,
 } from './experiment.ts';
+export { isOverload } from './load.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';
 export { renderReport } from './report/page.ts';

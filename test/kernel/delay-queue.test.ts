@@ -1,6 +1,6 @@
 /** Runs two programs on this computer's kernel. The first sends datagrams, and the second counts them. */
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
@@ -56,6 +56,16 @@ it('delivers the packets that are on their way when a fault starts or ends', asy
   const step = { at: '2s', fault: { kind: 'degrade', nodes: 'app-2', delay: '10ms', for: '2s' } };
   const { stdout } = await run(program(100, 0.05), '500ms', [step], 2);
   expect(stdout).not.toContain('overflowed');
+});
+
+it('warns of an overloaded computer, records the lateness, and still passes', async () => {
+  const spin = `import subprocess
+for _ in range(${cpus().length}):
+    subprocess.Popen(['sh', '-c', 'while :; do :; done'])
+`;
+  const { stdout, record } = await run(spin + program(100, 0.01), '20ms', [], 2);
+  expect(stdout).toMatch(/! The computer was overloaded: its cores were busy for \d+%/);
+  if (record.kernel.delay === 'nfqueue') expect(record.lateness.packets).toBeGreaterThanOrEqual(100);
 });
 
 it('warns if the queue overflows', async ({ skip }) => {

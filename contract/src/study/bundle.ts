@@ -200,6 +200,17 @@ export type Verdict = z.infer<typeof Verdict>;
 /** `skipped` counts the nodes whose value does not count, for example because a fault has taken them down. */
 const Coverage = z.strictObject({ withValue: z.int(), nodes: z.int(), skipped: z.int().optional() });
 
+/** The load of the whole computer during a run's timeline, including that of other work. */
+const RunLoad = z.strictObject({
+  /** The share of the time for which the cores were busy. */
+  busyShare: z.number(),
+  /** The share of the time for which some process waited for a core. Absent if the kernel does not count it. */
+  waitShare: z.number().optional(),
+  /** The share of the memory that was free before the run, and that it then took. */
+  memoryShare: z.number(),
+});
+export type RunLoad = z.infer<typeof RunLoad>;
+
 export const RunRecord = z
   .strictObject({
     format: z.literal(BUNDLE_FORMAT),
@@ -251,6 +262,10 @@ export const RunRecord = z
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),
+    /** Only for local processes and containers. */
+    load: RunLoad.optional(),
+    /** With `nfqueue`: how much later than planned the delayed packets of the timeline were delivered. */
+    lateness: z.strictObject({ packets: z.number(), medianMs: z.number(), p99Ms: z.number() }).optional(),
     /** The nodes with the event `delay-overflowed`. Absent if there are none. */
     overflowed: z.array(SlotName).optional(),
     /** The nodes whose logs are in the bundle. */

@@ -1,10 +1,11 @@
 /** Every run that leaves a bundle passes through here: single runs, studies, hunts and the control API's queue. */
 
-import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import { type RunRecord, runnerAbilities, type ScenarioPlan } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import {
   type ExperimentComponents,
+  type ExperimentListener,
   type ExperimentOptions,
   type ExperimentProgress,
   runExperiment,
@@ -14,6 +15,7 @@ import type { Collector } from '../observe/observer.ts';
 import { type PlannedRun, type StudyPlan, studyWarnings } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import type { BundleWriter, SavedRun } from './bundle-writer.ts';
+import { LoadMeter } from './load-meter.ts';
 
 export interface RunListener extends Required<Collector> {
   onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
@@ -111,12 +113,26 @@ function completed(record: RunRecord, { study, file, isShared }: RunTask): RunRe
   };
 }
 
-/** Runs a scenario on the real machines of a control API. See `runExperiment` and `generatedContent`. */
-export function runOnCluster(
+/**
+ * Runs a scenario on the real machines of a control API. If they share this computer, the record has its load.
+ * See `runExperiment` and `generatedContent`.
+ */
+export async function runOnCluster(
   plan: ScenarioPlan,
   { host, api, listener }: Pick<ExperimentComponents, 'api' | 'listener'> & { readonly host: Host },
   options: ExperimentOptions & GeneratedContentOptions,
 ): Promise<RunRecord> {
   const content = generatedContent({ host, api }, options);
-  return runExperiment(plan, { api, clock: host.clock, compute: host.compute, content, listener }, options);
+  const meter = runnerAbilities[options.runner]?.isLocal ? new LoadMeter() : undefined;
+  const withLoad = (record: RunRecord): RunRecord => (meter ? { ...record, load: meter.load } : record);
+  const measuring: ExperimentListener = {
+    ...listener,
+    onProgress(progress) {
+      meter?.observe(progress.phase);
+      listener.onProgress(progress);
+    },
+    onInterrupt: (record) => listener.onInterrupt?.(withLoad(record)),
+  };
+  const components = { api, clock: host.clock, compute: host.compute, content, listener: measuring };
+  return withLoad(await runExperiment(plan, components, options));
 }

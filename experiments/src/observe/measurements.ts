@@ -31,6 +31,7 @@ export type Measurements = Pick<
   | 'groups'
   | 'shaping'
   | 'kernel'
+  | 'lateness'
   | 'instances'
   | 'downloadCounts'
 >;
@@ -69,6 +70,7 @@ export function measurementsOf(observer: Observer): Measurements {
     shaping: observer.view.spec.shaping,
     kernel: observer.kernel,
     overflowed: observer.overflowed.size === 0 ? undefined : [...observer.overflowed],
+    lateness: observer.lateness.summary,
     instances: observer.instances.rises,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,

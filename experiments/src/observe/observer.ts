@@ -22,6 +22,7 @@ import type { Clock } from '@skep/host';
 import { SerialQueue } from '@skep/host/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { InstanceWatch } from '../instances.ts';
+import { LatenessWatch } from '../load.ts';
 import { samplesOf } from '../samples.ts';
 import { isProgramBusy, slotsKilled } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
@@ -77,6 +78,7 @@ export class Observer {
   /** The size of the swarm at each sample. Empty in a run without churn. */
   readonly population = { leeches: [] as number[], seeders: [] as number[] };
   readonly healing: HealingWatch;
+  readonly lateness: LatenessWatch;
   readonly audit: Audit;
   readonly plan: ScenarioPlan;
   /** Set if the kernel shapes the network. */
@@ -105,6 +107,7 @@ export class Observer {
     this.#zeroMs = parts.clock.now();
     this.zeroWallMs = parts.clock.wallTime();
     this.healing = new HealingWatch(plan.cluster, this.faults);
+    this.lateness = new LatenessWatch(view.nodes);
     this.audit = new Audit(plan, this.faults);
     this.nodeValues = new NodeValues(plan, this.audit, this.faults);
   }
@@ -133,6 +136,7 @@ export class Observer {
       for (const tracker of this.downloads) tracker.observe(honest, atMs);
       this.traffic.observe(view.nodes);
       this.instances.observe(view.nodes);
+      this.lateness.observe(view.nodes);
       this.healing.observe(view, atMs);
       if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;
       else this.#indexedSinceMs = undefined;

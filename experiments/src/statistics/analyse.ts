@@ -7,6 +7,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { instanceWarnings } from '../instances.ts';
+import { loadWarnings } from '../load.ts';
 import { worstNodeMetrics } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
@@ -204,6 +205,7 @@ function unrecordedWarnings({ variants }: StudyResults, wanted: readonly string[
 export function runWarnings(runs: readonly RunRecord[]): string[] {
   return [
     ...instanceWarnings(runs),
+    ...loadWarnings(runs),
     ...overflowWarning(runs),
     ...assertionWarnings(runs),
     ...recordedWarnings(runs),

@@ -19,6 +19,6 @@ export interface KernelTarget {
 export interface Counters extends Record<'sent' | 'received', Record<string, number>> {
   /** Whether the queue that delays packets without netem has ever dropped one. */
   readonly hasOverflowed?: boolean;
-  /** How many packets have left that queue how late, since the machine started. The times are exact to 10 %. */
-  readonly lateness?: readonly (readonly [lateMs: number, packets: number])[];
+  /** How many packets have left that queue how late. See `NodeTraffic`. */
+  readonly lateness?: number[];
 }

@@ -52,7 +52,9 @@ export function createTrafficService(context: MachineContext, kernel: KernelTarg
         .filter(([, rate]) => rate > 0)
         .sort(([, one], [, other]) => other - one);
       const from = Object.fromEntries(rates.slice(0, MAX_SENDERS));
-      return { traffic: { sentBytes: sumOf(last.sent), receivedBytes: sumOf(last.received), from } };
+      const traffic: NodeTraffic = { sentBytes: sumOf(last.sent), receivedBytes: sumOf(last.received), from };
+      if (last.lateness?.length) traffic.lateness = last.lateness;
+      return { traffic };
     },
     close: () => closed.abort(),
   };

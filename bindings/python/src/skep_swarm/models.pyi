@@ -383,12 +383,16 @@ NodeState: TypeAlias = Literal[
 ]
 
 
+NodeTrafficLatenessItem: TypeAlias = int
+
+
 NodeTraffic = TypedDict(
     'NodeTraffic',
     {
         'sentBytes': float,
         'receivedBytes': float,
         'from': dict[str, float],
+        'lateness': NotRequired[list[NodeTrafficLatenessItem]],
     },
 )
 
@@ -644,6 +648,18 @@ class RunRecordDownloadCounts(TypedDict):
     honest: int
     late: int
     attacker: int
+
+
+class RunRecordLoad(TypedDict):
+    busyShare: float
+    waitShare: NotRequired[float]
+    memoryShare: float
+
+
+class RunRecordLateness(TypedDict):
+    packets: float
+    medianMs: float
+    p99Ms: float
 
 
 class RunRecordFault(TypedDict):
@@ -1564,6 +1580,8 @@ class RunRecord(TypedDict):
     downloadCounts: NotRequired[RunRecordDownloadCounts]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
+    load: NotRequired[RunRecordLoad]
+    lateness: NotRequired[RunRecordLateness]
     overflowed: NotRequired[list[SlotName]]
     logs: NotRequired[list[SlotName]]
     keptData: NotRequired[list[SlotName]]

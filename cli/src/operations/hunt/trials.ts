@@ -1,6 +1,7 @@
 /** Performs the runs that a hunt asks for. */
 
 import { join } from 'node:path';
+import { isOverload } from '@skep/experiments';
 import { type HuntPort, Roles, type Trial, UsualLines } from '@skep/experiments/hunt';
 import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
@@ -10,7 +11,7 @@ import type { RunWorker } from '../../runners/interface/run-options.ts';
 import { hasOtherCode } from '../scenario/program-files.ts';
 import { type HuntBoard, labelOf } from './hunt-board.ts';
 import type { HuntFolder } from './hunt-folder.ts';
-import { isOverload, type Jobs, LoadMeter } from './load.ts';
+import type { Jobs } from './load.ts';
 import type { HuntAssignment } from './options.ts';
 
 interface TrialParts {
@@ -25,7 +26,7 @@ interface TrialParts {
 /** Returns a function that performs a trial on a free worker. Passed and cancelled runs leave no bundle. */
 export function trialRunner(
   context: Context,
-  { file, flags, runner, planOf }: HuntAssignment,
+  { file, flags, planOf }: HuntAssignment,
   { workers, jobs, folder, board, usualLines }: TrialParts,
 ): HuntPort['run'] {
   const idle = [...workers];
@@ -40,7 +41,7 @@ export function trialRunner(
     const bundle = new BundleWriter(join(folder.path, labelOf(trial).replace(' ', '-')), scenario);
     const options = { seed: run.seed, scenario, flags, note: board.note, bundle: bundle.draft };
     const isBaseline = trial.phase === 'baseline';
-    const meter = new LoadMeter();
+    const runsAtOnce = { sum: 0, samples: 0 };
     const jobsAtStart = jobs.count;
     const roles = new Roles();
     const lines = isBaseline || trial.timeline.length === 0 ? new UsualLines() : undefined;
@@ -61,7 +62,10 @@ export function trialRunner(
         onLog: (_, text) => lines?.add(text),
         onProgress({ phase, atMs = 0 }) {
           running.set(trial, phase === 'starting' ? 0 : atMs);
-          meter.observe(phase, running.size);
+          if (phase === 'running') {
+            runsAtOnce.sum += running.size;
+            runsAtOnce.samples += 1;
+          }
           board.show(running);
         },
       },
@@ -76,9 +80,10 @@ export function trialRunner(
     else if (record.verdict !== 'passed')
       throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
     if (lines && record.verdict === 'passed') usualLines.addAll(lines);
-    const { load } = meter;
-    jobs.adapt(load, isBaseline, jobsAtStart);
-    const wasOverloaded = runner.abilities.isLocal === true && isOverload(load);
+    const { load } = record;
+    const runs = runsAtOnce.sum / runsAtOnce.samples || 1;
+    if (load !== undefined) jobs.adapt({ ...load, runs }, isBaseline, jobsAtStart);
+    const wasOverloaded = load !== undefined && isOverload(load);
     return { ...trial, record, roles, wasOverloaded, bundle: path };
   };
 }

@@ -49,6 +49,8 @@ def in_background(work, *values):
 
 # ---- Delays
 
+LATENESS_STEPS = 108
+
 def open_queue():
     link = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER)
     try:
@@ -68,7 +70,7 @@ class Queue:
         self.link, self.control = socket.socket(fileno=link), socket.socket(fileno=control)
         # Both are by the mark of a packet.
         self.delays, self.last_due = {}, {}
-        # Counts the packets by the logarithm of their lateness in microseconds, in four steps for each doubling.
+        # Counts the packets by the logarithm of their lateness in milliseconds. See NodeTraffic in the contract.
         self.lateness = collections.Counter()
 
     def receive(self):
@@ -92,14 +94,15 @@ class Queue:
     def release(self, packet, late_seconds):
         if self.link.fileno() >= 0:
             self.link.send(self.verdict + packet)
-            self.lateness[round(4 * math.log2(1 + late_seconds * 1e6))] += 1
+            step = round(4 * math.log2(1 + late_seconds * 1000))
+            self.lateness[min(step, LATENESS_STEPS - 1)] += 1
 
     def answer(self):
         """Takes the node's delays, and answers with the lateness. Returns False if the node has ended."""
         request = self.control.recv(1 << 17)
         if request:
             self.delays = {word(at + 1): each for at, each in enumerate(json.loads(request))}
-            counts = [[round(2 ** (step / 4)) / 1000, count] for step, count in self.lateness.items()]
+            counts = [self.lateness[step] for step in range(max(self.lateness, default=-1) + 1)]
             self.control.send(json.dumps(counts).encode())
         return bool(request)
 

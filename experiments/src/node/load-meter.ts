@@ -1,0 +1,76 @@
+/** Measures the load of this computer. It reads only the kernel's totals, so more nodes do not make it slower. */
+import { readFileSync } from 'node:fs';
+import { cpus } from 'node:os';
+import type { RunLoad } from '@skep/contract';
+import type { ExperimentProgress } from '../experiment.ts';
+
+/** The times of an average core since the computer started. */
+interface ProcessorTimes {
+  readonly busyMs: number;
+  readonly totalMs: number;
+  readonly waitMs: number | undefined;
+}
+
+function processorTimes(): ProcessorTimes {
+  const cores = cpus().map(({ times }) => times);
+  const perCore = (values: number[]) => values.reduce((sum, value) => sum + value / cores.length, 0);
+  const totalMs = perCore(cores.flatMap(Object.values));
+  const idleMs = perCore(cores.map(({ idle }) => idle));
+  return { busyMs: totalMs - idleMs, totalMs, waitMs: readWaitMs() };
+}
+
+/** The time for which some process has waited for a core. Not every kernel counts it. */
+function readWaitMs(): number | undefined {
+  try {
+    const match = /^some .*total=(\d+)/.exec(readFileSync('/proc/pressure/cpu', 'utf8'));
+    return match === null ? undefined : Number(match[1]) / 1_000;
+  } catch {
+    return undefined;
+  }
+}
+
+function shareOf(part: number, whole: number): number {
+  const share = Math.min(1, Math.max(0, part) / Math.max(1, whole));
+  return Number(share.toPrecision(3));
+}
+
+/**
+ * Measures the load of one run. Even a light program keeps all cores busy while its cluster starts and ends. So
+ * the times cover only the timeline. If the run ends before its timeline starts, they cover the whole run.
+ */
+export class LoadMeter {
+  readonly #readTimes: typeof processorTimes;
+  readonly #freeBytes = process.availableMemory();
+  #leastBytes = this.#freeBytes;
+  #hasTimeline = false;
+  #from: ProcessorTimes;
+  #to: ProcessorTimes | undefined;
+
+  constructor(readTimes = processorTimes) {
+    this.#readTimes = readTimes;
+    this.#from = readTimes();
+  }
+
+  /** Call this with each progress of the run, because the meter sees the memory only then. */
+  observe(phase: ExperimentProgress['phase']): void {
+    this.#leastBytes = Math.min(this.#leastBytes, process.availableMemory());
+    if (phase === 'running' && !this.#hasTimeline) {
+      this.#hasTimeline = true;
+      this.#from = this.#readTimes();
+    }
+    if (phase === 'ending' && this.#hasTimeline) this.#to ??= this.#readTimes();
+  }
+
+  get load(): RunLoad {
+    const from = this.#from;
+    const to = this.#to ?? this.#readTimes();
+    const totalMs = to.totalMs - from.totalMs;
+    const load: RunLoad = {
+      busyShare: shareOf(to.busyMs - from.busyMs, totalMs),
+      memoryShare: shareOf(this.#freeBytes - this.#leastBytes, this.#freeBytes),
+    };
+    if (from.waitMs !== undefined && to.waitMs !== undefined)
+      load.waitShare = shareOf(to.waitMs - from.waitMs, totalMs);
+    return load;
+  }
+}
