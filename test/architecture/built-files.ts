@@ -10,6 +10,7 @@ export const builtFiles = [
   'proxy.sh',
   'skep-assertion-files.py',
   'skep-disk.py',
+  'skep-exec.py',
   'skep-guard.sh',
   'skep-network-helper.py',
   'start.sh',

@@ -106,6 +106,46 @@ it.each([
   await expectAllGone();
 });
 
+it('refuses a cluster that exceeds a limit of the kernel', async () => {
+  const args = ['run', scenario(50, { fields: { for: '1s' } }), '--out', at('out')];
+  const { code, stderr } = await startCli(args, at('state'), {}, ['prlimit', '--nofile=256']).finished;
+  expect(stderr).toContain('open files, but RLIMIT_NOFILE is 256. Raise it with');
+  expect(code).toBe(2);
+  expect(startedFiles()).toEqual([]);
+});
+
+it('copies the files where the file system allows no overlay', async () => {
+  // An overlay cannot hold the changes of another overlay. Containers have one as their root.
+  const layers = ['lower', 'upper', 'work'];
+  for (const name of layers) mkdirSync(at(name));
+  const options = layers.map((name) => `${name}dir=${at(name)}`).join();
+  const mount = `mount -t overlay -o userxattr,${options} scratch $TMPDIR && chmod 700 ${at('work/work')}`;
+  const onOverlay = ['unshare', '--map-root-user', '--mount', 'sh', '-c', `${mount} && exec "$@"`, 'sh'];
+  writeFileSync(at('note'), 'first\n');
+  const command = '! mountpoint . && test "$(xargs <note)" = "first $SKEP_SLOT"';
+  const file = scenario(2, {
+    before: 'echo $SKEP_SLOT >>note',
+    app: { files: ['note'] },
+    fields: { timeline: [{ at: '0s', script: { nodes: 'app', command } }], for: '1s' },
+  });
+  const run = startCli(['run', file, '--out', at('out')], at('state'), { TMPDIR: at('scratch') }, onOverlay);
+  const { code, stdout, stderr } = await run.finished;
+  expect(code, stdout + stderr).toBe(0);
+  expect(globSync(at('upper/*'))).toEqual([]);
+});
+
+it('gives the exit code of an interactive shell', async () => {
+  onTestFinished(async () => {
+    await runCli(['down'], at('state'));
+  });
+  expect(await runCli(['up', scenario(1, { fields: { for: '1s' } })], at('state'))).toMatchObject({
+    code: 0,
+  });
+  const inTerminal = ['python3', '-c', 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)'];
+  const shell = startCli(['exec', 'app-1', 'sh', '-ic', 'exit 7'], at('state'), {}, inTerminal);
+  expect(await shell.finished).toMatchObject({ code: 7, stdout: '' });
+});
+
 it('cleans up after a killed command', async () => {
   writeFileSync(at('note'), '');
   const run = start(

@@ -59,12 +59,22 @@ export interface Abilities {
   readonly downloadLimitProblem?: (() => string | undefined) | undefined;
   /** Says why Skep cannot act as root on this computer, or cannot switch to `user`, and what to do. */
   readonly rootProblem?: ((user?: string) => string | undefined) | undefined;
+  /** Says which limits of this computer's kernel are too low for a cluster, and how to raise them. */
+  readonly sizeProblem?: ((size: ClusterSize) => string | undefined) | undefined;
+}
+
+/** The facts that decide how much of a computer a cluster takes. */
+export interface ClusterSize {
+  readonly nodes: number;
+  /** How many of the nodes run programs. */
+  readonly programs: number;
+  readonly shapesInKernel: boolean;
 }
 
 /** The abilities that are known only on the computer that runs the nodes. */
 export type LocalAbilities = Pick<
   Abilities,
-  'linuxProblem' | 'kernelProblem' | 'downloadLimitProblem' | 'rootProblem'
+  'linuxProblem' | 'kernelProblem' | 'downloadLimitProblem' | 'rootProblem' | 'sizeProblem'
 >;
 
 const containers = { runsPrograms: true, runsImages: true };

@@ -15,6 +15,8 @@ export interface RunSize {
   /** Includes the peers that the timeline adds. */
   readonly peers: number;
   readonly nodes: number;
+  /** How many of the peers run programs. */
+  readonly programs: number;
   /** The size of all files. */
   readonly contentBytes: number;
   /** The bytes that all leeches download together. */
@@ -53,6 +55,7 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     plan,
     peers,
     nodes,
+    programs: peerNames(grown.cluster).filter((slot) => !isTorrentPeer(slot)).length,
     durationMs,
     contentBytes: content.reduce((sum, { bytes }) => sum + bytes, 0),
     transferBytes: downloads.reduce((sum, { bytes }) => sum + bytes, 0),

@@ -1,4 +1,4 @@
-import { type NodeView, runnerAbilities } from '@skep/contract';
+import { chooseShaping, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
 import {
   downloadLimitNeed,
   execInProcess,
@@ -40,12 +40,16 @@ function systemRequirements(): Requirement[] {
   return [...forShaping, { name, onlyFor, ...remedy(), check: after(checks, succeeds(script)) }];
 }
 
+const abilities = { ...runnerAbilities.process, ...localAbilities };
+
 export const processRunner = localRunner({
   name: 'process',
   nodeIs: 'a process',
   requirements: () => [stateFolder, ...systemRequirements()],
   choice: () => ({ name: 'process' }),
-  abilities: { ...runnerAbilities.process, ...localAbilities },
+  abilities,
+  countSharedAgents: ({ plan, programs }) =>
+    chooseShaping(plannedCluster(plan), abilities) === 'kernel' ? programs : 0,
   software: {
     clientPlace: () => ({
       shell: ['sh'],

@@ -7,14 +7,23 @@ import type { LastingClusters, RunEstimate, Runner } from '../../interface/runne
 import type { OwnMachines } from './own-machines.ts';
 
 const localMs = { base: 3_000, perNode: 400 };
+const localMiB = { base: 200, perOwnAgent: 80, sharedProcesses: 100, perSharedAgent: 2 };
 
 interface LocalRunner extends Omit<Runner, 'runs' | 'clusters' | 'demo'>, Pick<LastingClusters, 'exec'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
+  /** How many nodes have their agents in one shared process. By default, each has its own. */
+  countSharedAgents?(size: RunSize): number;
 }
 
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
-export function localRunner({ ownMachines, choice, exec, ...shared }: LocalRunner): Runner {
+export function localRunner({
+  ownMachines,
+  choice,
+  exec,
+  countSharedAgents,
+  ...shared
+}: LocalRunner): Runner {
   const { nodeIs } = shared;
   const run: RunWorker['run'] = async (context, plan, options) => {
     const { runOnMachines } = await import('./local-run.ts');
@@ -25,7 +34,7 @@ export function localRunner({ ownMachines, choice, exec, ...shared }: LocalRunne
     ...shared,
     clusters: { settings: async (_, flags, content) => choice(flags, content), exec },
     runs: {
-      estimate,
+      estimate: (size) => estimate(size, countSharedAgents?.(size)),
       run,
       workers: async (_, __, length) => Array.from({ length }, () => ({ run, close() {} })),
     },
@@ -37,10 +46,13 @@ export function localRunner({ ownMachines, choice, exec, ...shared }: LocalRunne
   };
 }
 
-function estimate({ nodes, peers, durationMs, contentBytes }: RunSize): RunEstimate {
+function estimate({ nodes, peers, durationMs, contentBytes }: RunSize, sharedAgents = 0): RunEstimate {
+  const ownMiB = localMiB.perOwnAgent * (nodes - sharedAgents);
+  const sharedMiB =
+    sharedAgents === 0 ? 0 : localMiB.sharedProcesses + localMiB.perSharedAgent * sharedAgents;
   return {
     timeMs: localMs.base + localMs.perNode * nodes + durationMs,
-    memoryBytes: (200 + 80 * nodes) * 2 ** 20,
+    memoryBytes: (localMiB.base + ownMiB + sharedMiB) * 2 ** 20,
     scratchBytes: contentBytes * (peers + 1),
   };
 }
