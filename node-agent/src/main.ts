@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * Runs an agent as a process. With `--shared=SOCKET --router=PID`, it runs many instead: see shared/agents.ts.
+ * Runs an agent as a process. With `--shared=SOCKET --router=PID --dns=ADDRESS`, it runs many instead: see shared/agents.ts.
  *
  * Environment:
  * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
@@ -78,13 +78,12 @@ async function main(): Promise<void> {
   process.exit(isFailure(end) ? 1 : 0);
 }
 
-const { shared, router } = parseArgs({
-  options: { shared: { type: 'string' }, router: { type: 'string' } },
-}).values;
+const text = { type: 'string' } as const;
+const { shared, router, dns } = parseArgs({ options: { shared: text, router: text, dns: text } }).values;
 if (shared === undefined) {
   process.on('uncaughtException', (error) => fail('uncaught exception', error));
   process.on('unhandledRejection', (error) => fail('unhandled rejection', error));
   main().catch((error) => fail('the agent could not run', error));
 } else {
-  void import('./shared/agents.ts').then(({ serveHolders }) => serveHolders(shared, Number(router)));
+  void import('./shared/agents.ts').then(({ serveHolders }) => serveHolders(shared, Number(router), dns!));
 }

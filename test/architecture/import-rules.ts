@@ -36,7 +36,7 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
   '^host/src/(node|sqlite)/',
-  '^node-agent/src/(main|machine-setup|shared/[a-z]+|orphan|health-check|programs/(node|image)-programs|strategy/sandbox)\\.ts$',
+  '^node-agent/src/(main|machine-setup|shared/[a-z-]+|orphan|health-check|programs/(node|image)-programs|strategy/sandbox)\\.ts$',
   '^node-agent/src/(kernel/connect|instance-counters|programs/(unpack|python-scripts))\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',

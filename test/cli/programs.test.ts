@@ -176,3 +176,64 @@ it('refuses programs in the simulator, and content that they would not download'
   const content = [{ name: 'file', bytes: 100 }];
   expect((await run('content', { command: 'true' }, { content })).said).toContain('downloads no content');
 });
+
+it('answers questions to the name server at once, also during a partition', async () => {
+  writeFileSync(
+    at('ask.mjs'),
+    `import { deepEqual } from 'node:assert'; import { Resolver } from 'node:dns/promises';
+    const server = new Resolver({ timeout: 3000, tries: 1 });
+    const asked = [server.resolve4('App-2'), server.resolve6('app-2'), server.resolve4('nobody.example')];
+    const answers = await Promise.all(asked.map((each) => each.then(String, ({ code }) => code)));
+    deepEqual(answers, [process.env.SKEP_PEERS.split(' ')[1], 'ENODATA', 'ENOTFOUND']);`,
+  );
+  const timeline = [
+    { at: '0s', fault: { kind: 'partition', nodes: 'app-1', for: '3s' } },
+    { at: '500ms', script: `${process.execPath} ask.mjs` },
+  ];
+  const { code, said } = await run(
+    'names',
+    { count: 2, command: 'sleep 600', nat: 'symmetric' },
+    { timeline },
+  );
+  expect(code, said).toBe(0);
+});
+
+it('scrapes 127.0.0.1, and says early that it waits for that', async () => {
+  const server = `require('http').createServer((_, out) => out.end('up 1')).listen(90, '127.0.0.1')`;
+  const app = {
+    command: ['node', '-e', `console.log('started'); setTimeout(() => ${server}, 8000)`],
+    ready: { log: 'started', within: '20s' },
+    scrape: ':90/metrics',
+    metrics: { up: 'up' },
+  };
+  const { code, said } = await run('loopback', app, {
+    expect: { metrics: [{ metric: 'app.up', atLeast: 1 }] },
+  });
+  expect(code, said).toBe(0);
+  expect(said).toMatch(/Skep waits for app-1: .* and 127\.0\.0\.1:90\/metrics served no metrics/);
+});
+
+it.each([
+  { leaveBy: 'stop', returnAfter: '1s' },
+  { leaveBy: 'crash', returnAfter: '1s' },
+  { leaveBy: 'stop', arriveEvery: '1s' },
+  { leaveBy: 'crash', arriveEvery: '1s' },
+])('lets only one group churn, with %o', async (fields) => {
+  const command = `trap 'echo goodbye; exit' TERM; echo >>~/starts; echo start $(wc -l <~/starts); sleep 600 & wait`;
+  const boot = { command, ready: { log: 'start' } };
+  const { code, said, read } = await run(
+    `churn-${fields.leaveBy}-${'returnAfter' in fields}`,
+    {},
+    {
+      cluster: { reportInterval: '200ms', groups: { boot, app: { ...boot, count: 3 } } },
+      timeline: [{ at: '0s', churn: { group: 'app', for: '5s', stay: '1s', ...fields } }],
+    },
+  );
+  expect(code, said).toBe(0);
+  const log = read('merged.log');
+  expect(/app-[123] +\| goodbye/.test(log)).toBe(fields.leaveBy === 'stop');
+  expect(/app-[123] +\| start 2/.test(log)).toBe('returnAfter' in fields);
+  expect(/peer-left slot=app-[123] /.test(log)).toBe('arriveEvery' in fields);
+  expect(/app-4/.test(log)).toBe('arriveEvery' in fields);
+  expect(log).not.toMatch(/boot-2|boot-1 +\| (goodbye|start 2)|peer-left slot=boot/);
+});

@@ -1,15 +1,18 @@
 /** Ends the wait for a cluster's start if the runner refuses a launch, for example because of a quota. */
-import type { ApiClient, NodeView } from '@skep/contract';
+import { type ApiClient, type NodeView, obstacleAmong } from '@skep/contract';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
 import { printable } from '../basics/terminal/format.ts';
 
 /** Returns a function that tells the user each new reason why a node has not started. */
 export function obstacleNotes(note: (text: string) => void) {
-  let last: string | undefined;
+  const shown = new Set<string>();
   return (obstacle: string | undefined): void => {
-    if (obstacle === undefined || obstacle === last) return;
-    last = obstacle;
+    if (obstacle === undefined) return;
+    // The reasons of a group's nodes differ only in their numbers and addresses.
+    const key = obstacle.replace(/\d+/g, '');
+    if (shown.has(key)) return;
+    shown.add(key);
     note(`A node has not started yet. ${printable(obstacle)}`);
   };
 }
@@ -21,7 +24,7 @@ export function refusalCheck(api: ApiClient, cluster: string, note: (text: strin
   let after = 0;
   return async (nodes: readonly NodeView[]): Promise<void> => {
     const failed = nodes.filter(({ state }) => state === 'failed');
-    if (failed.length === 0) return;
+    if (failed.length === 0) return showObstacle(obstacleAmong(nodes));
     for (const event of await api.listEvents({ params: { cluster }, query: { after, limit: 1_000 } })) {
       after = event.sequence;
       if (event.kind === 'node-launch-failed' && event.data.isRefused) refusals.add(event.data.reason);

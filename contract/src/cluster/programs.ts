@@ -203,6 +203,11 @@ export const ProgramStatus = z
     state: ProgramState,
     starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
     appliedFaults: AppliedFaults.describe('The latest faults that have reached the program.'),
+    waitsFor: z
+      .string()
+      .max(400)
+      .optional()
+      .describe('Why the program is not ready, after its first seconds.'),
     metrics: OwnMetrics.describe('The last value of each metric since that start.'),
     metricsAgeMs: z
       .number()

@@ -1,7 +1,14 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
-import { groupNames, hasOnlyPrograms, joinRefusal, memberOf, peerNames } from '../cluster/groups.ts';
+import {
+  groupNames,
+  hasOnlyPrograms,
+  joinRefusal,
+  memberOf,
+  peerNames,
+  programGroups,
+} from '../cluster/groups.ts';
 import { clusterKindOf, hasPrograms, isTorrentPeer } from '../cluster/kinds.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
@@ -27,6 +34,7 @@ import {
 import { planRefusals } from './support.ts';
 import {
   actionNames,
+  type ChurnPlan,
   countActions,
   firstTimeMs,
   type JoinPlan,
@@ -246,6 +254,7 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
     ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
     ...(entry.join === undefined ? [] : joinProblems(plan, entry.join)),
+    ...(churn === undefined ? [] : below(['churn'], churnProblems(plan, churn))),
     ...choicesOf(leave ?? []).flatMap((choice) => leaveProblems(plan, choice)),
     ...(typeof script === 'object' ? below(['script'], scriptProblems(plan, script)) : []),
     ...(upgrade === undefined ? [] : below(['upgrade'], upgradeProblems(plan, upgrade))),
@@ -255,6 +264,28 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
 function joinProblems({ cluster }: ScenarioPlan, { group }: JoinPlan): Contradiction[] {
   const message = joinRefusal(cluster, group);
   return message === undefined ? [] : [{ path: ['join'], message }];
+}
+
+function churnProblems({ cluster }: ScenarioPlan, churn: ChurnPlan): Contradiction[] {
+  const { group, arriveEveryMs, returnAfterMs, leaveBy, stayMs, seedForMs, abortAfterMs } = churn;
+  const refusal = group === undefined ? undefined : joinRefusal(cluster, group);
+  if (refusal !== undefined) return [{ path: ['group'], message: refusal }];
+  const isOfPrograms = programGroups(cluster).some(({ name }) => name === group);
+  const returns = returnAfterMs !== undefined;
+  const onlyPrograms = 'this works only for programs: set group to a group that runs one';
+  const noDownload = 'a program finishes no download: use stay instead';
+  return broken(
+    [
+      returns === (arriveEveryMs !== undefined),
+      '',
+      'set either arriveEvery for new peers, or returnAfter for peers that come back',
+    ],
+    [returns && !isOfPrograms, 'returnAfter', onlyPrograms],
+    [leaveBy !== undefined && !isOfPrograms, 'leaveBy', onlyPrograms],
+    [(returns || leaveBy !== undefined) && stayMs === undefined, '', 'no peer would leave: set stay'],
+    [isOfPrograms && seedForMs !== undefined, 'seedFor', noDownload],
+    [isOfPrograms && abortAfterMs !== undefined, 'abortAfter', noDownload],
+  );
 }
 
 function leaveProblems(plan: ScenarioPlan, choice: NodeChoice): Contradiction[] {

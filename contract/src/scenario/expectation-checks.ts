@@ -78,7 +78,9 @@ export function windowProblems(
       'add the time that the recovery may take, such as within: 20s',
     ],
     [
-      isRecovery && !hunt && !timeline.some(({ fault, upgrade }) => fault ?? upgrade),
+      isRecovery &&
+        !hunt &&
+        !timeline.some(({ fault, upgrade, churn }) => fault ?? upgrade ?? churn?.returnAfterMs),
       'from',
       'there is no fault: add one to the timeline',
     ],

@@ -33,6 +33,14 @@ export function isUp(node: NodeView): boolean {
   return isRunning(node) && (node.program === undefined || hasProcesses(node.program));
 }
 
+/** Says why one of the nodes has not started yet, if that is known. */
+export function obstacleAmong(nodes: readonly NodeView[]): string | undefined {
+  const failed = nodes.find(({ state }) => state === 'failed');
+  if (failed !== undefined) return failed.reason;
+  const waiting = nodes.find(({ state, program }) => state === 'joined' && program?.waitsFor !== undefined);
+  return waiting && `Skep waits for ${waiting.slot}: ${waiting.program!.waitsFor!.replace(/\.$/, '')}.`;
+}
+
 /** The slot of the lease holder, or undefined if no ring member holds the lease. */
 export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | undefined {
   return lease.held ? parseMachineId(lease.holder)?.slot : undefined;

@@ -31,7 +31,21 @@ export type JoinPlan = z.infer<typeof JoinPlan>;
 
 export const ChurnPlan = z.strictObject({
   forMs: IntervalMs.describe('How long peers arrive and leave. The peers that are present at the end stay.'),
-  arriveEveryMs: IntervalMs.describe('Mean time between arrivals.'),
+  group: z
+    .string()
+    .max(30)
+    .optional()
+    .describe(
+      'The group whose peers come and go, including its initial ones. Without it, only new peers leave.',
+    ),
+  arriveEveryMs: IntervalMs.optional().describe('Mean time between arrivals of new peers.'),
+  returnAfterMs: IntervalMs.optional().describe(
+    'Mean time until a program that has left returns with its data, instead of `arriveEvery`.',
+  ),
+  leaveBy: z
+    .enum(['stop', 'crash'])
+    .optional()
+    .describe('Whether a program that leaves gets SIGTERM, which is the default, or SIGKILL.'),
   stayMs: IntervalMs.optional().describe('Mean time until a peer leaves, whether it has finished or not.'),
   abortAfterMs: IntervalMs.optional().describe('Mean time until a peer leaves if it has not finished.'),
   seedForMs: TimeMs.optional().describe('Mean time that a peer stays after it has finished.'),
@@ -77,7 +91,7 @@ export const Actions = z.strictObject({
       'Omit `at` in its `content` entry.',
   ),
   churn: ChurnPlan.optional().describe(
-    'New peers arrive as a Poisson process and leave after exponentially distributed times. ' +
+    'Peers arrive, leave and return after exponentially distributed times. ' +
       "The run's seed determines all these times.",
   ),
   script: ScriptPlan.optional().describe(
@@ -122,7 +136,7 @@ export function countActions(entry: TimelineEntry, byMs = Infinity): number {
 export function peersAdded(timeline: readonly TimelineEntry[]): number {
   return timeline.reduce((sum, entry) => {
     const { join, churn } = entry;
-    const arrivals = churn === undefined ? 0 : Math.ceil(churn.forMs / churn.arriveEveryMs);
+    const arrivals = churn?.arriveEveryMs === undefined ? 0 : Math.ceil(churn.forMs / churn.arriveEveryMs);
     return sum + countActions(entry) * ((join?.count ?? 0) + arrivals);
   }, 0);
 }
@@ -142,7 +156,7 @@ export function withPlannedPeers<Spec extends Grouping>(
     const count = Math.min(peersAdded([entry]), MAX_PLANNED_PEERS - joined.length);
     for (let added = 0; added < count; added++) {
       if (entry.join) joined.push(entry.join.group ?? OTHERS);
-      else joined.push(pattern[arrivals++ % pattern.length]!);
+      else joined.push(entry.churn!.group ?? pattern[arrivals++ % pattern.length]!);
     }
   }
   return { ...cluster, joined };

@@ -168,10 +168,12 @@ export class Targets {
   }
 
   #outageOf(entry: TimelineEntry, fromMs: number): Outage {
-    const { fault, leave, upgrade } = entry;
-    const nodes = candidatesOf(this.plan, fault?.nodes ?? leave ?? upgrade?.nodes ?? []);
+    const { fault, leave, upgrade, churn } = entry;
+    const nodes = candidatesOf(this.plan, fault?.nodes ?? leave ?? upgrade?.nodes ?? churn?.group ?? []);
     const staysDown =
-      leave ?? (fault && stateDuring({ kind: fault.kind }) === 'down' && faultDurationMs(fault) === 0);
+      leave ??
+      churn?.arriveEveryMs ??
+      (fault && stateDuring({ kind: fault.kind }) === 'down' && faultDurationMs(fault) === 0);
     const untilMs = staysDown ? Infinity : fromMs + entryLength(this.plan, entry) + this.#startMs;
     return { nodes, fromMs, untilMs, areGone: leave !== undefined };
   }

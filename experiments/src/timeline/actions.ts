@@ -3,25 +3,21 @@
 import {
   type ActionName,
   type Fault,
-  type FaultPlan,
   type JoinPlan,
   type NodeSelector,
-  resolveFault,
   resolveNodes,
   type TimelineEntry,
   type UpgradePlan,
   VacantRole,
 } from '@skep/contract';
-import { faultEventOf } from '@skep/contract/events/story';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 import { seedersOf } from '../content.ts';
-import type { LoggedFault } from '../observe/fault-log.ts';
 import { swarmOf } from '../observe/sampled-metrics.ts';
 import { torrentPeers } from '../selectors.ts';
 import { InconclusiveRun } from '../subject.ts';
 import type { ActionContext } from './action-context.ts';
 import { churn, depart } from './churn.ts';
-import { awaitedRestart } from './restarts.ts';
+import { injectFault, send } from './inject.ts';
 import { runScript } from './script.ts';
 
 type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
@@ -134,37 +130,4 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
       observer.emit({ kind: 'node-upgraded', data: { slot, tookMs } });
     }
   });
-}
-
-/** Max time that a fault waits for a program after the planned time of its restart. */
-const RESTART_TIMEOUT_MS = 60_000;
-const RESTART_POLL_MS = 100;
-
-/** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
-async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
-  const { observer } = run;
-  for (;;) {
-    await observer.poll();
-    // Each try selects the nodes again, because a role can move during the wait.
-    const fault = resolveFault(plan, swarmOf(observer), run.draw, run.label);
-    const restart = awaitedRestart(fault, observer.view.nodes, observer.faults, observer.now());
-    if (restart === undefined) return injectNow(fault, run);
-    if (observer.now() > restart.dueMs + RESTART_TIMEOUT_MS)
-      throw new InconclusiveRun(
-        `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
-      );
-    await run.sleep(RESTART_POLL_MS);
-  }
-}
-
-function injectNow(fault: Fault, run: ActionContext): Promise<void> {
-  const logged = run.observer.trackFault(fault);
-  run.observer.emit(faultEventOf(fault));
-  run.onFault?.(fault);
-  return send(logged, run);
-}
-
-async function send(logged: LoggedFault, { observer, subject }: ActionContext): Promise<void> {
-  logged.id = await subject.inject(logged.fault);
-  observer.audit.expectConfirmation(logged.fault, logged.id, observer.view.nodes, observer.now());
 }

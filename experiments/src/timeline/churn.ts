@@ -1,35 +1,64 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
-import { type ChurnPlan, kindOf, type NodeView } from '@skep/contract';
+import { type ChurnPlan, kindOf, memberOf, type NodeView } from '@skep/contract';
 import { drawExponential } from '../selectors.ts';
 import type { ActionContext } from './action-context.ts';
+import { injectFault } from './inject.ts';
 
-/** Starts the arrivals in the background. */
+/** Starts the arrivals and the departures in the background. */
 export async function churn(plan: ChurnPlan, run: ActionContext): Promise<void> {
   const { observer } = run;
-  const startMs = observer.now();
-  const endMs = startMs + plan.forMs;
-  run.background(async () => {
-    for (let [number, atMs] = [0, startMs]; ; number++) {
-      const label = `${run.label}/${number}`;
-      atMs += drawExponential(run.draw, `${label}/arrival`, plan.arriveEveryMs);
-      await run.sleep(Math.min(atMs, endMs) - observer.now());
-      if (atMs >= endMs) return;
-      run.background(() => visit(plan, endMs, { ...run, label }));
-    }
-  });
+  const endMs = observer.now() + plan.forMs;
+  const { nodes, spec } = observer.view;
+  const members =
+    plan.group === undefined ? [] : nodes.filter(({ slot }) => memberOf(spec, slot)?.group === plan.group);
+  const live = plan.returnAfterMs === undefined ? stay : comeAndGo;
+  for (const { slot } of members)
+    run.background(() => live(slot, plan, endMs, { ...run, label: `${run.label}/${slot}` }));
+  run.background(() => (plan.arriveEveryMs === undefined ? run.sleep(plan.forMs) : arrive(plan, endMs, run)));
 }
 
-/** Adds one peer, and removes it when its time is over, unless the churn ends first. */
-async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promise<void> {
+/** Adds peers as a Poisson process. */
+async function arrive(plan: ChurnPlan, endMs: number, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
+  for (let [number, atMs] = [0, observer.now()]; ; number++) {
+    const label = `${run.label}/${number}`;
+    atMs += drawExponential(run.draw, `${label}/arrival`, plan.arriveEveryMs!);
+    await run.sleep(Math.min(atMs, endMs) - observer.now());
+    if (atMs >= endMs) return;
+    run.background(async () => {
+      const slot = await (plan.group === undefined ? subject.addArrival() : subject.addPeer(plan.group));
+      observer.emit({ kind: 'peer-arrived', data: { slot } });
+      await observer.poll();
+      await stay(slot, plan, endMs, { ...run, label });
+    });
+  }
+}
+
+/** Takes a program down again and again. It is back by `endMs`. This is the on/off model of Yao et al. (ICNP 2006). */
+async function comeAndGo(slot: string, plan: ChurnPlan, endMs: number, run: ActionContext): Promise<void> {
+  const { observer, draw, label } = run;
+  let atMs = endMs - plan.forMs;
+  for (let round = 0; ; round++) {
+    atMs += drawExponential(draw, `${label}/${round}/stay`, plan.stayMs!);
+    if (atMs >= endMs) return;
+    const awayMs = drawExponential(draw, `${label}/${round}/away`, plan.returnAfterMs!);
+    const forMs = Math.max(1, Math.round(Math.min(awayMs, endMs - atMs)));
+    await run.sleep(atMs - observer.now());
+    // A program that has finished, or that another entry has ended for good, must not come back.
+    const state = observer.view.nodes.find((node) => node.slot === slot)?.program?.state;
+    if (observer.audit.departed.has(slot) || state === 'exited' || state === 'stopped') return;
+    await injectFault({ kind: plan.leaveBy ?? 'stop', nodes: slot, forMs }, run);
+    atMs += forMs;
+  }
+}
+
+/** Removes a peer when its time is over, unless the churn ends first. */
+async function stay(slot: string, plan: ChurnPlan, endMs: number, run: ActionContext): Promise<void> {
+  const { observer } = run;
   const drawDeadline = (name: string, meanMs: number | undefined) =>
     meanMs === undefined
       ? Infinity
       : observer.now() + drawExponential(run.draw, `${run.label}/${name}`, meanMs);
-  const slot = await subject.addArrival();
-  observer.emit({ kind: 'peer-arrived', data: { slot } });
-  await observer.poll();
-
   const stayUntilMs = Math.min(endMs, drawDeadline('stay', plan.stayMs));
   let leaveAtMs = Math.min(stayUntilMs, drawDeadline('abort', plan.abortAfterMs));
   while (!observer.hasFinished(slot) && observer.now() < leaveAtMs) {
@@ -38,11 +67,15 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
   if (observer.hasFinished(slot)) leaveAtMs = Math.min(stayUntilMs, drawDeadline('seed', plan.seedForMs));
   if (leaveAtMs >= endMs) return;
   await run.sleep(leaveAtMs - observer.now());
-  await depart(slot, run);
+  if (!observer.audit.departed.has(slot)) await depart(slot, run, plan.leaveBy);
 }
 
 /** Makes a peer leave. A program stops first, in the background, so that its node can report its last values. */
-export async function depart(slot: string, run: ActionContext): Promise<void> {
+export async function depart(
+  slot: string,
+  run: ActionContext,
+  kind: ChurnPlan['leaveBy'] = 'stop',
+): Promise<void> {
   const { observer, subject } = run;
   observer.trackDeparture(slot);
   const remove = async () => {
@@ -51,7 +84,7 @@ export async function depart(slot: string, run: ActionContext): Promise<void> {
   };
   if (kindOf(slot).faultTarget === 'machine') return remove();
   run.background(async () => {
-    const id = await subject.inject({ kind: 'stop', nodes: [slot] });
+    const id = await subject.inject({ kind, nodes: [slot] });
     const isStopping = (node: NodeView) =>
       node.slot === slot && node.state === 'serving' && !node.program?.appliedFaults.includes(id);
     while (observer.view.nodes.some(isStopping)) await run.sleep(run.plan.sampleIntervalMs / 4);

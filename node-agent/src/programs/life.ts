@@ -28,6 +28,7 @@ const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 /** A program without `ready` is ready when it has run for this long. */
 const DEFAULT_READY_MS = 1_000;
 const DEFAULT_WITHIN_MS = 60_000;
+const EXPLAIN_AFTER_MS = 5_000;
 const READY_POLL_MS = 100;
 /** A ready command costs more than the other checks, so it runs less often. */
 const COMMAND_POLL_MS = 250;
@@ -39,6 +40,8 @@ interface Running {
   readonly name: 'running';
   state: 'starting' | 'ready';
   hasPrintedReady: boolean;
+  /** Why the program is not ready, once that has lasted for a while. */
+  waitsFor?: string;
   /** When the launch finished. Each pause moves this time forward by its length. See `runTimeMs`. */
   sinceMs: number;
   pausedAtMs: number | undefined;
@@ -144,8 +147,10 @@ export class ProgramLife {
     return isStillEnding || this.state === 'exited' || this.state === 'failed';
   }
 
-  status(): Pick<ProgramStatus, 'state' | 'starts' | 'appliedFaults'> {
-    return { state: this.state, starts: this.start, appliedFaults: this.#faults.applied };
+  status(): Pick<ProgramStatus, 'state' | 'starts' | 'appliedFaults' | 'waitsFor'> {
+    const phase = this.#phase;
+    const waitsFor = phase.name === 'running' && phase.state === 'starting' ? phase.waitsFor : undefined;
+    return { state: this.state, starts: this.start, appliedFaults: this.#faults.applied, waitsFor };
   }
 
   #summary(): string {
@@ -225,6 +230,8 @@ export class ProgramLife {
       const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
       this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
     } else {
+      if (ranMs >= Math.min(EXPLAIN_AFTER_MS, withinMs / 2))
+        running.waitsFor = missing.slice(0, 400).toWellFormed();
       const crowding = Math.max(1, (this.#command!.nodes?.length ?? 0) / NODES_AT_FULL_RATE);
       const pollMs = ready?.command ? COMMAND_POLL_MS : READY_POLL_MS;
       running.nextCheckMs = ranMs + Math.round(pollMs * crowding);

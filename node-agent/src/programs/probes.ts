@@ -33,13 +33,22 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
     return `nothing listens at ${host}:${tcp}. Make it listen at $SKEP_ADDRESS`;
   if (http !== undefined && (await get(target, http)) === undefined)
     return `${host}${http} did not answer with 2xx`;
-  if (endpoint !== undefined && !(await scrape(target))) return `${host}${endpoint} served no metrics`;
+  if (endpoint !== undefined && !(await scrape(target)))
+    return `${scrapeHosts(target)
+      .map((each) => each + endpoint)
+      .join(' and ')} served no metrics. Check \`scrape\``;
   return command && problemOf(target, command);
 }
 
+/** Most servers publish metrics on 127.0.0.1. A node without its own network shares that address with all others. */
+const scrapeHosts = ({ address }: ProbeTarget) =>
+  address.startsWith('127.') ? [address] : [address, '127.0.0.1'];
+
 /** Returns false if the endpoint did not answer. Its metrics then have no value, because an old one would mislead. */
 export async function scrape(target: ProbeTarget): Promise<boolean> {
-  const text = await get(target, target.command.scrape!);
+  let text: string | undefined;
+  for (const address of scrapeHosts(target))
+    text ??= await get({ ...target, address }, target.command.scrape!);
   const pause = () => sleep(target.context.host.clock, 0);
   const values: Record<string, number> = {};
   for (const [name, series] of Object.entries(target.command.metrics ?? {})) {

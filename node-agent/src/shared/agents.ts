@@ -23,11 +23,13 @@ import { assertionFiles } from '../programs/python-scripts.ts';
 import type { MachineParts } from '../services/service.ts';
 import { fileSharer } from './files.ts';
 import { acceptHolder, accessTo, type Holder } from './holder.ts';
+import { NameServer } from './name-server.ts';
 import { acceptsIn, helperIn, withHttpIn } from './network.ts';
 
 const ROUTER_POLL_MS = 500;
 
 const { clock } = createNodeHost();
+const names = new NameServer();
 const logs = new Set<Log>();
 
 /** Users read the logs of nodes, so each of them gets the reason. */
@@ -41,7 +43,7 @@ function exitAfter(error: unknown): never {
  * Runs an agent for each holder that connects to the socket at `path`. Prints a line when it listens. Exits when stdin
  * has closed and all agents have ended.
  */
-export async function serveHolders(path: string, routerPid: number): Promise<void> {
+export async function serveHolders(path: string, routerPid: number, nameServer: string): Promise<void> {
   process.on('uncaughtException', exitAfter);
   void assertionFiles().lost.then(exitAfter);
   const helper = await connectHelper(process.pid);
@@ -61,6 +63,7 @@ export async function serveHolders(path: string, routerPid: number): Promise<voi
       });
     machines.add(machine);
   });
+  await names.listen(nameServer);
   await listenAtFile(server, path);
   console.log('ready');
   flushCompileCache();
@@ -100,12 +103,17 @@ async function runAgent(holder: Holder, config: AgentConfig, host: NodeHost, log
     system: systemFacts(),
     address: config.listen.host,
     device: 'eth0',
-    apiHosts: ['127.0.0.1'],
+    apiHosts: ['127.0.0.1', names.address],
     nat: config.nat,
   });
   const access = accessTo(holder, config);
+  const own = await programParts(config, access);
   const parts: MachineParts = {
-    ...(await programParts(config, access)),
+    ...own,
+    setHosts(lines) {
+      own.setHosts!(lines);
+      names.setHosts(config.slot, lines);
+    },
     kernel,
     shareFiles: fileSharer(access, config.user, log),
     accepts: (address) => acceptsIn(holder, address),

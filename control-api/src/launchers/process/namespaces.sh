@@ -18,7 +18,7 @@ become_user() {
 # Forwards packets between the machines until stdin closes.
 run_router() {
   ip link set lo up
-  ip address add $router/32 dev lo
+  ip address add $router/30 dev lo
   echo 1 >/proc/sys/net/ipv4/ip_forward
   echo ready
   exec cat >/dev/null 2>&1
@@ -68,14 +68,16 @@ run_agent() {
   become_user "$@"
 }
 
-# Usage: run_holder HOST_NAME PID_OFFSET [PREFIX...]
+# Usage: run_holder HOST_NAME NAME_SERVER PID_OFFSET [PREFIX...]
 # Becomes a machine that only holds the namespaces of a program's node. Stdin is a connection to the process that runs
 # its agent. node-agent/src/shared/holder.ts is the other end.
 run_holder() {
   echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
   # Not every system has the command `hostname`.
   hostname "$1" 2>/dev/null || python3 -IS -c 'import socket, sys; socket.sethostname(sys.argv[1])' "$1"
-  shift
+  echo "nameserver $2" >resolv.conf
+  [ ! -e /etc/resolv.conf ] || mount --no-mtab --bind resolv.conf /etc/resolv.conf
+  shift 2
   cat /etc/hosts >hosts
   mount --no-mtab --bind hosts /etc/hosts
   exec unshare --pid sh "$0" wait_for_init "$$ $link $PWD" "$@"

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/node';
 import { version } from '@skep/host/version';
+import { obstacleNotes } from '../../../api/refusals.ts';
 import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
 import { requireSpace } from '../../../basics/disk.ts';
@@ -27,7 +28,9 @@ export async function runOnMachines(
     await sendPacks(session.api, plan.packs, signal);
     session.expectCluster();
     await options.onWatchable?.(session, { cluster: 'run' });
+    const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {
+      showObstacle(progress.obstacle);
       listener.onProgress(progress);
       // Listing the nodes records their machines for cleanup.
       void session.nodes().catch(() => undefined);

@@ -1,0 +1,42 @@
+/** Injects the faults of a timeline, and tells the observer about them. */
+import { type Fault, type FaultPlan, resolveFault } from '@skep/contract';
+import { faultEventOf } from '@skep/contract/events/story';
+import type { LoggedFault } from '../observe/fault-log.ts';
+import { swarmOf } from '../observe/sampled-metrics.ts';
+import { InconclusiveRun } from '../subject.ts';
+import type { ActionContext } from './action-context.ts';
+import { awaitedRestart } from './restarts.ts';
+
+/** Max time that a fault waits for a program after the planned time of its restart. */
+const RESTART_TIMEOUT_MS = 60_000;
+const RESTART_POLL_MS = 100;
+
+/** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
+export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
+  const { observer } = run;
+  for (;;) {
+    await observer.poll();
+    // Each try selects the nodes again, because a role can move during the wait.
+    const fault = resolveFault(plan, swarmOf(observer), run.draw, run.label);
+    const restart = awaitedRestart(fault, observer.view.nodes, observer.faults, observer.now());
+    if (restart === undefined) return injectNow(fault, run);
+    if (observer.now() > restart.dueMs + RESTART_TIMEOUT_MS)
+      throw new InconclusiveRun(
+        `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
+      );
+    await run.sleep(RESTART_POLL_MS);
+  }
+}
+
+function injectNow(fault: Fault, run: ActionContext): Promise<void> {
+  const logged = run.observer.trackFault(fault);
+  run.observer.emit(faultEventOf(fault));
+  run.onFault?.(fault);
+  return send(logged, run);
+}
+
+/** Sends a fault that the observer already tracks. */
+export async function send(logged: LoggedFault, { observer, subject }: ActionContext): Promise<void> {
+  logged.id = await subject.inject(logged.fault);
+  observer.audit.expectConfirmation(logged.fault, logged.id, observer.view.nodes, observer.now());
+}
