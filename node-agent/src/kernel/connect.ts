@@ -15,6 +15,10 @@ const HELPER_SOCKET = '\0skep-network';
 const RETRY_MS = 20;
 const MAX_TRIES = 2_000;
 
+export interface HelperConnection extends NetworkHelper {
+  close(): void;
+}
+
 /** Sets up the network of the machine on which this process runs. */
 export async function connectKernel({ apiUrl, nat, listen }: AgentConfig): Promise<KernelTarget> {
   const helper = await connectHelper();
@@ -47,7 +51,7 @@ function deviceOf(host: string): string {
  * Opens a connection to the helper. A shared helper has `agentsPid` in its name.
  * The helper starts at the same time as the agent, so this waits for it. Rejects after 40 s.
  */
-export async function connectHelper(agentsPid?: number): Promise<NetworkHelper & Disposable> {
+export async function connectHelper(agentsPid?: number): Promise<HelperConnection> {
   for (let tries = 0; tries < MAX_TRIES; tries++) {
     const socket = connect(agentsPid === undefined ? HELPER_SOCKET : `${HELPER_SOCKET}-${agentsPid}`);
     try {
@@ -60,13 +64,13 @@ export async function connectHelper(agentsPid?: number): Promise<NetworkHelper &
   throw new Error('The network helper did not start. Run `skep doctor`.');
 }
 
-function helperAt(socket: Socket): NetworkHelper & Disposable {
+function helperAt(socket: Socket): HelperConnection {
   const ended = new Error('The network helper has ended.');
   const lines = createInterface({ input: socket }).on('error', () => undefined);
   const answers = lines[Symbol.asyncIterator]();
   return {
     lost: new Promise((resolve) => socket.on('error', () => undefined).once('close', () => resolve(ended))),
-    [Symbol.dispose]: () => socket.end(),
+    close: () => socket.end(),
     async ask(request) {
       if (!socket.writable) throw ended;
       socket.write(`${JSON.stringify(request)}\n`);

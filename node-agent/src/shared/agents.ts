@@ -15,7 +15,7 @@ import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { listenAtFile } from '@skep/host/socket-file';
 import { type AgentEnd, isFailure, startAgent } from '../agent.ts';
 import { connectHelper, systemFacts } from '../kernel/connect.ts';
-import { openKernelNetwork } from '../kernel/kernel-network.ts';
+import { type NetworkHelper, openKernelNetwork } from '../kernel/kernel-network.ts';
 import { createLog, type Log, stackOf } from '../log.ts';
 import { claim, hostFor, programParts, readConfig } from '../machine-setup.ts';
 import { removeEphemeralData } from '../orphan.ts';
@@ -78,7 +78,7 @@ async function runMachine(socket: Socket): Promise<void> {
   if (holder === undefined) return;
   const configPath = join(holder.folder, 'agent.json');
   const config = readConfig(configPath);
-  using log = openLog(join(holder.folder, 'agent.log'));
+  const log = openLog(join(holder.folder, 'agent.log'));
   const fail = (error: unknown) => {
     log.warn('the agent could not run', { error: stackOf(error) });
     void holder.end(false);
@@ -86,19 +86,24 @@ async function runMachine(socket: Socket): Promise<void> {
   const host = hostFor(config, fail);
   try {
     if (!(await claim(host.files, configPath, holder.process))) return;
-    const end = await runAgent(holder, config, host, log);
+    const helper = await helperIn(holder);
+    const end = await runAgent({ holder, helper }, config, host, log).finally(() => helper.close());
     log.info('ended', { reason: end });
     await holder.end(!isFailure(end));
     if (end === 'orphaned') removeEphemeralData(config);
   } catch (error) {
     fail(error);
   } finally {
-    await host.close();
+    await host.close().finally(() => log.close());
   }
 }
 
-async function runAgent(holder: Holder, config: AgentConfig, host: NodeHost, log: Log): Promise<AgentEnd> {
-  using helper = await helperIn(holder);
+async function runAgent(
+  { holder, helper }: { holder: Holder; helper: NetworkHelper },
+  config: AgentConfig,
+  host: NodeHost,
+  log: Log,
+): Promise<AgentEnd> {
   const kernel = await openKernelNetwork(helper, {
     system: systemFacts(),
     address: config.listen.host,
@@ -124,7 +129,7 @@ async function runAgent(holder: Holder, config: AgentConfig, host: NodeHost, log
   return await agent.ended;
 }
 
-function openLog(path: string): Log & Disposable {
+function openLog(path: string): Log & { close(): void } {
   const file = openSync(path, 'a');
   const log = createLog(clock, (line) => {
     // After the end, the number of the file may belong to another node.
@@ -133,7 +138,7 @@ function openLog(path: string): Log & Disposable {
   logs.add(log);
   return {
     ...log,
-    [Symbol.dispose]() {
+    close() {
       logs.delete(log);
       closeSync(file);
     },

@@ -3,18 +3,18 @@ import { rm } from 'node:fs/promises';
 import type { AgentConfig } from '@skep/contract';
 import type { Address, Host, Http } from '@skep/host';
 import type { NodeHost } from '@skep/host/node';
-import { connectHelper } from '../kernel/connect.ts';
+import { connectHelper, type HelperConnection } from '../kernel/connect.ts';
 import type { NetworkHelper } from '../kernel/kernel-network.ts';
 import type { Holder } from './holder.ts';
 
 /** Opens a connection to the helper, whose requests apply to the holder's network. */
-export async function helperIn(holder: Holder): Promise<NetworkHelper & Disposable> {
+export async function helperIn(holder: Holder): Promise<HelperConnection> {
   const helper = await connectHelper(process.pid);
   try {
     await helper.ask({ enter: { pid: holder.process.pid, link: holder.link } });
     return helper;
   } catch (error) {
-    helper[Symbol.dispose]();
+    helper.close();
     throw error;
   }
 }
@@ -22,8 +22,8 @@ export async function helperIn(holder: Holder): Promise<NetworkHelper & Disposab
 /** Whether a port of the node accepts connections. A probe can hang, so it has its own connection to the helper. */
 export async function acceptsIn(holder: Holder, address: Address): Promise<boolean> {
   try {
-    using helper = await helperIn(holder);
-    await helper.ask({ connect: address });
+    const helper = await helperIn(holder);
+    await helper.ask({ connect: address }).finally(() => helper.close());
     return true;
   } catch {
     return false;

@@ -442,6 +442,10 @@ class ProgramStatus(TypedDict):
     """
     The latest faults that have reached the program.
     """
+    waitsFor: NotRequired[str]
+    """
+    Why the program is not ready, after its first seconds.
+    """
     metrics: dict[str, float | str]
     """
     The last value of each metric since that start.
@@ -1006,7 +1010,7 @@ class ClusterFile(TypedDict):
     """
     reportInterval: NotRequired[Literal[0] | str]
     """
-    Interval between an agent's reports to the control API. Above 500 nodes, peers report less often. Default: 1s.
+    Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers report less often. Default: 1s.
     """
     orphan: NotRequired[Literal[0] | str]
     """
@@ -1740,7 +1744,7 @@ class ClusterSpec(TypedDict):
     """
     reportIntervalMs: int
     """
-    Interval between an agent's reports to the control API. Above 500 nodes, peers report less often.
+    Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers report less often.
     """
     orphanMs: NotRequired[int]
     """
