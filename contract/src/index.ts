@@ -37,6 +37,7 @@ export * from './cluster/self-test.ts';
 export * from './cluster/slot-names.ts';
 export * from './cluster/strategy.ts';
 export * from './cluster/swarm-detail.ts';
+export * from './cluster/tags.ts';
 export * from './cluster/torrent-holding.ts';
 export * from './cluster/traffic.ts';
 export * from './cluster/workload.ts';

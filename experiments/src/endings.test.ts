@@ -104,6 +104,7 @@ async function run(ending: Ending, broken?: string): Promise<RunRecord> {
     createCluster: async () => operate('add 1', 'read 1'),
     getCluster: async () => ({ spec: plan.cluster, lease: {}, nodes: [node()] }),
     listEvents: async ({ query }: { query: { after: number } }) => journal.slice(query.after),
+    startTimeline: async () => undefined,
     runScript: script,
     getTests: script,
     injectFault: () => Promise.reject(new Error('refused')),

@@ -65,6 +65,46 @@ it('gives each node its identity, and selects, restarts and judges nodes by thei
   expect(greetings('app-1')).not.toContain(first);
 });
 
+it('gives tags, regions and the start to all nodes, also after a restart or a join', async () => {
+  writeFileSync(
+    at('tags.mjs'),
+    `import { existsSync, readFileSync } from 'node:fs';
+    import { setTimeout } from 'node:timers/promises';
+    const { SKEP_GENERATION, SKEP_NODES, SKEP_REGION, SKEP_SLOT, SKEP_START } = process.env;
+    const ids = () => JSON.parse(readFileSync(SKEP_NODES, 'utf8')).flatMap(({ tags }) => tags.id ?? []).join();
+    console.log('first', SKEP_REGION, existsSync(SKEP_START), ids());
+    console.log(JSON.stringify({ tags: SKEP_GENERATION === '1' ? { id: SKEP_SLOT } : { again: 'yes' } }));
+    while (!existsSync(SKEP_START)) await setTimeout(5);
+    console.log('started', ids());
+    setInterval(() => console.log(JSON.stringify({ metrics: { known: ids().split(',').length } })), 100);`,
+  );
+  const boot = { command: ['node', 'tags.mjs'], ready: { log: 'tags' } };
+  const groups = { boot, app: { ...boot, count: 2, after: ['boot'] } };
+  const { code, said, read } = await run(
+    'tags',
+    {},
+    {
+      cluster: { reportInterval: '200ms', groups },
+      network: { latency: { regions: ['us-east-1', 'eu-west-1'] } },
+      timeline: [
+        {
+          when: { metric: 'app.known.sum', atLeast: 6 },
+          fault: { kind: 'restart', nodes: 'app-2', disk: 'lose' },
+        },
+        { at: '1s', join: { group: 'app' } },
+      ],
+      expect: { metrics: [{ metric: 'app.known.sum', atLeast: 12, within: '45s' }] },
+    },
+  );
+  expect(code, said).toBe(0);
+  expect(read('logs/app-2.log')).toMatch(
+    /first eu-west-1 false boot-1.*started boot-1,app-1,app-2.*first eu-west-1 true boot-1,app-1,app-2/s,
+  );
+  expect(read('logs/app-3.log')).toContain('first us-east-1 true boot-1,app-1,app-2');
+  const { regions }: RunRecord = JSON.parse(read('run.json'));
+  expect(regions).toMatchObject({ 'app-2': 'eu-west-1', 'app-3': 'us-east-1' });
+});
+
 it('keeps measuring a program while a fault cuts its network', async () => {
   const command =
     'while sleep 0.2; do ticks=$((ticks + 1)); echo "{\\"metrics\\": {\\"ticks\\": $ticks}}"; done';

@@ -27,6 +27,7 @@ import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
 import { StrategyConfig, StrategyStatus, Watches } from './strategy.ts';
 import { MAX_DETAILED_TORRENTS, TorrentDetail } from './swarm-detail.ts';
+import { Tags } from './tags.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 import { NodeTraffic } from './traffic.ts';
 
@@ -175,6 +176,8 @@ export const Report = z
     client: RunningClient.optional(),
     strategy: StrategyStatus.optional(),
     program: ProgramStatus.optional(),
+    /** All tags of the node, once its program has printed one on this machine. */
+    tags: Tags.optional(),
     /** Present only after a response with `wantsReputation`. */
     reputation: ReputationView.optional(),
     tally: ReputationTally.optional(),

@@ -11,6 +11,7 @@ import { InstanceCounters } from './instance.ts';
 import { Packs, ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
+import { Tags } from './tags.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 import { NodeTraffic } from './traffic.ts';
 
@@ -99,6 +100,12 @@ export const ClusterSpec = z
       .enum(['on-failure', 'never'])
       .optional()
       .describe('Whether a program that fails starts again. By default, `on-failure`.'),
+    start: z
+      .enum(['when-ready', 'on-request'])
+      .optional()
+      .describe(
+        'When the file `SKEP_START` appears. By default, when all nodes are ready. A run sets `on-request`.',
+      ),
     powerCuts: z
       .boolean()
       .optional()
@@ -266,6 +273,7 @@ export const NodeView = z
     term: z.int().optional(),
     /** The group of a peer, if the cluster has groups. */
     group: z.string().optional(),
+    tags: Tags.optional().describe('The tags that the node’s program has printed.'),
     client: RunningClient.optional(),
     strategy: StrategyStatus.optional(),
     program: ProgramStatus.optional(),

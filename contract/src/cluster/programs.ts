@@ -176,7 +176,16 @@ export const RunProgram = z.object({
   restartsOnFailure: z.boolean(),
   /** All groups of programs, including those that have no nodes. */
   groups: z.array(z.string()),
-  nodes: z.array(z.object({ name: SlotName, group: z.string(), address: Address.shape.host })),
+  nodes: z.array(
+    z.object({
+      name: SlotName,
+      group: z.string(),
+      address: Address.shape.host,
+      region: z.string().optional(),
+      /** The control API has checked these. It would be slow if each agent checked the tags of all nodes again. */
+      tags: z.record(z.string(), z.string()),
+    }),
+  ),
   /** The recent faults of this machine, oldest first. */
   faults: z.array(ProgramFault),
   /** Whether any node has a fault now. The time of `ready.within` does not run out meanwhile. */
@@ -185,6 +194,8 @@ export const RunProgram = z.object({
   movedTo: Address.shape.host.optional(),
   /** Set in a cluster with `powerCuts`, once its first nodes are ready. A power cut spares what they have written so far. */
   isSetUp: z.literal(true).optional(),
+  /** Set once the timeline has started. `nodes` then has the tags of all nodes that were ready. */
+  hasStarted: z.literal(true).optional(),
   /** Set if this node runs the commands of a workload. */
   workload: WorkloadState.optional(),
 });

@@ -122,6 +122,15 @@ export function regionOf(spec: Regions, cluster: Grouping, node: FaultNode): Aws
   return memberOf(cluster, node)?.region ?? cycle[(number - 1) % cycle.length]!;
 }
 
+/** The slot's region, or undefined if the cluster's network has no regions. */
+export function regionIn(
+  cluster: Grouping & { readonly network?: NetworkSpec | undefined },
+  slot: SlotName,
+): AwsRegion | undefined {
+  const latency = cluster.network?.latencyMs;
+  return typeof latency === 'object' && 'regions' in latency ? regionOf(latency, cluster, slot) : undefined;
+}
+
 /** The slot's link rates, or undefined if it has no limits. */
 export function linkOf(
   { links = {} }: NetworkSpec,

@@ -191,6 +191,7 @@ export const ScenarioForm = z.strictObject({
     packs: true,
     seed: true,
     restart: true,
+    start: true,
     watches: true,
     joined: true,
   })

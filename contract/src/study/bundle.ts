@@ -276,6 +276,8 @@ export const RunRecord = z
     instances: z.record(z.string(), InstanceCounters).optional(),
     faults: z.array(FaultRecord),
     redeployments: z.array(RedeploymentRecord),
+    /** The region of each node. Absent if the network has no regions. */
+    regions: z.record(SlotName, z.string()).optional(),
     /** The peers that the scenario told to leave. Absent if there are none. */
     left: z.array(SlotName).optional(),
     healing: z

@@ -24,7 +24,8 @@ import { type Clusters, gone } from '../clusters/clusters.ts';
 import { commandsFor, type PublicCommand, revisionOf, type Silent } from '../decisions/commands.ts';
 import type { NetworkContext } from '../decisions/conditions.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
-import { changesAnything, decideReport, isOver, journalCharacters } from '../decisions/report.ts';
+import { decideStart, isDueToStart } from '../decisions/programs.ts';
+import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } from '../decisions/report.ts';
 import { type MachineRow, machineKey } from '../decisions/rows.ts';
 import { Allowance } from './allowance.ts';
 import type { Liveness } from './liveness.ts';
@@ -33,6 +34,7 @@ import { ReputationQuestions } from './reputation-questions.ts';
 import type { SelfTests } from './self-tests.ts';
 import type { Silence } from './silence.ts';
 import type { SwarmWatch } from './swarm-watch.ts';
+import { TagBatches } from './tag-batches.ts';
 
 export interface AgentReportsComponents {
   readonly clock: Clock;
@@ -87,11 +89,13 @@ export class AgentReports {
   /** The `peerEpoch` at which each cluster's peers were last woken. */
   readonly #wokenEpochs = new WeakMap<ClusterRecord, number>();
   readonly #commandAllowance: Allowance;
+  readonly #tagBatches: TagBatches;
 
   constructor(components: AgentReportsComponents) {
     this.#components = components;
     this.reputation = new ReputationQuestions(components.wakeups);
     this.#commandAllowance = new Allowance(components.clock, commandAllowance);
+    this.#tagBatches = new TagBatches(components.clock, components.wakeups);
     components.clusters.onChange((record) => {
       if (this.#wokenEpochs.get(record) === record.peerEpoch && !record.ended) return;
       this.#wokenEpochs.set(record, record.peerEpoch);
@@ -106,6 +110,7 @@ export class AgentReports {
   async answer(record: ClusterRecord, report: Report, signal: AbortSignal): Promise<ReportAnswer> {
     const { clusters, liveness, selfTests, swarmWatch, wakeups } = this.#components;
     const eventsTaken = await this.#take(record, report);
+    if (isDueToStart(record)) await clusters.transact(record, decideStart);
     if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);
     for (const script of report.scripts ?? []) await selfTests.take(record, report.machine, script);
     // Check again: the machine may have been replaced during the commits above.
@@ -129,7 +134,8 @@ export class AgentReports {
 
   async #take(record: ClusterRecord, report: Report): Promise<number> {
     const machine = this.#machine(record, report);
-    if (!changesAnything(machine, report)) return machine.eventsTaken;
+    const bringsTags = hasNewTags(record, report);
+    if (!bringsTags && !changesAnything(machine, report)) return machine.eventsTaken;
     const { clusters, commitAllowance, journalAllowance } = this.#components;
     // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
     if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;
@@ -137,6 +143,7 @@ export class AgentReports {
     const { eventsTaken } = await clusters.transact(record, (state, now) =>
       decideReport(state, report, now, journalAllowance.left(record, machine)),
     );
+    if (bringsTags) this.#tagBatches.add(record);
     const taken = report.events.filter(
       ({ sequence }) => sequence > machine.eventsTaken && sequence <= eventsTaken,
     );

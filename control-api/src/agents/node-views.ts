@@ -44,6 +44,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
       ? {}
       : { ringRole: report.ring.role, term: report.ring.term }),
     ...(group && { group }),
+    ...(slot.tags && { tags: slot.tags }),
     ...(report?.strategy && { strategy: report.strategy }),
     ...(report?.program && { program: report.program }),
     ...(report?.client && { client: report.client }),

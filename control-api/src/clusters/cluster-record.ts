@@ -1,7 +1,7 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
-import { hasPrograms, type RingConfiguration } from '@skep/contract';
+import { hasPrograms, type RingConfiguration, type Tags } from '@skep/contract';
 import type { Change, ClusterState } from '../decisions/decision.ts';
-import { hasSlowerPeer } from '../decisions/programs.ts';
+import { hasSlowerPeer, isAwaited } from '../decisions/programs.ts';
 import {
   type AboutRow,
   type EffectRow,
@@ -46,6 +46,8 @@ const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
 
 type Maps = { readonly [T in TableName]: Map<string, Tables[T]> };
 
+const withoutTags = (row: SlotRow | undefined) => JSON.stringify({ ...row, tags: undefined });
+
 export class ClusterRecord implements ClusterState {
   readonly uid: string;
   /** Lamport time of the control API in this cluster. */
@@ -55,6 +57,8 @@ export class ClusterRecord implements ClusterState {
   peerEpoch = 0;
   /** True once the cluster has been deleted. */
   ended = false;
+  readonly publishedTags = new Map<string, Tags>();
+  #hasUnpublishedTags = false;
   readonly #maps = Object.fromEntries(tableNames.map((table) => [table, new Map()])) as unknown as Maps;
   readonly #versions = new Map<string, number>();
   /** Maps the hash of an agent's token to its machine key. */
@@ -146,6 +150,18 @@ export class ClusterRecord implements ClusterState {
       this.#set(table as TableName, id.join('/'), value);
       this.#versions.set(key, version);
     }
+    this.publishTags();
+  }
+
+  /** Lets the commands contain the latest tags. Returns false if they already do. */
+  publishTags(): boolean {
+    if (!this.#hasUnpublishedTags) return false;
+    this.#hasUnpublishedTags = false;
+    this.publishedTags.clear();
+    for (const { slot, tags } of this.slots.values()) if (tags) this.publishedTags.set(slot, tags);
+    this.commandEpoch += 1;
+    this.peerEpoch = this.commandEpoch;
+    return true;
   }
 
   /** Applies a committed change. */
@@ -153,6 +169,7 @@ export class ClusterRecord implements ClusterState {
     if (this.#affectsCommands(change)) {
       this.commandEpoch += 1;
       if (!this.#isPeerStarting(change)) this.peerEpoch = this.commandEpoch;
+      if (this.#hasUnpublishedTags && this.#needsTags(change)) this.publishTags();
     }
     const { table, id, value } = change;
     const key = this.key(table, id);
@@ -167,9 +184,17 @@ export class ClusterRecord implements ClusterState {
     this.#versions.delete(key);
   }
 
+  /** Whether the change may start the timeline, or a group with `after`. The tags must not arrive later than that. */
+  #needsTags(change: Change): boolean {
+    if (change.table === 'about') return true;
+    if (change.table !== 'machines' || change.value === undefined) return false;
+    return isAwaited(this, change.value.slot) && !this.#isPeerStarting(change);
+  }
+
   /** Most commits only change the lease, effects or `eventsTaken`. These do not affect commands. */
   #affectsCommands({ table, id, value }: Change): boolean {
     if (tablesWithoutCommands.has(table)) return false;
+    if (table === 'slots' && value?.tags) return withoutTags(value) !== withoutTags(this.slots.get(id));
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);
     // Programs wait until each launch has returned its name.
@@ -191,6 +216,8 @@ export class ClusterRecord implements ClusterState {
 
   #set(table: TableName, id: string, value: unknown): void {
     if (table === 'machines') this.#forgetToken(id);
+    if (table === 'slots' && (value as SlotRow).tags !== this.publishedTags.get(id))
+      this.#hasUnpublishedTags = true;
     (this.#maps[table] as Map<string, unknown>).set(id, value);
     if (table === 'effects') {
       const { slot } = value as EffectRow;

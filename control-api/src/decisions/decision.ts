@@ -9,6 +9,7 @@ import {
   prefixOf,
   type RingConfiguration,
   Role,
+  type Tags,
 } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
 import {
@@ -36,6 +37,8 @@ import {
 export interface ClusterState {
   /** Increases with every change that can affect a machine's commands. */
   readonly commandEpoch: number;
+  /** The tags that commands contain, by slot. They follow the rows in batches. */
+  readonly publishedTags: ReadonlyMap<string, Tags>;
   readonly about: AboutRow;
   readonly lease: LeaseRow;
   readonly ring: RingConfiguration;

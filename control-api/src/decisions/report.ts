@@ -1,5 +1,5 @@
 /**
- * Persists the machine state and the events in a report. Each event enters the journal once. Most reports
+ * Persists the machine state, the tags and the events in a report. Each event enters the journal once. Most reports
  * need no write, because rates and progress are kept only in memory.
  */
 import { isNodeEvent, type Report } from '@skep/contract';
@@ -30,7 +30,14 @@ function stateAfter(machine: MachineRow, report: Report): MachineRow['state'] {
   return at >= 0 && stateOrder.indexOf(report.state) > at ? report.state : machine.state;
 }
 
-/** Whether `decideReport` would write anything, which is rare. */
+/** Whether the slot's current machine reports other tags than the stored ones. */
+export function hasNewTags({ slots }: ClusterState, { machine, tags }: Report): boolean {
+  const row = slots.get(machine.slot);
+  if (tags === undefined || row?.generation !== machine.generation) return false;
+  return JSON.stringify(tags) !== JSON.stringify(row.tags);
+}
+
+/** Whether the report has a new state or new events, which is rare. */
 export function changesAnything(machine: MachineRow, report: Report): boolean {
   return (
     stateAfter(machine, report) !== machine.state ||
@@ -81,7 +88,9 @@ export function decideReport(
   );
   const eventsTaken = fresh.at(-1)?.sequence ?? machine.eventsTaken;
   const becomes = stateAfter(machine, report);
-  if (becomes === machine.state && eventsTaken === machine.eventsTaken) return { answer: { eventsTaken } };
+  const takesTags = !isOutdated && hasNewTags(state, report);
+  if (becomes === machine.state && !takesTags && eventsTaken === machine.eventsTaken)
+    return { answer: { eventsTaken } };
   const isBootstrap = state.slots.get(slot)?.role === 'bootstrap';
   // Readers trust the journal's types, so an event of a forged kind or with wrong data must not enter it.
   const events: DecidedEvent[] = fresh
@@ -97,8 +106,11 @@ export function decideReport(
       state: becomes,
       eventsTaken,
       ...(last && { eventLamport: Math.min(last.lamport, report.lamport) }),
+      ...(takesTags && { eventLamport: report.lamport }),
     }),
   ];
+  // The tags come first, because the machine's new state may publish them.
+  if (takesTags) changes.unshift(put.slot({ ...state.slots.get(slot)!, tags: report.tags }));
   if (becomes === 'serving' && machine.state !== 'serving') {
     events.push({ kind: 'node-serving', slot, generation, data: {} });
     const progress = reached(state, slot, generation, { servingMs: now }, now);

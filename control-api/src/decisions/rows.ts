@@ -11,6 +11,7 @@ import type {
   Script,
   Seed,
   SelfTestResult,
+  Tags,
   TorrentSettings,
   WorkloadState,
 } from '@skep/contract';
@@ -36,6 +37,8 @@ export interface AboutRow {
   /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
   readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
   readonly workload?: WorkloadState;
+  /** Set once the programs may see the file `SKEP_START`. */
+  readonly hasStarted?: true;
   /** Infohashes that searches hide. Missing before the first block. */
   readonly blocked?: readonly string[];
 }
@@ -64,6 +67,8 @@ export interface SlotRow {
   readonly bootstrap?: readonly string[];
   /** The settings in which the slot's program differs from its group. */
   readonly program?: ProgramChange;
+  /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */
+  readonly tags?: Tags;
   /** Set when a redeployment is cancelled. The slot stays empty until an operator redeploys it. */
   readonly held?: true;
   /** The slot is being removed, so it gets no more launches or redeployments. */
@@ -87,7 +92,7 @@ export interface MachineRow {
   readonly sinceMs: number;
   /** Sequence number of the last event accepted from this machine. */
   readonly eventsTaken: number;
-  /** Lamport time of that event. */
+  /** Lamport time of that event, or of a later report with new tags. */
   readonly eventLamport?: number;
   /** The launcher has confirmed that no attempt of this machine is running or can still start. */
   readonly gone: boolean;

@@ -152,6 +152,7 @@ export class FakeAgent {
       dead?: MachineId[];
       selfTest?: SelfTestReport;
       reputation?: Report['reputation'];
+      tags?: Report['tags'];
       details?: Report['details'];
       scripts?: SelfTestReport[];
     } = {},
@@ -171,6 +172,7 @@ export class FakeAgent {
         events: options.events ?? [],
         ...(options.selfTest === undefined ? {} : { selfTest: options.selfTest }),
         reputation: options.reputation,
+        tags: options.tags,
         details: options.details,
         ...(options.scripts && { scripts: options.scripts }),
         ...(options.term === undefined

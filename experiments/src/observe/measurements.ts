@@ -6,6 +6,7 @@ import {
   memberOf,
   type RunMetricName,
   type RunRecord,
+  regionIn,
   type WorkloadMetricName,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
@@ -24,6 +25,7 @@ export type Measurements = Pick<
   | 'assertions'
   | 'downloads'
   | 'peers'
+  | 'regions'
   | 'faults'
   | 'redeployments'
   | 'left'
@@ -65,6 +67,7 @@ export function measurementsOf(observer: Observer): Measurements {
       uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
     })),
+    regions: regionsOf(observer),
     groups: observer.groups.records(),
     downloadCounts: observer.attacks.downloadCounts(),
     shaping: observer.view.spec.shaping,
@@ -86,6 +89,12 @@ export function measurementsOf(observer: Observer): Measurements {
             redeployments: metrics.redeployments!,
           }),
   });
+}
+
+function regionsOf({ view, audit }: Observer): RunRecord['regions'] {
+  const slots = [...view.nodes.map(({ slot }) => slot), ...audit.departed];
+  const entries = slots.map((slot) => [slot, regionIn(view.spec, slot)]);
+  return entries.some(([, region]) => region) ? Object.fromEntries(entries) : undefined;
 }
 
 /** Computes the run metrics of the catalogue in contract/src/study/metrics.ts. Omits those without a value. */

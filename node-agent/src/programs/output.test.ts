@@ -8,6 +8,7 @@ function open(now = () => 0) {
   const output = new ProgramOutput({ now } as Clock, {
     onPrinted: () => undefined,
     onMetrics: () => undefined,
+    onTags: (tags) => ('wrong' in tags ? 'Print other tags' : undefined),
     onObservation: () => true,
     onLine: (line) => seen.lines.push(line),
     onEvent: (message) => seen.events.push(message),
@@ -41,6 +42,9 @@ it('tells metrics and events from the log, even across chunks', () => {
 
 it.each(
   [
+    ["{'tags': {'a': 'b'}}", 'not valid JSON'],
+    ['{"tags":["a"]}', 'Write tags as'],
+    ['{"tags":{"wrong":"a"}}', 'Print other tags'],
     ['{"metrics":{"a":NaN}}', 'not valid JSON'],
     ["{'metrics': {'a': 1}}", 'not valid JSON'],
     ['{"metric": {"lost": 3}}', 'Use only the fields'],

@@ -1,4 +1,4 @@
-/** Reads what a user's program prints: its log, and the JSON lines with its metrics and events. */
+/** Reads what a user's program prints: its log, and the JSON lines with its metrics, events and tags. */
 
 import { withoutColours } from '@skep/contract/cluster/log-lines';
 import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
@@ -18,15 +18,16 @@ const LINE_OVERHEAD = 95;
 const recordLimit = { perSecond: 10_000, burst: 100_000 };
 /** One report can carry a whole burst of events. So they never delay the event that reports a failure. */
 const eventLimit = { perSecond: 5, burst: 80 };
-const MAX_LINE_LENGTH = 16_384;
+/** One line can hold all tags of a node. */
+const MAX_LINE_LENGTH = 24_576;
 const MAX_EVENT_LENGTH = 300;
 const MAX_OBSERVATION = Math.floor(Number.MAX_SAFE_INTEGER / OBSERVATION_SCALE);
 const SCRAPE_PART_LENGTH = 2 ** 17;
-const fields = ['metrics', 'observe', 'event'];
+const fields = ['metrics', 'observe', 'event', 'tags'];
 const logEnd = { lines: 15, characters: 1_400 };
 
 export interface OutputListener {
-  /** Receives every line, including those with metrics and events. */
+  /** Receives every valid line, including those with metrics and events. */
   onPrinted(line: string): void;
   /** Receives the lines that belong in the log. */
   onLine(line: string): void;
@@ -35,6 +36,8 @@ export interface OutputListener {
   onMetrics(): void;
   /** Returns false if the node already has too many distributions. */
   onObservation(name: string, value: number): boolean;
+  /** Returns advice if the node cannot have these tags. */
+  onTags(tags: object): string | undefined;
   /** `problem` continues the sentence "The program …". No calls follow. */
   onProblem(problem: string): void;
 }
@@ -96,10 +99,13 @@ export class ProgramOutput {
 
   #read(line: string): void {
     if (this.#hasProblem) return;
-    this.#listener.onPrinted(line);
     let problem: string | undefined;
     for (const part of partsOf(line)) problem ??= this.#interpret(part);
-    if (problem === undefined) return;
+    if (problem === undefined) {
+      // This comes last, because the line may make the node ready, and its tags must be known by then.
+      this.#listener.onPrinted(line);
+      return;
+    }
     this.#hasProblem = true;
     this.#listener.onProblem(problem);
   }
@@ -125,7 +131,18 @@ export class ProgramOutput {
     }
     if (!this.#records.trySpend(1, this.#clock.now()))
       return `printed more than ${recordLimit.perSecond} JSON objects per second. Print only a sample of the values`;
-    const { metrics = {}, observe = {}, event } = record as Record<string, unknown>;
+    const { tags, ...values } = record as Record<string, unknown>;
+    if (tags !== undefined) {
+      if (!isDictionary(tags)) return junk('Write tags as {"tags":{"peerId":"12D3"}}');
+      const advice = this.#listener.onTags(tags as object);
+      if (advice !== undefined) return junk(advice);
+    }
+    return this.#takeValues(values, junk);
+  }
+
+  /** Returns the problem of a line's metrics, observations or event. `junk` turns advice into a problem. */
+  #takeValues(record: Record<string, unknown>, junk: (advice: string) => string): string | undefined {
+    const { metrics = {}, observe = {}, event } = record;
     if (![metrics, observe].every(isDictionary)) return junk('Write metrics as {"metrics":{"delayMs":12}}');
     const [values, observations] = [Object.entries(metrics as object), Object.entries(observe as object)];
     if (![...values, ...observations].every(([name]) => OwnMetricName.safeParse(name).success))
@@ -181,6 +198,8 @@ function partsOf(line: string): string[] {
  */
 function isMeantAsValues(line: string, record: unknown): boolean {
   if (/^\s*\{\s*["']?((metrics|observe)\b|(metric|observ)\w*["']?\s*:\s*\{)/i.test(line)) return true;
+  // Logging libraries print `tags` beside their own fields, so valid JSON with that field is a log line.
+  if (record === undefined && /^\s*\{\s*["']?tags["']?\s*:\s*\{/.test(line)) return true;
   if (record === undefined) return /^\s*\{.*["'](metrics|observe)["']\s*:\s*\{/.test(line);
   const { metrics, observe } = record as Record<string, unknown>;
   return [metrics, observe].some(isDictionary);

@@ -974,6 +974,10 @@ class ClusterFile(TypedDict):
     """
     Whether a program that fails starts again. By default, `on-failure`.
     """
+    start: NotRequired[Literal['when-ready', 'on-request']]
+    """
+    When the file `SKEP_START` appears. By default, when all nodes are ready. A run sets `on-request`.
+    """
     powerCuts: NotRequired[bool]
     """
     Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.
@@ -1374,6 +1378,10 @@ class Node(TypedDict):
     ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
     term: NotRequired[int]
     group: NotRequired[str]
+    tags: NotRequired[dict[str, str]]
+    """
+    The tags that the node’s program has printed.
+    """
     client: NotRequired[NodeClient]
     strategy: NotRequired[StrategyStatus]
     program: NotRequired[ProgramStatus]
@@ -1592,6 +1600,7 @@ class RunRecord(TypedDict):
     instances: NotRequired[dict[str, InstanceCounters]]
     faults: list[RunRecordFault]
     redeployments: list[RunRecordRedeployment]
+    regions: NotRequired[dict[SlotName, str]]
     left: NotRequired[list[SlotName]]
     healing: NotRequired[RunRecordHealing]
     violations: list[RunRecordViolation]
@@ -1707,6 +1716,10 @@ class ClusterSpec(TypedDict):
     restart: NotRequired[Literal['on-failure', 'never']]
     """
     Whether a program that fails starts again. By default, `on-failure`.
+    """
+    start: NotRequired[Literal['when-ready', 'on-request']]
+    """
+    When the file `SKEP_START` appears. By default, when all nodes are ready. A run sets `on-request`.
     """
     powerCuts: NotRequired[bool]
     """
