@@ -6,6 +6,7 @@ import type { RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { describeProgramLife } from './program-life.ts';
+import { describeTopology } from './program-topology.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -19,6 +20,10 @@ async function run(name: string, app: object, fields: object = {}, runner = 'pro
   return { ...ran, said: ran.stdout + ran.stderr, read };
 }
 
+describeTopology('processes', {
+  run: (args) => runCli([...args, '--runner', 'process'], at('state')),
+  canMove: true,
+});
 describeProgramLife('commands on processes', {
   run: (args) => runCli([...args, '--runner', 'process'], at('state')),
 });

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectLossToBeFound } from '../cli/planted-store.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
+import { describeTopology } from '../cli/program-topology.ts';
 import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
@@ -38,6 +39,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const onDocker = (args: string[]) => [...args, '--runner', 'docker', '--image', productImage()];
 const run = (args: string[]) => runCli(onDocker(args), at('state'));
 
+describeTopology('Docker', { run });
 describeProgramLife('commands on Docker', { run });
 describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
 const prepare = async () => ({ flags: onDocker([]) });

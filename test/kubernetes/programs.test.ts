@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
+import { describeTopology } from '../cli/program-topology.ts';
 import { createNamespace } from './cluster.ts';
 import { labImage } from './lab.ts';
 
@@ -20,6 +21,7 @@ const runIn = (standard: 'restricted' | 'privileged') => async (args: string[]) 
   }
 };
 
+describeTopology('pods', { run: runIn('privileged') });
 describeProgramLife('commands in pods with kernel shaping', { run: runIn('privileged') });
 describeProgramLife('images in restricted pods', {
   run: runIn('restricted'),

@@ -184,6 +184,8 @@ export const RunProgram = z.object({
       region: z.string().optional(),
       /** The control API has checked these. It would be slow if each agent checked the tags of all nodes again. */
       tags: z.record(z.string(), z.string()),
+      /** Set in a cluster with a topology. */
+      neighbours: z.array(z.string()).optional(),
     }),
   ),
   /** The recent faults of this machine, oldest first. */

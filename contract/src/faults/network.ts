@@ -6,8 +6,7 @@ import { numberOf, roleOf } from '../cluster/slot-names.ts';
 import { LinkConditions, PathImpairments } from './conditions.ts';
 import { CONTROL_API_NODE, type FaultNode } from './fault.ts';
 import { type AwsRegion, RegionName, regionLatencyMs } from './region-latencies.ts';
-
-const LatencyMs = z.number().min(0).max(60_000);
+import { LatencyMs, TopologySpec } from './topology.ts';
 
 const Regions = z
   .strictObject({
@@ -53,6 +52,7 @@ export const NetworkSpec = z
       ),
     jitterMs: PathImpairments.shape.jitterMs,
     lossRate: PathImpairments.shape.lossRate,
+    topology: TopologySpec.optional().describe('Says which programs can reach each other. Default: all.'),
     links: z
       .strictObject({
         default: LinkConditions.optional().describe('Link rates for machines that have no other entry.'),
@@ -143,7 +143,7 @@ export function linkOf(
 }
 
 /** Hashes text to a uniform value in [0, 1), using FNV-1a followed by the mulberry32 mixer. */
-function fractionOf(text: string): number {
+export function fractionOf(text: string): number {
   let mixed = 0x811c9dc5;
   for (let index = 0; index < text.length; index++) {
     mixed = Math.imul(mixed ^ text.charCodeAt(index), 0x01000193);

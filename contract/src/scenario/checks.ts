@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import {
+  type Grouping,
   groupNames,
   hasOnlyPrograms,
   joinRefusal,
@@ -13,6 +14,7 @@ import { clusterKindOf, hasPrograms, isTorrentPeer } from '../cluster/kinds.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';
+import { graphJoinRefusal } from '../faults/topology.ts';
 import { isOwnMetric, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
@@ -255,10 +257,18 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
     ...(entry.join === undefined ? [] : joinProblems(plan, entry.join)),
     ...(churn === undefined ? [] : below(['churn'], churnProblems(plan, churn))),
+    ...topologyProblems(plan, entry),
     ...choicesOf(leave ?? []).flatMap((choice) => leaveProblems(plan, choice)),
     ...(typeof script === 'object' ? below(['script'], scriptProblems(plan, script)) : []),
     ...(upgrade === undefined ? [] : below(['upgrade'], upgradeProblems(plan, upgrade))),
   ];
+}
+
+function topologyProblems({ cluster, network }: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
+  const { joined }: Grouping = withPlannedPeers(cluster, [entry]);
+  return [...new Set(joined)]
+    .flatMap((group) => graphJoinRefusal({ ...cluster, network }, group) ?? [])
+    .map((message) => ({ path: [entry.join ? 'join' : 'churn'], message }));
 }
 
 function joinProblems({ cluster }: ScenarioPlan, { group }: JoinPlan): Contradiction[] {

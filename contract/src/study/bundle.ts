@@ -259,6 +259,8 @@ export const RunRecord = z
     groups: z.array(GroupRecord).optional(),
     /** The number of downloads behind `honestDownload`, `lateDownload` and `attackerDownload`. */
     downloadCounts: z.strictObject({ honest: z.int(), late: z.int(), attacker: z.int() }).optional(),
+    /** The initial edges of the topology, with their one-way latencies. Each works in both directions. */
+    edges: z.array(z.strictObject({ from: z.string(), to: z.string(), latencyMs: z.number() })).optional(),
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),

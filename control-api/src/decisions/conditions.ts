@@ -21,9 +21,10 @@ import {
   unknownFault,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { addressedSlots, hostOf } from './addresses.ts';
+import { hostOf } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
+import { graphOf } from './topology.ts';
 
 /** Facts about the environment that are not stored in the cluster's rows. */
 export interface NetworkContext {
@@ -56,7 +57,12 @@ export function baseConditions(
   const toControlApi = bothWays(
     pathTo(latencyBetweenMs(network, state.about.spec, slot.slot, CONTROL_API_NODE)),
   );
-  const uniform = typeof network.latencyMs === 'number';
+  const isInGraph = graphOf(state)?.includes(slot.slot);
+  const uniform = typeof network.latencyMs === 'number' && !isInGraph;
+  // A node of a graph drops all unknown senders. A list of senders to drop would miss a node that has just joined or moved.
+  const toUnlisted: Path = isInGraph
+    ? { cut: 'both' }
+    : pathTo(uniform ? (network.latencyMs as number) : undefined);
   const paths: PathConditions[] = [
     ...pathTowards(hostsOf([slot.slot], state), {}),
     ...pathTowards(controlApiHosts, toControlApi),
@@ -66,21 +72,29 @@ export function baseConditions(
           with: hosts,
           ...pathTo(delayMs),
         }))),
-    { with: 'any', ...pathTo(uniform ? (network.latencyMs as number) : undefined) },
+    { with: 'any', ...toUnlisted },
   ];
   const shaped = paths.some(({ with: _, ...path }) => Object.keys(path).length > 0);
   return { ...(link === undefined ? {} : { link }), ...(shaped ? { paths } : {}) };
 }
 
-/** Groups the hosts of the other slots by latency. */
+/** Groups the hosts of the other slots that this one reaches by latency. */
 function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow): [number, string[]][] {
   const byLatency = new Map<number, string[]>();
-  for (const { row: other, address } of addressedSlots(state)) {
-    if (other.slot === slot.slot) continue;
-    const latencyMs = latencyBetweenMs(network, state.about.spec, slot.slot, other.slot);
+  const graph = graphOf(state);
+  const edges = graph?.neighbours.get(slot.slot);
+  const reached = graph?.includes(slot.slot)
+    ? [...(edges?.keys() ?? []), ...graph.outside]
+    : state.slots.keys();
+  for (const other of reached) {
+    const row = state.slots.get(other);
+    const host = row && hostOf(state, row);
+    if (other === slot.slot || host === undefined) continue;
+    const latencyMs =
+      edges?.get(other)?.latencyMs ?? latencyBetweenMs(network, state.about.spec, slot.slot, other);
     const hosts = byLatency.get(latencyMs);
-    if (hosts === undefined) byLatency.set(latencyMs, [address.host]);
-    else hosts.push(address.host);
+    if (hosts === undefined) byLatency.set(latencyMs, [host]);
+    else hosts.push(host);
   }
   return [...byLatency];
 }

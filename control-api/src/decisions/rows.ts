@@ -1,6 +1,7 @@
 /** The stored rows of a cluster. Each row type has a table, with keys `cluster/<uid>/<table>/<id>`. */
 import type {
   ClusterSpec,
+  Edge,
   FaultView,
   MachinePlacement,
   NodeState,
@@ -36,6 +37,8 @@ export interface AboutRow {
   readonly moves?: number;
   /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
   readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
+  /** The edges that a random topology has got since the start. */
+  readonly addedEdges?: readonly Edge[];
   readonly workload?: WorkloadState;
   /** Set once the programs may see the file `SKEP_START`. */
   readonly hasStarted?: true;

@@ -1,5 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ExpectationOutcome, huntFaultKinds, isProcessFault, type RunRecord } from '@skep/contract';
+import {
+  type ExpectationOutcome,
+  huntFaultKinds,
+  isProcessFault,
+  numberOf,
+  type RunRecord,
+} from '@skep/contract';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planStudy } from '../study/plan.ts';
@@ -39,6 +45,17 @@ const timelinesOf = (targets: Targets, seed = '1', length = 30) =>
 const ACTIONS = ', actions: [{ script: ./compact }, { leave: store-3 }, { join: { group: store } }]';
 
 describe('timelines', () => {
+  it('cut only between nodes that have an edge', () => {
+    const targets = targetsOf(programs(', faults: [partial]', 'network: { topology: line }', 9));
+    const cuts = faultsIn(timelinesOf(targets).flat()).map(
+      ({ fault }) => fault as { nodes: string[]; from: string[] },
+    );
+    const areNear = (one: string, other: string) => Math.abs(numberOf(one) - numberOf(other)) === 1;
+    expect(cuts.length).toBeGreaterThan(30);
+    for (const { nodes, from } of cuts)
+      expect(from.filter((one) => !nodes.some((other) => areNear(one, other)))).toEqual([]);
+  });
+
   it('begin with short faults, and have all three styles in the first six runs', () => {
     const targets = targetsOf(programs());
     const phases = [0, 1, 2, 3, 4, 5].map((index) => timelineOf(targets, '1', index).phase);

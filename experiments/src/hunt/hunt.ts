@@ -135,7 +135,7 @@ export class Hunt {
     await this.#trials.run([{ phase: 'baseline', number: 1, timeline: baselineTimeline(this.targets) }]);
     const { record, roles } = this.results[0]!;
     if (record.verdict !== 'passed') return;
-    this.targets = new Targets(this.targets.plan, record.startupMs, roles?.metrics);
+    this.targets = new Targets(this.targets.plan, record.startupMs, roles?.metrics, record.seed);
     while (!this.#hasFoundEnough) {
       await this.#trials.run(this.#search(), {
         endsAtOnce: () => this.#waiting.length > 0,

@@ -9,10 +9,15 @@ import {
   type HuntFaultKind,
   HuntSettings,
   hasSeparateClients,
+  initialEdges,
+  initialGraphNodes,
+  isPathFault,
   isProcessFault,
   isTorrentPeer,
   memberOf,
   type NodeSelector,
+  neighboursByNode,
+  otherSideOf,
   PROGRAM_STOP_MS,
   peerNames,
   roleOf,
@@ -147,9 +152,17 @@ export class Targets {
   /** The time that a node needs to come back after a fault. */
   readonly #startMs: number;
   readonly #planned: readonly Outage[];
+  readonly #graphNodes: ReadonlySet<string>;
+  readonly #neighbours: ReturnType<typeof neighboursByNode>;
 
-  /** `startupMs` is the time that the cluster needed to start. A new machine needs about as long. */
-  constructor(plan: HuntPlan, startupMs = 0, roles: readonly string[] = []) {
+  /**
+   * `startupMs` is the time that the cluster needed to start. A new machine needs about as long.
+   * `runSeed` decides the edges of a random topology.
+   */
+  constructor(plan: HuntPlan, startupMs = 0, roles: readonly string[] = [], runSeed = '1') {
+    const spec = { ...plan.cluster, network: plan.network };
+    this.#graphNodes = new Set(initialGraphNodes(spec));
+    this.#neighbours = neighboursByNode(initialEdges(spec, runSeed));
     this.plan = plan;
     this.nodes = candidatesOf(plan, plan.hunt.nodes);
     this.arePrograms = this.nodes.some(runsProgram);
@@ -176,6 +189,18 @@ export class Targets {
       (fault && stateDuring({ kind: fault.kind }) === 'down' && faultDurationMs(fault) === 0);
     const untilMs = staysDown ? Infinity : fromMs + entryLength(this.plan, entry) + this.#startMs;
     return { nodes, fromMs, untilMs, areGone: leave !== undefined };
+  }
+
+  /** Whether the initial topology lets `slot` reach any of the `others`. */
+  reachesAny(slot: string, others: readonly string[]): boolean {
+    if (!this.#graphNodes.has(slot)) return true;
+    return others.some((other) => !this.#graphNodes.has(other) || this.#neighbours.get(slot)?.has(other));
+  }
+
+  /** False for a network fault between nodes that have no edge. */
+  hasEffect(fault: Fault): boolean {
+    const others = isPathFault(fault) && otherSideOf(fault);
+    return !others || fault.nodes.some((slot) => this.reachesAny(slot, others));
   }
 
   /** When the nodes of an entry can begin to recover. */
@@ -216,8 +241,9 @@ export class Targets {
     return 2 * this.plan.cluster.graceMs;
   }
 
-  /** True if no entry hits a node that is down. `timeline` must be in order of time. */
+  /** True if each fault has an effect, and no entry hits a node that is down. `timeline` must be in order of time. */
   allows(timeline: readonly Timed[]): boolean {
+    if (!faultsIn(timeline).every(({ fault }) => this.hasEffect(fault))) return false;
     return timeline.every((each, index) => this.firstFreeTime(each, timeline.slice(0, index)) === each.atMs);
   }
 }

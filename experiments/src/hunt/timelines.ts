@@ -51,7 +51,7 @@ const LOSS_RATE = 0.3;
 /** A timeline is complete after this many draws, even if some of them gave no fault. */
 const MAX_DRAWS = 100;
 
-/** Returns undefined if there are too few nodes for the recipe. */
+/** Returns undefined if there are too few nodes or edges for the recipe. */
 function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | undefined {
   const { kind, scope, forMs, lossRate, losing, slot: chosen, isolates } = recipe;
   const pool = targets.nodes;
@@ -64,7 +64,10 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
   const rest = pool.filter((slot) => !nodes.includes(slot));
   const all = allNodes(targets.plan);
   const outside = all.filter((slot) => !nodes.includes(slot));
-  const parse = (fields: object) => Fault.safeParse({ nodes, ...fields }).data;
+  const parse = (fields: object) => {
+    const fault = Fault.safeParse({ nodes, ...fields }).data;
+    return fault && targets.hasEffect(fault) ? fault : undefined;
+  };
   switch (kind) {
     case 'crash':
     case 'stop':
@@ -87,10 +90,11 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
       const side = nodes.slice(0, Math.max(1, pool.length - 2));
       const others = pool.filter((slot) => !side.includes(slot));
       if (scope === 'all' || others.length < 2) return undefined;
+      const near = others.filter((slot) => targets.reachesAny(slot, side));
       return parse({
         kind: 'partition',
         nodes: side,
-        from: some(others, 1 + randomInt(random, others.length - 1)),
+        from: some(near, 1 + randomInt(random, Math.max(1, near.length - 1))),
         forMs,
       });
     }

@@ -31,11 +31,24 @@ function world() {
     nowMs = ms;
   };
   const set: [number, Conditions][] = [];
+  const controlPaths: Conditions['paths'][] = [];
   const service = new NetworkConditionsService({
     clock,
-    target: { setConditions: (conditions) => void set.push([nowMs, conditions]) },
+    target: {
+      setConditions: (conditions, paths) => {
+        set.push([nowMs, conditions]);
+        controlPaths.push(paths);
+      },
+    },
   });
-  return { service, advanceTo, set, current: () => set.at(-1)?.[1], timers: () => timers.length };
+  return {
+    service,
+    advanceTo,
+    set,
+    controlPaths,
+    current: () => set.at(-1)?.[1],
+    timers: () => timers.length,
+  };
 }
 
 const cut: Conditions = { paths: [{ with: 'any', cut: 'both' }] };
@@ -92,4 +105,11 @@ test('removes withdrawn faults immediately and leaves no timers', () => {
   service.apply([conditionsCommand([fault('3', cut, 500)])]);
   service.close();
   expect(timers()).toBe(0);
+});
+
+test('a fault can cut the control link, but a topology cannot', () => {
+  const { service, controlPaths } = world();
+  void service.apply([conditionsCommand([], cut)]);
+  void service.apply([conditionsCommand([fault('1', cut, 1_000)], cut)]);
+  expect(controlPaths).toEqual([undefined, cut.paths]);
 });

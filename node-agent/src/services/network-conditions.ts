@@ -12,7 +12,7 @@ import type { MachineContext, Service } from './service.ts';
 
 /** Implemented by ShapedHost. A target that needs time resolves to whether the conditions now apply. */
 export interface ConditionsTarget {
-  setConditions(conditions: Conditions): unknown;
+  setConditions(conditions: Conditions, controlPaths: Conditions['paths']): unknown;
   readonly facts?: KernelFacts;
 }
 
@@ -46,11 +46,11 @@ function splitTarget(context: MachineContext, kernel: KernelTarget): ConditionsT
   void kernel.lost.then(fail);
   return {
     facts: kernel.facts,
-    setConditions: (conditions) =>
+    setConditions: (conditions, controlPaths = []) =>
       kernel.setConditions(conditions).then(() => {
-        const { link: _, paths = [], ...local } = conditions;
+        const { link: _link, paths: _paths, ...local } = conditions;
         shapedHost.setConditions(local);
-        controlHost.setConditions({ paths });
+        controlHost.setConditions({ paths: controlPaths });
         return true;
       }, fail),
   };
@@ -103,8 +103,12 @@ export class NetworkConditionsService implements Service {
     this.#timer?.cancel();
     const now = this.#clock.now();
     const active = [...this.#faults.values()].filter(({ endsAtMs }) => endsAtMs > now);
+    const layers = active.map(({ conditions }) => conditions);
+    // A topology must not cut the control link, even while the control API cannot resolve its own address.
+    const uncut = this.#base.paths?.filter(({ cut }) => cut === undefined) ?? [];
     const result = this.#target.setConditions(
-      combineConditions([this.#base, ...active.map(({ conditions }) => conditions)]),
+      combineConditions([this.#base, ...layers]),
+      combineConditions([{ paths: uncut }, ...layers]).paths,
     );
     if (active.length > 0) {
       const nextMs = Math.min(...active.map(({ endsAtMs }) => endsAtMs));

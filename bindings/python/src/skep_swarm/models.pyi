@@ -654,6 +654,16 @@ class RunRecordDownloadCounts(TypedDict):
     attacker: int
 
 
+RunRecordEdge = TypedDict(
+    'RunRecordEdge',
+    {
+        'from': str,
+        'to': str,
+        'latencyMs': float,
+    },
+)
+
+
 class RunRecordLoad(TypedDict):
     busyShare: float
     waitShare: NotRequired[float]
@@ -908,6 +918,40 @@ class ClusterFileNetworkLatency1(TypedDict):
     """
 
 
+class ClusterFileNetworkTopologyEdges(TypedDict):
+    between: list[SlotName]
+    """
+    The two nodes.
+    """
+    latency: NotRequired[Literal[0] | str]
+    """
+    One-way latency. It replaces that of the network.
+    """
+
+
+class ClusterFileNetworkTopology(TypedDict):
+    """
+    Says which programs can reach each other. Default: all.
+    """
+
+    shape: NotRequired[Literal['line', 'ring', 'star']]
+    """
+    Connects the nodes in order. The first is the centre of a star.
+    """
+    random: NotRequired[int]
+    """
+    The mean degree of a connected random graph.
+    """
+    edges: NotRequired[list[list[SlotName] | ClusterFileNetworkTopologyEdges]]
+    """
+    Pairs of nodes.
+    """
+    groups: NotRequired[list[str]]
+    """
+    The groups in the graph. Other nodes reach everyone. Default: all programs.
+    """
+
+
 class ClusterFileNetwork(TypedDict):
     """
     Permanent latency, loss and link rates. Faults work without this field.
@@ -926,6 +970,10 @@ class ClusterFileNetwork(TypedDict):
     lossRate: NotRequired[float | str]
     """
     Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
+    """
+    topology: NotRequired[Literal['line', 'ring', 'star'] | ClusterFileNetworkTopology]
+    """
+    Says which programs can reach each other. Default: all.
     """
     links: NotRequired[ClusterFileNetworkLinks]
     """
@@ -1324,6 +1372,40 @@ class NetworkSpecLatencyMs1(TypedDict):
     """
 
 
+class NetworkSpecTopologyEdges(TypedDict):
+    between: list[SlotName]
+    """
+    The two nodes.
+    """
+    latencyMs: NotRequired[float]
+    """
+    One-way latency. It replaces that of the network.
+    """
+
+
+class NetworkSpecTopology(TypedDict):
+    """
+    Says which programs can reach each other. Default: all.
+    """
+
+    shape: NotRequired[Literal['line', 'ring', 'star']]
+    """
+    Connects the nodes in order. The first is the centre of a star.
+    """
+    random: NotRequired[int]
+    """
+    The mean degree of a connected random graph.
+    """
+    edges: NotRequired[list[list[SlotName] | NetworkSpecTopologyEdges]]
+    """
+    Pairs of nodes.
+    """
+    groups: NotRequired[list[str]]
+    """
+    The groups in the graph. Other nodes reach everyone. Default: all programs.
+    """
+
+
 class NetworkSpec(TypedDict):
     """
     Permanent latency, loss and link rates.
@@ -1340,6 +1422,10 @@ class NetworkSpec(TypedDict):
     lossRate: NotRequired[float]
     """
     Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
+    """
+    topology: NotRequired[Literal['line', 'ring', 'star'] | NetworkSpecTopology]
+    """
+    Says which programs can reach each other. Default: all.
     """
     links: NotRequired[NetworkSpecLinks]
     """
@@ -1590,6 +1676,7 @@ class RunRecord(TypedDict):
     peers: list[RunRecordPeer]
     groups: NotRequired[list[RunRecordGroup]]
     downloadCounts: NotRequired[RunRecordDownloadCounts]
+    edges: NotRequired[list[RunRecordEdge]]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
     load: NotRequired[RunRecordLoad]

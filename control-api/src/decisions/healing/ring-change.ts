@@ -17,7 +17,10 @@
 import {
   type ClusterSpec,
   clusterKindOf,
+  edgesForJoin,
+  edgesForLeave,
   formatMachineId,
+  graphJoinRefusal,
   joinRefusal,
   MAX_BOOTSTRAP,
   type MachineId,
@@ -45,6 +48,7 @@ import {
   remove,
 } from '../decision.ts';
 import { type AboutRow, machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
+import { rewire } from '../topology.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
 
 type Member = RingConfiguration['members'][number];
@@ -73,7 +77,8 @@ export function decideAddNode(
       `${about.name} has no ring. To add such nodes, create a cluster with \`bootstrap\`.`,
     );
   }
-  const refusal = node.role === 'peer' && joinRefusal(about.spec, node.group);
+  const refusal =
+    node.role === 'peer' && (joinRefusal(about.spec, node.group) ?? graphJoinRefusal(about.spec, node.group));
   if (refusal) return refuse('bad-request', refusal);
   const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
   if (unknown !== undefined) {
@@ -92,10 +97,14 @@ export function decideAddNode(
       ...(upgrade && { program: upgrade.program }),
       ...(node.bootstrap === undefined ? {} : { bootstrap: node.bootstrap }),
     };
+    const { addedEdges, events = [] } = rewire(state, slot.slot, edgesForJoin) ?? {};
     return {
       answer: slot,
-      changes: [put.about({ ...next, spec }), ...firstMachine(spec, slot, now)],
-      events: [{ kind: 'node-added', slot: slot.slot, generation: 1, data: {} }],
+      changes: [
+        put.about({ ...next, spec, ...(addedEdges && { addedEdges }) }),
+        ...firstMachine(spec, slot, now),
+      ],
+      events: [{ kind: 'node-added', slot: slot.slot, generation: 1, data: {} }, ...events],
     };
   }
   const inProgress = changing(state);
@@ -166,7 +175,11 @@ export function decideRemoveNode(
   const leaving: SlotRow = { ...slot, leaving: true };
   const member = ring.members.find((candidate) => candidate.slot === name);
   if (member === undefined) {
-    return { answer: leaving, changes: drainSlot(state, leaving, drainMs, now), guards: ['about'] };
+    const changes = drainSlot(state, leaving, drainMs, now);
+    const rewired = rewire(state, name, edgesForLeave);
+    if (rewired === undefined) return { answer: leaving, changes, guards: ['about'] };
+    const { addedEdges, events } = rewired;
+    return { answer: leaving, changes: [put.about({ ...about, addedEdges }), ...changes], events };
   }
   // A learner never counts towards a majority, so it can be removed at any time.
   if (!member.voter) {

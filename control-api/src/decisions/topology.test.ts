@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+import { apply, serving, T0 } from '../testing/serving-cluster.ts';
+import { hostOf } from './addresses.ts';
+import { baseConditions } from './conditions.ts';
+import { decideAddNode, decideRemoveNode } from './healing/ring-change.ts';
+import { neighboursOf } from './topology.ts';
+
+function cluster() {
+  const groups = { app: { count: 3, command: 'app' }, boot: { command: 'boot' } };
+  const topology = { groups: ['app'], edges: [{ between: ['app-1', 'app-2'], latencyMs: 40 }] };
+  const state = serving({ bootstrap: 1, peers: 4, groups, network: { latencyMs: 5, topology } });
+  const context = { controlApiHosts: [], modelsNetwork: false };
+  const pathOf = (slot: string, other: string) => {
+    const { paths } = baseConditions(state.about.spec.network!, state, state.slots.get(slot)!, context);
+    const host = hostOf(state, state.slots.get(other)!)!;
+    const { cut, delayMs } = paths!.find((path) => path.with === 'any' || path.with.includes(host))!;
+    return cut ? 'cut' : delayMs;
+  };
+  return { state, pathOf };
+}
+
+it.each([
+  ['app-2', 40],
+  ['app-3', 'cut'],
+  ['boot-1', 5],
+  ['bootstrap-1', 5],
+])('gives the path between app-1 and %s the delay %s', (other, expected) => {
+  const { pathOf } = cluster();
+  expect([pathOf('app-1', other), pathOf(other, 'app-1')]).toEqual([expected, expected]);
+});
+
+it('lets a node that leaves say goodbye, but no longer lists it', () => {
+  const { state, pathOf } = cluster();
+  apply(
+    state,
+    decideRemoveNode(state, 'app-2', () => undefined, 5_000, T0),
+  );
+  expect(pathOf('app-1', 'app-2')).toBe(40);
+  expect(neighboursOf(state, 'app-1')).toEqual([]);
+});
+
+it('accepts joins only outside a fixed graph', () => {
+  const place = { listen: { host: '127.88.0.1', port: 100 }, ringPort: 101, healthPort: 102 };
+  const join = (group: string) => decideAddNode(cluster().state, { role: 'peer', group }, place, T0);
+  expect(join('app')).toMatchObject({ refusal: { code: 'bad-request' } });
+  expect(join('boot')).toMatchObject({ answer: { slot: 'boot-2' } });
+});
