@@ -88,7 +88,8 @@ function latenessWarning(runs: readonly Run[]): string[] {
   if (worst === undefined) return [];
   return [
     `Packets took longer than the scenario says${inRuns(late.length, runs)} they were ${worst.medianMs} ms ` +
-      `late at the median, and ${worst.p99Ms} ms at p99. Use less traffic, more cores or a kernel with netem.`,
+      `late at the median, and ${worst.p99Ms} ms at p99. Use less traffic, more cores or a kernel with netem.` +
+      ' On processes, running as root helps too.',
   ];
 }
 

@@ -75,6 +75,7 @@ export async function finishedStudies(host: Host, directory: string, onError: (m
   mkdirSync(join(bundle, BUNDLE_LOGS));
   writeFileSync(join(bundle, bundleLog(the.node.slot)), examples.getRunLog.response);
   writeFileSync(join(bundle, HISTORY_FILE), examples.getRunHistory.response);
+  writeFileSync(join(bundle, 'deliveries.csv'), examples.getRunTable.response);
   return studies;
 }
 

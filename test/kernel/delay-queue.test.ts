@@ -5,12 +5,18 @@ import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 
-const program = (count: number, pauseS: number) => `import json, os, socket, time
+const program = (count: number, pauseS: number) => `import json, os, socket, threading, time
 first, second = os.environ['SKEP_PEERS'].split()
 link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 link.bind(('0.0.0.0', 7000))
-print(json.dumps({'metrics': {'done': 0}}))
 print('started')
+done = 0
+# Values expire, and a busy computer needs seconds for the datagrams.
+def report():
+    while True:
+        print(json.dumps({'metrics': {'done': done}}))
+        time.sleep(0.5)
+threading.Thread(target=report).start()
 if os.environ['SKEP_ADDRESS'] == first:
     while not os.path.exists(os.environ['START_FILE']):
         time.sleep(0.1)
@@ -21,7 +27,7 @@ if os.environ['SKEP_ADDRESS'] == first:
 else:
     for _ in range(${count}):
         link.recv(1)
-print(json.dumps({'metrics': {'done': 1}}))
+done = 1
 time.sleep(600)`;
 
 async function run(source: string, latency: string, steps: object[], doneNodes: number) {

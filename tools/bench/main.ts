@@ -43,6 +43,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
       "a study on Kubernetes with one job and with several, and the control API's load (needs root and Docker)",
     options: '[--jobs N] [--seconds N]',
   },
+  messages: {
+    description:
+      'delays of a flood on a random graph, compared with its shortest paths, and the size of the report',
+    options: '[--nodes N] [--degree N] [--messages N] [--pause SECONDS] [--json]',
+  },
   network: {
     description: 'rates, delay, loss and NAT of kernel shaping, measured from inside the nodes',
     options: '[--image IMAGE]',

@@ -8,7 +8,7 @@ import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { Packs, ProgramStatus } from './programs.ts';
+import { MessageClock, Packs, ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { Tags } from './tags.ts';
@@ -95,6 +95,9 @@ export const ClusterSpec = z
     seed: z.string().max(200).optional().describe('The random seed for programs. By default, a random one.'),
     watches: Watches.optional().describe(
       'Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.',
+    ),
+    messageClock: MessageClock.optional().describe(
+      'Makes programs report their `sent` and `received` lines. A run fills this in.',
     ),
     restart: z
       .enum(['on-failure', 'never'])

@@ -211,6 +211,9 @@ export const ProgramState = z
   );
 export type ProgramState = z.infer<typeof ProgramState>;
 
+/** Nodes on one computer have a `shared` clock. Others estimate that of the control API. */
+export const MessageClock = z.enum(['shared', 'estimated']);
+
 export const ProgramStatus = z
   .object({
     state: ProgramState,

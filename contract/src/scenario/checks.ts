@@ -15,7 +15,13 @@ import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';
 import { graphJoinRefusal } from '../faults/topology.ts';
-import { isOwnMetric, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
+import {
+  isOwnMetric,
+  messageMetrics,
+  metricNamed,
+  parseGroupMetric,
+  workloadMetrics,
+} from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import { growthProblems, samplingProblems, waitProblems, windowProblems } from './expectation-checks.ts';
@@ -73,6 +79,7 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...metricProblems(plan, isClusterRefused),
     ...waitProblems(plan),
     ...workloadProblems(plan),
+    ...below(['messages'], messageProblems(plan)),
     ...contentProblems(plan),
     ...Object.keys(plan.network?.links?.bySlot ?? {}).flatMap((slot) =>
       below(['network', 'links', 'bySlot'], selectorProblems(plan, slot, slot)),
@@ -109,6 +116,7 @@ function expectationProblems({
   waitFor,
   recoveryMs,
   workload,
+  messages,
   hunt,
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
@@ -138,6 +146,7 @@ function expectationProblems({
   }
   const waits =
     workload ??
+    messages?.reach ??
     waitFor ??
     recoveryMs ??
     expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
@@ -147,9 +156,29 @@ function expectationProblems({
   return found;
 }
 
+function messageProblems({ messages, cluster, limitMs }: ScenarioPlan): Contradiction[] {
+  if (messages === undefined) return [];
+  const groups = programGroups(cluster).map(({ name }) => name);
+  const unknown = [messages.nodes].flat().find((name) => !groups.includes(name));
+  const choices = groups.join(', ') || 'a group of cluster.groups that has a command';
+  return broken(
+    [unknown !== undefined, 'nodes', `there is no group of programs named ${unknown}: use ${choices}`],
+    [messages.reach === 0, 'reach', 'every run would achieve this: raise it, or remove it to only measure'],
+    [
+      messages.warmUpMs + messages.withinMs >= limitMs,
+      'within',
+      'the run ends before any message has had this time: increase limit',
+    ],
+  );
+}
+
 function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradiction[] {
   const { cluster, measure = [], expect, timeline } = plan;
   const metricProblem = (path: Contradiction['path'], metric: string) => {
+    if (Object.hasOwn(messageMetrics, metric))
+      return plan.messages
+        ? []
+        : { path, message: 'this is a figure of messages: add the field messages, or use another metric' };
     if (Object.hasOwn(workloadMetrics, metric))
       return plan.workload
         ? []

@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { SlotName } from '../cluster/identity.ts';
+import { MessagesPlan } from '../study/messages.ts';
 import { RunnerName } from '../study/runner-name.ts';
 import { Measure, VariantExpectations } from './answers.ts';
 import { MetricExpectation, TimeMs } from './conditions.ts';
@@ -125,12 +126,12 @@ export const HuntSettings = z.strictObject({
     })
     .optional()
     .describe(
-      'The nodes that get faults: a group, a role, a node or a list of these. By default, those of the workload.',
+      'The nodes that get faults: a group, a role, a node or a list of these. By default, those of `workload` or `messages`.',
     ),
   recoveryMs: TimeMs.min(1_000)
     .optional()
     .describe(
-      'Time from when the nodes are back until the expectations about the end are judged. By default, that of the workload.',
+      'Time from when the nodes are back until the expectations about the end are judged. By default, that of `workload` or `messages`.',
     ),
   faults: z
     .array(z.enum(huntFaultKinds))
@@ -193,6 +194,7 @@ export const ScenarioForm = z.strictObject({
     restart: true,
     start: true,
     watches: true,
+    messageClock: true,
     joined: true,
   })
     .prefault({})
@@ -210,6 +212,9 @@ export const ScenarioForm = z.strictObject({
     .describe('Actions. Each entry has a trigger (`at`, `every` or `when`) and exactly one action.'),
   workload: WorkloadPlan.optional().describe(
     'Two commands with which Skep adds unique values to a program and reads them back. Skep judges the results.',
+  ),
+  messages: MessagesPlan.optional().describe(
+    'Measures who got each message and when, from the `sent` and `received` lines of programs.',
   ),
   expect: Expectations.prefault({}).describe(
     'Expectations that the run must meet to pass. Required unless the scenario has a program or a script.',

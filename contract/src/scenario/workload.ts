@@ -33,15 +33,15 @@ export function hasSeparateClients({ workload, cluster }: ScenarioPlan): boolean
 }
 
 export function workloadProblems(plan: ScenarioPlan): Contradiction[] {
-  const { workload, cluster, hunt, limitMs } = plan;
+  const { workload, messages, cluster, hunt, limitMs } = plan;
   const ofHunt = broken(
     [
-      !!hunt && hunt.nodes === undefined && (!workload || hasSeparateClients(plan)),
+      !!hunt && hunt.nodes === undefined && !messages && (!workload || hasSeparateClients(plan)),
       '',
       'name the nodes that get faults, as in hunt: { nodes: GROUP }',
     ],
     [
-      !!hunt && hunt.recoveryMs === undefined && !workload,
+      !!hunt && hunt.recoveryMs === undefined && !workload && !messages,
       '',
       'add the time to recover, as in recovery: 20s',
     ],

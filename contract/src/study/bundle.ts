@@ -18,6 +18,7 @@ import {
   type RunAction,
 } from '../events/events.ts';
 import { faultKindNames } from '../faults/fault.ts';
+import { MessageSummary } from './messages.ts';
 import { reasonFields } from './outcome-reason.ts';
 import { RunnerName } from './runner-name.ts';
 
@@ -264,6 +265,8 @@ export const RunRecord = z
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),
+    /** Set if the scenario has `messages`. */
+    messages: MessageSummary.optional(),
     /** Only for local processes and containers. */
     load: RunLoad.optional(),
     /** With `nfqueue`: how much later than planned the delayed packets of the timeline were delivered. */

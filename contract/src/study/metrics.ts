@@ -37,6 +37,44 @@ export const workloadMetrics = {
 } as const;
 export type WorkloadMetricName = keyof typeof workloadMetrics;
 
+/** The figures of a run that has `messages`. A time that lies among the missing deliveries has no value. */
+export const messageMetrics = {
+  reach: metric(
+    'Reach',
+    'share',
+    'higher',
+    'Share of the expected deliveries of messages that came in time.',
+  ),
+  delayMedian: metric('Median delay', 'ms', 'lower', 'Time in which half of the expected deliveries came.'),
+  delayP90: metric('Delay, p90', 'ms', 'lower', 'Time in which 90 % of the expected deliveries came.'),
+  delayP99: metric('Delay, p99', 'ms', 'lower', 'Time in which 99 % of the expected deliveries came.'),
+  timeToHalf: metric(
+    'Time to reach half',
+    'ms',
+    'lower',
+    'Median time until a message had reached half of its audience.',
+  ),
+  timeTo90: metric(
+    'Time to reach 90 %',
+    'ms',
+    'lower',
+    'Median time until a message had reached 90 % of its audience.',
+  ),
+  timeToAll: metric(
+    'Time to reach all',
+    'ms',
+    'lower',
+    'Median time until a message had reached its whole audience.',
+  ),
+  duplicates: metric(
+    'Duplicates per delivery',
+    'count',
+    'lower',
+    'Mean number of further copies after a first delivery.',
+  ),
+} as const;
+export type MessageMetricName = keyof typeof messageMetrics;
+
 /** Metrics that have a value at each sample, for the whole cluster or for some of its nodes. */
 export const sampledMetrics = {
   progress: metric('Progress', 'share', 'higher', 'Share of their files that the leeches have, on average.'),
@@ -259,6 +297,7 @@ export const runMetrics = {
   elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
   ...attackMetrics,
   ...workloadMetrics,
+  ...messageMetrics,
 } as const;
 
 /** `GROUP.NAME` for a metric that the group's program or strategy records. `.max` and the like may follow. */
@@ -357,7 +396,8 @@ export function formatMetric(value: number, unit: MetricUnit): string {
     case 'bytesPerSecond':
       return `${formatMetric(value, 'bytes')}/s`;
     case 'share':
-      return `${short(value * 100)} %`;
+      // A share that lacks something must not look complete.
+      return `${short(value < 1 - 1e-9 ? Math.min(99.9, value * 100) : value * 100)} %`;
     case 'ratio':
       return `${short(value)}×`;
     case 'count':

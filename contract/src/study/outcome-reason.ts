@@ -63,6 +63,7 @@ const Reason = z
       /** Set if the check blames a successful read that has no values at all. */
       isReadEmpty: z.boolean().optional(),
     }),
+    reason('messages', { problem: z.enum(['unreached', 'too-few']), message: z.string() }),
     reason('program', programFailure),
     reason('assertion', { message: z.string(), place: z.string(), slot: SlotName, atMs }),
     reason('invariant', { invariant: z.string(), detail: z.string() }),

@@ -1,6 +1,8 @@
 /** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
+
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
 import { times } from '@skep/contract/scenario/units';
+import { HISTORY_FILE } from '@skep/contract/study/history';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import type { Studies } from '../ports/studies.ts';
@@ -52,7 +54,9 @@ export function createStudyHandlers(
     listRunEvents: async ({ params, query }) => studies().events(params.run, query),
     listRunSamples: async ({ params, query }) => studies().samples(params.run, query),
     getRunLog: async ({ params }) => document('text/plain', await studies().log(params.run, params.slot)),
-    getRunHistory: async ({ params }) => document('text/plain', await studies().history(params.run)),
+    getRunHistory: async ({ params }) =>
+      document('text/plain', await studies().data(params.run, HISTORY_FILE)),
+    getRunTable: async ({ params }) => document('text/plain', await studies().data(params.run, params.table)),
     getRunReport: async ({ params }) => document('text/html', await studies().runReport(params.run)),
   };
 }

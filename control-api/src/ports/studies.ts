@@ -38,7 +38,8 @@ export interface Studies {
   studyFile(id: string, file: 'report' | 'table'): Promise<string>;
   runReport(id: string): Promise<string>;
   log(run: string, slot: string): Promise<string>;
-  history(run: string): Promise<string>;
+  /** The text of a file that only some bundles have, or an empty text. */
+  data(run: string, file: string): Promise<string>;
   events(run: string, page: PageQuery): Promise<Page<RunEvent>>;
   samples(run: string, page: PageQuery): Promise<Page<RunSample>>;
 }

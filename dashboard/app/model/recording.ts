@@ -13,6 +13,7 @@ import type {
 import { type ClusterKind, clusterKinds } from '@skep/contract/cluster/kinds';
 import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
 import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
+import { isForPeople } from '@skep/contract/events/raw-data';
 import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { countWhile, Readings } from '@skep/contract/study/readings';
 import { isAboutLeader, type Line, linesOf } from './lines.ts';
@@ -128,7 +129,7 @@ export class Recording {
   /** Events may arrive out of order, because nodes report them late. */
   addEvent(event: StoryEvent): void {
     // These events are raw data, and so many that they would push out all others.
-    if (event.kind === 'workload-history') return;
+    if (!isForPeople(event)) return;
     this.#events.splice(
       countWhile(this.#events, ({ atMs }) => atMs <= event.atMs),
       0,

@@ -137,7 +137,7 @@ function commandLine(command: string | readonly unknown[]): string {
   return command.map(String).map(quoted).join(' ');
 }
 
-function setUpOf({ cluster, setup, network, workload }: HuntPlan): string[] {
+function setUpOf({ cluster, setup, network, workload, messages }: HuntPlan): string[] {
   const groups = programGroups(cluster).flatMap(({ name, count, command = [], env = {}, image, ready }) => {
     const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
     const exports = Object.entries(env).map((pair) => shellCommand(['export', pair.join('=')]));
@@ -162,6 +162,11 @@ function setUpOf({ cluster, setup, network, workload }: HuntPlan): string[] {
     'Each node has its own IP address. Its commands get these environment variables:',
     glossary.join('\n'),
     ...(network ? [`The network has these conditions: \`${JSON.stringify(network)}\``] : []),
+    ...(messages
+      ? [
+          `The programs print each message that they send and receive. The running nodes of ${[messages.nodes].flat().join(' and ')} should receive it within ${messages.withinMs / 1_000} s.`,
+        ]
+      : []),
     ...(workload
       ? [
           `During the whole test, the nodes of ${workload.nodes} together add about ${workload.rate} values per second. ` +
@@ -248,6 +253,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
   const files = [
     '`report.html`: the timeline of the run',
     ...(record.logs ? ['`merged.log`: the output of all nodes'] : []),
+    ...(targets.plan.messages ? ['`messages.csv`: every message, and the nodes that missed it'] : []),
     ...(targets.plan.workload ? ['`history.ndjson`: every add and read'] : []),
     ...(record.keptData ? ['`data/`: the data folder of each node at the end'] : []),
   ];

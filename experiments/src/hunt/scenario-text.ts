@@ -120,7 +120,7 @@ export function scenarioWith(
   const limitMs = Math.max(workloadEndMs, ...waitsMs) + Math.max(0, ...readyMs) + SLACK_MS;
   if (!waitsForPrograms) document.set('for', seconds(endMs));
   else if (forMs > plan.forMs) document.set('for', seconds(forMs));
-  if (waitsForPrograms && recoveryMs !== plan.workload?.recoveryMs)
+  if (plan.messages || (waitsForPrograms && recoveryMs !== plan.workload?.recoveryMs))
     document.set('recovery', seconds(recoveryMs));
   if (limitMs > plan.limitMs) document.set('limit', seconds(limitMs));
   document.set('failFast', true);

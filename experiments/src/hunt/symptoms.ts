@@ -47,7 +47,7 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
     return { key: `assertion ${reason.message}`, text: `the assertion ${detail}` };
   if (reason.kind === 'invariant')
     return { key: `invariant ${reason.invariant}`, text: `an invariant was violated: ${detail}` };
-  if (reason.kind === 'workload') {
+  if (reason.kind === 'workload' || reason.kind === 'messages') {
     const text = reason.message.replace(/^[A-Z]/, (letter) => letter.toLowerCase()).replace(/\.$/, '');
     return { key: `${expectation} ${reason.problem}`, text };
   }

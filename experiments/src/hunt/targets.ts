@@ -3,6 +3,7 @@ import {
   choiceRefusal,
   choicesOf,
   countActions,
+  DEFAULT_MESSAGE_RECOVERY_MS,
   type Fault,
   faultDurationMs,
   firstTimeMs,
@@ -35,13 +36,13 @@ export type HuntPlan = ScenarioPlan & {
   readonly hunt: NonNullable<ScenarioPlan['hunt']> & { nodes: string | string[]; recoveryMs: number };
 };
 
-/** Fills in the settings that a hunt takes from the workload. Undefined if the scenario does not say enough for a hunt. */
+/** Fills in the settings that a hunt takes from `workload` or `messages`. Undefined if the scenario does not say enough for a hunt. */
 export function huntPlanOf(plan: ScenarioPlan): HuntPlan | undefined {
-  const { workload, hunt = HuntSettings.parse({}) } = plan;
-  const {
-    nodes = hasSeparateClients(plan) ? undefined : workload?.nodes,
-    recoveryMs = workload?.recoveryMs,
-  } = hunt;
+  const { workload, messages, hunt = HuntSettings.parse({}) } = plan;
+  const storeNodes = hasSeparateClients(plan) ? undefined : workload?.nodes;
+  const messageRecoveryMs = messages && (plan.recoveryMs ?? DEFAULT_MESSAGE_RECOVERY_MS);
+  const { nodes = storeNodes ?? messages?.nodes, recoveryMs = workload?.recoveryMs ?? messageRecoveryMs } =
+    hunt;
   if (nodes === undefined || recoveryMs === undefined) return undefined;
   return { ...plan, hunt: { ...hunt, nodes, recoveryMs } };
 }

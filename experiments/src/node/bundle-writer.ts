@@ -5,6 +5,7 @@ import {
   BUNDLE_LOGS,
   bundleFiles,
   bundleLog,
+  type MessageTable,
   type RunEvent,
   type RunRecord,
   type RunSample,
@@ -82,6 +83,10 @@ export class BundleWriter {
   history(entries: readonly HistoryEntry[]): void {
     const lines = entries.map((entry) => `${JSON.stringify(entry)}\n`);
     this.#attempt(() => this.#write(HISTORY_FILE, lines.join('')));
+  }
+
+  table(name: MessageTable, text: string): void {
+    this.#attempt(() => this.#write(name, text));
   }
 
   finish(measured: RunRecord): SavedRun {

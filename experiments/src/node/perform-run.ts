@@ -78,6 +78,7 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
       bundle.log(slot, text);
       watcher?.onLog?.(slot, text);
     },
+    onTable: (name, text) => bundle.table(name, text),
     onHistory: (history) => bundle.history(history),
     onInterrupt(record) {
       partial = record;

@@ -25,7 +25,6 @@ import {
   type StudyView,
   studyFiles,
 } from '@skep/contract';
-import { HISTORY_FILE } from '@skep/contract/study/history';
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { planStudy, type StudyPlan, studyWarnings } from '../study/plan.ts';
@@ -172,8 +171,8 @@ export class StudyService {
     );
   }
 
-  async history(id: string): Promise<string> {
-    const path = join(dirname(await this.#bundleFile(id, bundleFiles.run)), HISTORY_FILE);
+  async data(id: string, file: string): Promise<string> {
+    const path = join(dirname(await this.#bundleFile(id, bundleFiles.run)), file);
     return existsSync(path) ? readFile(path, 'utf8') : '';
   }
 

@@ -3,6 +3,7 @@
 import {
   clusterKindOf,
   hasGroupWith,
+  type MessageMetricName,
   memberOf,
   type RunMetricName,
   type RunRecord,
@@ -153,5 +154,5 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     elections: observer.events.filter(({ kind, slot }) => kind === 'lease-granted' && slot).length,
     ...observer.attacks.metrics(),
     ...observer.groups.metrics(),
-  } satisfies Record<Exclude<RunMetricName, WorkloadMetricName>, number | undefined>);
+  } satisfies Record<Exclude<RunMetricName, WorkloadMetricName | MessageMetricName>, number | undefined>);
 }

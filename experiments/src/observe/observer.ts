@@ -4,8 +4,11 @@ import {
   type Condition,
   type Fault,
   formatMetric,
+  isForPeople,
   isOwnMetric,
+  type JournalEvent,
   type KernelFacts,
+  type MessageTable,
   type RedeploymentRecord,
   type RunAction,
   type RunEvent,
@@ -47,6 +50,8 @@ export interface Collector {
   onLog?(slot: string, text: string): void;
   /** Receives the whole history of a workload, when the run ends. */
   onHistory?(history: readonly HistoryEntry[]): void;
+  /** Receives each table of the messages as CSV, when the run ends. */
+  onTable?(name: MessageTable, text: string): void;
   /** Receives what an interrupted run has measured so far. */
   onInterrupt?(record: RunRecord): void;
 }
@@ -69,6 +74,8 @@ export function collectorProblem(error: unknown): string {
 export class Observer {
   /** The downloads of honest leeches. */
   readonly downloads: DownloadTracker[] = [];
+  /** These get every event of the journal, including the raw data. */
+  readonly listeners: ((event: JournalEvent) => void)[] = [];
   readonly faults = new FaultLog();
   readonly programs = new ProgramCheck();
   readonly traffic = new Traffic();
@@ -175,7 +182,8 @@ export class Observer {
   /** Passes on the journal's new events. Returns false if the control API did not answer. */
   readEvents(): Promise<boolean> {
     return this.#parts.subject.readEvents((entry) => {
-      if (entry.kind === 'workload-history') return;
+      for (const listener of this.listeners) listener(entry);
+      if (!isForPeople(entry)) return;
       const {
         sequence: _sequence,
         cluster: _cluster,

@@ -101,12 +101,13 @@ function summariseMetrics(variant: VariantResults, baseline: VariantResults): Va
 }
 
 function chooseMetrics(
-  { measure, expect, workload }: ScenarioPlan,
+  { measure, expect, workload, messages }: ScenarioPlan,
   measured: readonly RunMetricName[],
 ): RunMetricName[] {
   const wanted = measure ?? [
     ...(expect.variants ?? []).map(({ metric }) => metric),
     ...(workload ? ['lost', 'longestOutage', 'acknowledged'] : []),
+    ...(messages ? ['reach', 'delayMedian', 'delayP99', 'duplicates'] : []),
     'downloadMedian',
     'downloadLast',
     expect.healed && 'healingTime',

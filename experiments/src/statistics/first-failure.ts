@@ -39,7 +39,8 @@ export function describeFirstFailure(run: RunRecord): string {
     return `${expectation} failed: ${finding}.`;
   const fault = hasTime ? faults.findLast((each) => each.atMs <= atMs) : undefined;
   const before = fault ? ` The last fault before it: ${describeFault(fault)}.` : '';
-  return `${expectation} failed${place}: ${finding}.${before}`;
+  // The sentence about messages has its nodes and its times, but not the fault.
+  return `${expectation} failed${first.reason?.kind === 'messages' ? '' : place}: ${finding}.${before}`;
 }
 
 /** For example "app-1 was paused". */

@@ -1,6 +1,7 @@
 /** Reads metrics from runs, and says which runs the numbers leave out. */
 import {
   isOwnMetric,
+  messageMetrics,
   parseGroupMetric,
   type RunMetricName,
   type RunRecord,
@@ -32,6 +33,8 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
 function endedWithout(run: RunRecord, metric: RunMetricName): boolean {
   const { group, figure } = parseGroupMetric(metric) ?? {};
   if (figure === 'Download') return Boolean(run.groups?.find(({ name }) => name === group)?.downloads);
+  if (Object.hasOwn(messageMetrics, metric))
+    return metric !== 'duplicates' && Boolean(run.messages?.measured);
   return isUnfinished[metric]?.(run) === true;
 }
 

@@ -71,8 +71,8 @@ export interface StudyPlan {
 
 /** Plans a study. A plain scenario gives one run. Throws `ScenarioError` with the mistakes of all variants. */
 export function planStudy(text: string, options: StudyOptions): StudyPlan {
-  const { workload, hunt } = Object(new ScenarioSource(text).value);
-  const takesDefaults = options.isHunt && workload !== undefined && hunt === undefined;
+  const { workload, messages, hunt } = Object(new ScenarioSource(text).value);
+  const takesDefaults = options.isHunt && (workload ?? messages) !== undefined && hunt === undefined;
   const study = planAsWritten(text, options, takesDefaults ? [{ path: ['hunt'], value: {} }] : []);
   const written = study.variants[0]!.plan;
   const plan = huntPlanOf(written);

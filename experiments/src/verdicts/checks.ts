@@ -32,6 +32,8 @@ export interface Check {
   violations?(): Readonly<RunRecord['violations']>;
   /** Its figures so far, for expectations and for the record. */
   metrics?(): RunRecord['metrics'];
+  /** Its own fields of the run's record. */
+  record?(): Partial<RunRecord>;
   /** Observations that do not change the verdict. */
   warnings?(): readonly string[];
   /** Ends its work in a cluster that stays, or whose data will be saved. It may be called twice, and never rejects. */

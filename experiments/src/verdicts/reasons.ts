@@ -31,7 +31,8 @@ const time = (ms = 0) => formatMetric(ms, 'ms');
 const at = (atMs: number | undefined) => (atMs === undefined ? '' : ` at ${time(atMs)}`);
 const basedOn = (count?: number) => (count ? ` from ${count} observation${count === 1 ? '' : 's'}` : '');
 
-function named(slots: readonly string[] = []): string {
+/** Lists the first few nodes, and counts the others. */
+export function named(slots: readonly string[] = []): string {
   const more = slots.length > MAX_NAMED ? ` and ${slots.length - MAX_NAMED} more` : '';
   return slots.slice(0, MAX_NAMED).join(', ') + more;
 }
@@ -94,6 +95,7 @@ function describeReason(name: string, reason: Reason): string {
     case 'unknown':
       return describeUnknown(reason);
     case 'workload':
+    case 'messages':
     case 'program':
       return reason.message;
     case 'assertion':

@@ -2,7 +2,11 @@
  * Turns a node's monotonic time into the control API's time, so that the operations of all nodes can be compared.
  * It uses Cristian's algorithm: the control API read its clock at some time between our request and its answer.
  */
+import { sleep } from '@skep/host/timing';
+import type { MachineContext } from '../services/service.ts';
 
+const CHECK_MS = 5_000;
+const firstChecks = { count: 5, everyMs: 500 };
 /** Two clocks may drift apart by this share of the time. Ordinary ones stay within 100 parts per million. */
 const MAX_DRIFT = 1e-4;
 /** Both the control API's time and ours are rounded to milliseconds. */
@@ -13,6 +17,24 @@ export class ClockOffset {
 
   get isKnown(): boolean {
     return this.#best !== undefined;
+  }
+
+  /** Measures the offset again and again. Resolves when `signal` aborts. */
+  async follow({ host: { clock }, client }: MachineContext, signal: AbortSignal): Promise<void> {
+    let checks = 0;
+    while (!signal.aborted) {
+      const sentMs = clock.now();
+      const answer = await client()
+        .health({ timeoutMs: CHECK_MS, signal })
+        .catch(() => undefined);
+      if (answer !== undefined) {
+        this.measure(sentMs, clock.now(), answer.wallTimeMs);
+        checks += 1;
+      }
+      await sleep(clock, checks < firstChecks.count ? firstChecks.everyMs : CHECK_MS, signal).catch(
+        () => undefined,
+      );
+    }
   }
 
   /** Takes the local times of a request and its answer, and the control API's time in that answer. */

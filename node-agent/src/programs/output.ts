@@ -38,6 +38,8 @@ export interface OutputListener {
   onObservation(name: string, value: number): boolean;
   /** Returns advice if the node cannot have these tags. */
   onTags(tags: object): string | undefined;
+  /** Takes a line with `sent` or `received`, and returns advice if it is invalid. Without it, such lines go to the log. */
+  onMessage?: ((line: Record<string, unknown>) => string | undefined) | undefined;
   /** `problem` continues the sentence "The program …". No calls follow. */
   onProblem(problem: string): void;
 }
@@ -124,13 +126,20 @@ export class ProgramOutput {
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
     const record = line.trimStart().startsWith('{') ? jsonOf(line) : undefined;
     const keys = Object.keys(record ?? {});
+    const isMessage = this.#listener.onMessage !== undefined && isMeantAsMessage(line, record);
     // A logging library may print a field named `event` beside its own fields. Such a line is a log line.
-    if (keys.length === 0 || !keys.every((key) => fields.includes(key))) {
+    if (!isMessage && (keys.length === 0 || !keys.every((key) => fields.includes(key)))) {
       if (!isMeantAsValues(line, record)) return this.#log(line);
       return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
     }
     if (!this.#records.trySpend(1, this.#clock.now()))
       return `printed more than ${recordLimit.perSecond} JSON objects per second. Print only a sample of the values`;
+    if (isMessage) {
+      const advice = record
+        ? this.#listener.onMessage!(record as Record<string, unknown>)
+        : 'That is not valid JSON';
+      return advice && junk(advice);
+    }
     const { tags, ...values } = record as Record<string, unknown>;
     if (tags !== undefined) {
       if (!isDictionary(tags)) return junk('Write tags as {"tags":{"peerId":"12D3"}}');
@@ -203,6 +212,14 @@ function isMeantAsValues(line: string, record: unknown): boolean {
   if (record === undefined) return /^\s*\{.*["'](metrics|observe)["']\s*:\s*\{/.test(line);
   const { metrics, observe } = record as Record<string, unknown>;
   return [metrics, observe].some(isDictionary);
+}
+
+/** A logging library may print a count named `sent` beside its own fields, but a text there is the id of a message. */
+function isMeantAsMessage(line: string, record: unknown): boolean {
+  if (record === undefined) return /^\s*\{\s*["']?(sent|received)["']?\s*:/.test(line);
+  const { sent, received, timeMs: _, ...others } = record as Record<string, unknown>;
+  const id = sent ?? received;
+  return typeof id === 'string' || (id !== undefined && Object.keys(others).length === 0);
 }
 
 const isDictionary = (value: unknown) => value instanceof Object && !Array.isArray(value);

@@ -24,8 +24,6 @@ const ADDS_PER_READ = 3;
 const RETRY_MS = 200;
 const FINAL_READ_MS = 500;
 const FLUSH_MS = 500;
-const CLOCK_CHECK_MS = 5_000;
-const FIRST_CLOCK_CHECKS = 5;
 const OUTPUT_CHARACTERS = 120;
 /** The longest text that an event can have. */
 const EVENT_CHARACTERS = 2_000;
@@ -78,7 +76,11 @@ export class Workload {
       const spec = program.specOf(script);
       return { ...spec, env: { ...spec.env, SKEP_ADD: this.#state.add, SKEP_READ: this.#state.read } };
     });
-    this.#running = Promise.all([this.#run(), this.#keepClock(), this.#keepFlushing()]);
+    this.#running = Promise.all([
+      this.#run(),
+      this.#offset.follow(context, this.#closing.signal),
+      this.#keepFlushing(),
+    ]);
   }
 
   update(command: RunProgram): void {
@@ -210,22 +212,6 @@ export class Workload {
     const offset = this.#offset;
     const clockErrorMs = Math.ceil(Math.max(offset.errorAt(beganMs), offset.errorAt(endedMs)));
     return { beganMs: offset.convert(beganMs), endedMs: offset.convert(endedMs), clockErrorMs };
-  }
-
-  async #keepClock(): Promise<void> {
-    const { clock } = this.#context.host;
-    let checks = 0;
-    do {
-      const sentMs = clock.now();
-      const request = { timeoutMs: CLOCK_CHECK_MS, signal: this.#closing.signal };
-      const answer = await this.#context
-        .client()
-        .health(request)
-        .catch(() => undefined);
-      if (answer === undefined) continue;
-      this.#offset.measure(sentMs, clock.now(), answer.wallTimeMs);
-      checks += 1;
-    } while (await this.#sleep(checks < FIRST_CLOCK_CHECKS ? FLUSH_MS : CLOCK_CHECK_MS));
   }
 
   #record(entry: NodeEntry): void {

@@ -508,6 +508,12 @@ class ReasonReason9(TypedDict):
 
 
 class ReasonReason10(TypedDict):
+    kind: Literal['messages']
+    problem: Literal['unreached', 'too-few']
+    message: str
+
+
+class ReasonReason11(TypedDict):
     kind: Literal['program']
     message: str
     cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
@@ -515,7 +521,7 @@ class ReasonReason10(TypedDict):
     crash: NotRequired[str]
 
 
-class ReasonReason12(TypedDict):
+class ReasonReason13(TypedDict):
     kind: Literal['invariant']
     invariant: str
     detail: str
@@ -662,6 +668,43 @@ RunRecordEdge = TypedDict(
         'latencyMs': float,
     },
 )
+
+
+class RunRecordMessagesLeftOut(TypedDict):
+    warmUp: int
+    open: int
+    noAudience: int
+
+
+class RunRecordMessagesCurveItem(TypedDict):
+    delayMs: float
+    share: float
+
+
+class RunRecordMessagesOverTimeItem(TypedDict):
+    atMs: float
+    reach: float
+    medianMs: NotRequired[float]
+    p90Ms: NotRequired[float]
+
+
+class RunRecordMessagesByRegionItem(TypedDict):
+    region: str
+    reach: float
+    medianMs: NotRequired[float]
+    p90Ms: NotRequired[float]
+
+
+class RunRecordMessages(TypedDict):
+    withinMs: float
+    measured: int
+    leftOut: RunRecordMessagesLeftOut
+    expected: int
+    delivered: int
+    clockErrorMs: float
+    curve: list[RunRecordMessagesCurveItem]
+    overTime: list[RunRecordMessagesOverTimeItem]
+    byRegion: list[RunRecordMessagesByRegionItem]
 
 
 class RunRecordLoad(TypedDict):
@@ -1540,7 +1583,7 @@ class ReasonReason8(TypedDict):
     atMs: NotRequired[float]
 
 
-class ReasonReason11(TypedDict):
+class ReasonReason12(TypedDict):
     kind: Literal['assertion']
     message: str
     place: str
@@ -1562,6 +1605,7 @@ Reason: TypeAlias = (
     | ReasonReason10
     | ReasonReason11
     | ReasonReason12
+    | ReasonReason13
 )
 
 
@@ -1679,6 +1723,7 @@ class RunRecord(TypedDict):
     edges: NotRequired[list[RunRecordEdge]]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
+    messages: NotRequired[RunRecordMessages]
     load: NotRequired[RunRecordLoad]
     lateness: NotRequired[RunRecordLateness]
     overflowed: NotRequired[list[SlotName]]
@@ -1799,6 +1844,10 @@ class ClusterSpec(TypedDict):
     watches: NotRequired[list[ClusterSpecWatch]]
     """
     Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.
+    """
+    messageClock: NotRequired[Literal['shared', 'estimated']]
+    """
+    Makes programs report their `sent` and `received` lines. A run fills this in.
     """
     restart: NotRequired[Literal['on-failure', 'never']]
     """

@@ -17,7 +17,7 @@ import { keepDataOption, parseSeed } from './run.ts';
 const HELP = `
 The scenario names the nodes that get faults, and the time that they have to recover:
   hunt: { nodes: store, recovery: 20s }
-A scenario with a workload needs no such line.
+A scenario with a workload or messages needs no such line.
 The hunt runs it without faults, and then with series of short faults, long faults and random timelines. It shrinks
 a failing timeline, repeats it, and writes it to a scenario file beside yours. The run's bundle gets a bug report,
 finding.md. \`skep new program\` writes an example.
@@ -29,7 +29,7 @@ Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is 
 export function huntCommand(perform: Perform): Command {
   return withOptionalStack(withRunnerOptions(new Command('hunt'), 'hunt'))
     .description('Search for the faults that break a scenario, and shrink them to a short timeline')
-    .argument('<scenario>', 'YAML file with a workload or the field hunt', absolutePath)
+    .argument('<scenario>', 'YAML file with workload, messages or hunt', absolutePath)
     .option(
       '--runs <n>',
       `max runs of the search (default without --for: ${DEFAULT_RUNS})`,

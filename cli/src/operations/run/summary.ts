@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import {
   type DownloadSummary,
+  formatMetric,
   groupFigure,
   MERGED_LOG,
   parseGroupMetric,
@@ -24,6 +25,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...(failure === '' ? [] : wrapParts(failure.split(' '))),
     ...record.downloads.flatMap(downloadLines),
     ...workloadLines(record),
+    ...messageLines(record),
     ...groupLines(record),
     ...(changes === '' ? [] : [`  nodes         ${changes}`]),
     ...healingLines(record),
@@ -64,6 +66,32 @@ function workloadLines({ metrics }: RunRecord): string[] {
   if (addMedian !== undefined)
     figures.push(`median add ${formatDuration(addMedian)}`, `99 % ${formatDuration(addP99)}`);
   return [`  workload      ${figures.join(', ')}`];
+}
+
+function messageLines({ messages, metrics }: RunRecord): string[] {
+  if (messages === undefined) return [];
+  const { measured, leftOut, expected, delivered, withinMs, clockErrorMs } = messages;
+  const reasons = {
+    warmUp: 'sent too early',
+    open: 'sent too close to the end',
+    noAudience: 'without an audience',
+  };
+  const others = Object.entries(leftOut).flatMap(([key, count]) =>
+    count > 0 ? `${count} ${reasons[key as keyof typeof reasons]}` : [],
+  );
+  const head = `  messages      ${measured} measured${others.length > 0 ? ` (left out: ${others.join(', ')})` : ''}`;
+  if (measured === 0) return [head];
+  const time = (ms: number | undefined) => (ms === undefined ? 'not reached' : formatMetric(ms, 'ms'));
+  const error = clockErrorMs > 0 ? ` (± ${time(clockErrorMs)} from the clocks)` : '';
+  return [
+    head,
+    `    reach       ${formatMetric(metrics.reach!, 'share')}: ${delivered} of ${expected} deliveries within ${time(withinMs)}`,
+    `    delay       median ${time(metrics.delayMedian)}, p90 ${time(metrics.delayP90)}, p99 ${time(metrics.delayP99)}${error}`,
+    `    to reach    half ${time(metrics.timeToHalf)}, 90 % ${time(metrics.timeTo90)}, all ${time(metrics.timeToAll)} (median of messages)`,
+    ...(metrics.duplicates === undefined
+      ? []
+      : [`    duplicates  ${formatMetric(metrics.duplicates, 'count')} per delivery`]),
+  ];
 }
 
 function groupLines(record: RunRecord): string[] {

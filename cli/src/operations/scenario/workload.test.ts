@@ -79,7 +79,7 @@ test('the download of a remote run includes its history', async () => {
     clock: { now: () => 0, setTimer: () => ({ cancel() {} }) },
     interrupts: { signal, hurry: signal },
   };
-  const listener = { onEvent() {}, onSample() {}, onLog() {}, onHistory: vi.fn() };
+  const listener = { onEvent() {}, onSample() {}, onLog() {}, onTable() {}, onHistory: vi.fn() };
   await new RemoteStudy(parts as unknown as RemoteStudyComponents, 'a').download(
     { id: 'a-1' } as RunView,
     listener,

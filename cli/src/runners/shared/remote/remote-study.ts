@@ -3,6 +3,7 @@ import {
   type ApiClient,
   ApiError,
   hasEnded,
+  MessageTable,
   type NewStudy,
   type Page,
   type RunRecord,
@@ -120,7 +121,7 @@ export class RemoteStudy {
   /** Passes a finished run's events, samples and logs to the listener. Rejects with `CliError` if it has none. */
   async download(
     { id }: RunView,
-    listener: Pick<RunListener, 'onEvent' | 'onSample' | 'onLog' | 'onHistory'>,
+    listener: Pick<RunListener, 'onEvent' | 'onSample' | 'onLog' | 'onHistory' | 'onTable'>,
   ): Promise<RunRecord> {
     const params = { run: id };
     const { record, problem = 'Run it again.' } = await this.#call((api) => api.getRun({ params }));
@@ -139,6 +140,10 @@ export class RemoteStudy {
     const history = await this.#call(async (api) => (await api.getRunHistory({ params })).text());
     const lines = history.split('\n').filter(Boolean);
     if (lines.length > 0) listener.onHistory(lines.map((line) => JSON.parse(line)));
+    for (const table of record.messages ? MessageTable.options : []) {
+      const request = { params: { run: id, table } };
+      listener.onTable(table, await this.#call(async (api) => (await api.getRunTable(request)).text()));
+    }
     return record;
   }
 

@@ -1,0 +1,91 @@
+/** A program that floods a ring has exact answers. */
+import { copyFileSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { RunRecord } from '@skep/contract';
+import { runCli } from 'skep/testing';
+import { expect, it, onTestFinished } from 'vitest';
+
+async function flood(count: number, fields: object) {
+  const folder = mkdtempSync(join(tmpdir(), 'skep-messages-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  copyFileSync(join(import.meta.dirname, 'flood.py'), join(folder, 'flood.py'));
+  const command = ['/usr/bin/python3', '-IS', 'flood.py'];
+  const node = { count, command, env: { MESSAGES: 1_000, PAUSE: 0.2 }, ready: { log: 'listening' } };
+  const scenario = {
+    name: 'ring',
+    cluster: { groups: { node } },
+    network: { latency: '20ms', topology: 'ring' },
+  };
+  writeFileSync(join(folder, 'ring.yaml'), JSON.stringify({ ...scenario, ...fields }));
+  const { code, stdout, stderr } = await runCli(
+    ['run', join(folder, 'ring.yaml'), '--out', folder],
+    join(folder, 'state'),
+  );
+  const read = (file: string) => readFileSync(globSync(join(folder, '*', file))[0]!, 'utf8');
+  const rows = (file: string) =>
+    read(file)
+      .trim()
+      .split('\n')
+      .slice(1)
+      .map((line) => line.split(','));
+  return { code, said: stdout + stderr, rows, record: (): RunRecord => JSON.parse(read('run.json')) };
+}
+
+it('finds the reach that two crashes leave', async () => {
+  const { code, said, rows, record } = await flood(20, {
+    timeline: [{ at: '1s', fault: { kind: 'crash', nodes: ['node-7', 'node-15'] } }],
+    messages: { nodes: 'node', within: '3s', warmUp: '6s', reach: '100%' },
+    recovery: '1s',
+  });
+  expect(code, said).toBe(1);
+  // Nodes 2 to 6 and 16 to 20 are still connected to node-1, and nodes 8 to 14 are not.
+  expect(record().metrics).toMatchObject({ reach: 10 / 17, duplicates: 0 });
+  expect(said).toContain('p90 not reached');
+  expect(said).toMatch(/✗ messages +node-8, node-9, node-10, node-11, node-12 and 2 more received nothing/);
+  const counted = rows('deliveries.csv').filter((row) => row.at(-1) === '1');
+  expect(counted).toHaveLength(10 * record().messages!.measured);
+  for (const [, , , node, delayMs] of counted) {
+    const steps = Number(node!.slice('node-'.length)) - 1;
+    expect(Number(delayMs)).toBeGreaterThan(20 * Math.min(steps, 20 - steps) - 1);
+  }
+}, 120_000);
+
+it('counts a node behind a partition, and judges only the messages after the recovery', async () => {
+  const { code, said, rows, record } = await flood(5, {
+    timeline: [
+      { at: '1s', fault: { kind: 'partition', nodes: 'node-3', for: '3s' } },
+      { at: '7s', leave: 'node-4' },
+    ],
+    messages: { nodes: 'node', within: '2s', reach: '100%' },
+    recovery: '1s',
+    expect: { metrics: [{ metric: 'delayMedian', atLeast: '19ms' }] },
+  });
+  expect(code, said).toBe(0);
+  expect(record().metrics.reach).toBeLessThan(1);
+  const measured = rows('messages.csv').filter(([, , , status]) => status === 'measured');
+  expect(new Set(measured.map((row) => row.slice(4).join()))).toEqual(
+    new Set(['4,4,', '4,3,node-3', '3,3,']),
+  );
+}, 120_000);
+
+it('lets a hunt find a node that never dials again', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'skep-messages-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const command = ['/usr/bin/python3', '-IS', join(import.meta.dirname, 'relay.py')];
+  const scenario = {
+    name: 'relay',
+    cluster: { groups: { node: { count: 3, command, env: { BUG: 1 } } } },
+    messages: { nodes: 'node', within: '1s', reach: '100%', warmUp: '1s' },
+    recovery: '3s',
+    hunt: { longest: '3s', faults: ['partition'] },
+  };
+  writeFileSync(join(folder, 'relay.yaml'), JSON.stringify(scenario));
+  const { code, stdout, stderr } = await runCli(
+    ['hunt', join(folder, 'relay.yaml'), '--out', folder],
+    join(folder, 'state'),
+  );
+  expect(code, stdout + stderr).toBe(1);
+  expect(stdout).toMatch(/cut off.*node-2 (received nothing|did not get)/);
+  expect(readFileSync(globSync(join(folder, '**/finding.md'))[0]!, 'utf8')).toContain('should receive');
+}, 600_000);
