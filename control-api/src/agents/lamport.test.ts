@@ -94,6 +94,16 @@ describe('Lamport time over HTTP', () => {
     expect((await events()).find(({ kind }) => kind === 'node-serving')).not.toHaveProperty('happenedAtMs');
   });
 
+  it('keeps the order of a machine’s events if a slow report precedes a fast one', async () => {
+    await world.advance(3_000);
+    const event = { sequence: 1, lamport: 5, kind: 'elected', data: { term: 1 } };
+    // The age of the first event lacks the time that its report has spent on the way.
+    await leader.report('serving', { events: [{ ...event, ageMs: 0 }] });
+    await leader.report('serving', { events: [{ ...event, sequence: 2, ageMs: 400 }] });
+    const [first, second] = (await events()).filter(({ kind }) => kind === 'elected');
+    expect(second!.happenedAtMs).toBeGreaterThanOrEqual(first!.happenedAtMs!);
+  });
+
   it('never dates an event before the creation of its cluster', async () => {
     const event = { sequence: 1, lamport: 5, kind: 'elected', data: { term: 1 }, ageMs: 1e15 };
     await leader.report('serving', { events: [event] });

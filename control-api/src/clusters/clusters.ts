@@ -276,13 +276,11 @@ export class Clusters {
   #stamp(record: ClusterRecord, name: string, event: DecidedEvent): NewEvent {
     if (event.lamport === undefined) record.lamport += 1;
     else this.mergeLamport(record, event.lamport);
-    const { ageMs, ...fields } = event;
-    const atMs = this.now();
     return {
-      ...fields,
+      ...event,
       clusterUid: record.uid,
       cluster: name,
-      ...eventTimes(ageMs, atMs, record),
+      atMs: this.now(),
       // Do not store a time that `mergeLamport` ignored: a restart restores the clock from the journal.
       lamport: Math.min(event.lamport ?? record.lamport, record.lamport),
     };
@@ -328,16 +326,6 @@ function isConsistent(uid: string, rows: readonly Row[]): boolean {
   return [...read.slots.values()].every(({ slot, generation }) =>
     read.machines.has(machineKey(slot, generation)),
   );
-}
-
-/** The time an event is recorded and, given its age, the time it happened (at or after cluster creation). */
-function eventTimes(
-  ageMs: number | undefined,
-  atMs: number,
-  { about }: ClusterState,
-): Pick<NewEvent, 'atMs' | 'happenedAtMs'> {
-  if (ageMs === undefined) return { atMs };
-  return { atMs, happenedAtMs: Math.max(about.createdAtMs, Math.floor(atMs - ageMs)) };
 }
 
 /** The latest time at which the rows are known to have been written. */

@@ -57,11 +57,11 @@ export type Change = {
   [T in TableName]: { readonly table: T; readonly id: string; readonly value: Tables[T] | undefined };
 }[TableName];
 
-/** An event before the commit adds its cluster and times. Only agent events have `lamport` and `ageMs`. */
+/** An event before the commit adds its cluster and the time of recording. Only agent events have `lamport`. */
 export type DecidedEvent = JournalEvent & {
   readonly lamport?: number;
-  /** How long ago it happened. */
-  readonly ageMs?: number | undefined;
+  /** Set if it happened before the commit. */
+  readonly happenedAtMs?: number;
 };
 
 export interface Refusal {

@@ -92,10 +92,14 @@ export function decideReport(
   if (becomes === machine.state && !takesTags && eventsTaken === machine.eventsTaken)
     return { answer: { eventsTaken } };
   const isBootstrap = state.slots.get(slot)?.role === 'bootstrap';
+  const events: DecidedEvent[] = [];
+  let eventAtMs = machine.eventAtMs ?? state.about.createdAtMs;
   // Readers trust the journal's types, so an event of a forged kind or with wrong data must not enter it.
-  const events: DecidedEvent[] = fresh
-    .filter((event) => isNodeEvent(event, isBootstrap))
-    .map(({ sequence: _, ...event }) => ({ ...event, slot, generation }));
+  for (const { sequence: _, ageMs, ...event } of fresh.filter((each) => isNodeEvent(each, isBootstrap))) {
+    // An age lacks the time that its report has taken. A fast report could thus date its events before those of a slow one.
+    eventAtMs = Math.max(eventAtMs, Math.floor(now - (ageMs ?? 0)));
+    events.push({ ...event, slot, generation, ...(ageMs !== undefined && { happenedAtMs: eventAtMs }) });
+  }
   // This also counts the events that the agent dropped because its outbox was full.
   const lost = eventsTaken - machine.eventsTaken - events.length;
   if (lost > 0) events.push({ kind: 'events-lost', slot, generation, data: { count: lost } });
@@ -105,7 +109,7 @@ export function decideReport(
       ...machine,
       state: becomes,
       eventsTaken,
-      ...(last && { eventLamport: Math.min(last.lamport, report.lamport) }),
+      ...(last && { eventAtMs, eventLamport: Math.min(last.lamport, report.lamport) }),
       ...(takesTags && { eventLamport: report.lamport }),
     }),
   ];

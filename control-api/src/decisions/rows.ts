@@ -97,6 +97,8 @@ export interface MachineRow {
   readonly eventsTaken: number;
   /** Lamport time of that event, or of a later report with new tags. */
   readonly eventLamport?: number;
+  /** When the machine's newest event happened. No later event gets an earlier time. */
+  readonly eventAtMs?: number;
   /** The launcher has confirmed that no attempt of this machine is running or can still start. */
   readonly gone: boolean;
   /** The machine starts with an empty disk instead of its predecessor's data. */
