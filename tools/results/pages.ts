@@ -40,7 +40,7 @@ const originOf = ({ command, commit, date, machine }: StudyRecord, isSimulated: 
 function tableOf(results: StudyResults, { variants, keyMetrics, overview }: StudySummary): string {
   if (overview !== undefined) return markdownTable(overviewText(overview));
   const cell = (at: number, metric: (typeof keyMetrics)[number]) =>
-    formatEstimate(variants[at]!.metrics[metric]?.median, metricNamed(metric).unit);
+    formatEstimate(variants[at]!.metrics[metric]?.median, metricNamed(metric));
   const measures = results.variants.map(({ plan }) => plan.measure ?? []);
   if (new Set(measures.map(String)).size > 1) {
     const rows = variants.flatMap(({ name }, at) =>

@@ -9,6 +9,8 @@ export interface Metric {
   readonly unit: MetricUnit;
   readonly better: 'lower' | 'higher' | 'neither';
   readonly description: string;
+  /** The words for an infinite value, if "unfinished" does not fit. */
+  readonly whenInfinite?: string;
 }
 
 function metric(label: string, unit: MetricUnit, better: Metric['better'], description: string): Metric {
@@ -37,6 +39,10 @@ export const workloadMetrics = {
 } as const;
 export type WorkloadMetricName = keyof typeof workloadMetrics;
 
+function messageTime(label: string, description: string): Metric {
+  return { ...metric(label, 'ms', 'lower', description), whenInfinite: 'not reached' };
+}
+
 /** The figures of a run that has `messages`. A time that lies among the missing deliveries has no value. */
 export const messageMetrics = {
   reach: metric(
@@ -45,27 +51,18 @@ export const messageMetrics = {
     'higher',
     'Share of the expected deliveries of messages that came in time.',
   ),
-  delayMedian: metric('Median delay', 'ms', 'lower', 'Time in which half of the expected deliveries came.'),
-  delayP90: metric('Delay, p90', 'ms', 'lower', 'Time in which 90 % of the expected deliveries came.'),
-  delayP99: metric('Delay, p99', 'ms', 'lower', 'Time in which 99 % of the expected deliveries came.'),
-  timeToHalf: metric(
+  delayMedian: messageTime('Median delay', 'Time in which half of the expected deliveries came.'),
+  delayP90: messageTime('Delay, p90', 'Time in which 90 % of the expected deliveries came.'),
+  delayP99: messageTime('Delay, p99', 'Time in which 99 % of the expected deliveries came.'),
+  timeToHalf: messageTime(
     'Time to reach half',
-    'ms',
-    'lower',
     'Median time until a message had reached half of its audience.',
   ),
-  timeTo90: metric(
+  timeTo90: messageTime(
     'Time to reach 90 %',
-    'ms',
-    'lower',
     'Median time until a message had reached 90 % of its audience.',
   ),
-  timeToAll: metric(
-    'Time to reach all',
-    'ms',
-    'lower',
-    'Median time until a message had reached its whole audience.',
-  ),
+  timeToAll: messageTime('Time to reach all', 'Median time until a message had reached its whole audience.'),
   duplicates: metric(
     'Duplicates per delivery',
     'count',

@@ -1,8 +1,7 @@
 /** A figure says what to show. figure-view.ts lays it out as HTML, and standalone.ts as an SVG file. */
-import type { MetricUnit } from '@skep/contract';
 import type { ComponentChild } from 'preact';
 import type { Estimate } from '../statistics/bootstrap.ts';
-import { formatInterval, formatValue } from '../statistics/format.ts';
+import { formatInterval, formatValue, type Quantity } from '../statistics/format.ts';
 import type { Scale } from './plots/axis.ts';
 import type { TimePlotProps } from './plots/time-plot.ts';
 
@@ -44,16 +43,16 @@ export interface Figure {
 }
 
 /** A value with its interval below it. */
-export function estimateCell(estimate: Estimate | undefined, unit: MetricUnit, format = formatValue): Cell {
-  const text = format(estimate?.value, unit);
-  const interval = formatInterval(estimate, unit, format);
+export function estimateCell(estimate: Estimate | undefined, quantity: Quantity, format = formatValue): Cell {
+  const text = format(estimate?.value, quantity);
+  const interval = formatInterval(estimate, quantity, format);
   const detail = [interval !== text && interval, estimate?.note].filter(Boolean).join('; ');
   return { text, detail, isBad: estimate?.value === Infinity };
 }
 
 /** A value without an interval. */
-export function valueCell(value: number | undefined, unit: MetricUnit): Cell {
-  return estimateCell(value === undefined ? undefined : { value }, unit);
+export function valueCell(value: number | undefined, quantity: Quantity): Cell {
+  return estimateCell(value === undefined ? undefined : { value }, quantity);
 }
 
 /** The limits that fit on a plot of these values without squeezing them into a corner. */

@@ -1,4 +1,4 @@
-/** The timeline at the top of a report on programs, with one row per node. */
+/** The timeline in a report on programs, with one row per node. */
 import {
   bandColour,
   drawRows,
@@ -6,6 +6,7 @@ import {
   flagsOf,
   heightOfRows,
   NAME_WIDTH,
+  type NodeRow,
   nodeRowsOf,
   ROW_HEIGHT,
   topOfRow,
@@ -17,7 +18,9 @@ import type { StudyResults } from '../study/results.ts';
 import { columnsBySlot, drawOperations, LANES_HEIGHT, operationsLegend } from './operation-marks.ts';
 
 const MAX_TIMELINES = 3;
-const MAX_ROWS = 60;
+const MAX_ROWS = 30;
+/** A cluster up to this size also has rows for the nodes to which nothing happened. */
+const FEW_NODES = 12;
 /** A narrower page scrolls, because the words in the rows are cut for this width. */
 const WIDTH = 960;
 
@@ -29,13 +32,26 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
   );
   return examples.slice(0, MAX_TIMELINES).map(({ name, run, samples, events, history }) => {
     const all = nodeRowsOf(inOrderOfTime([...events()]));
-    if (all.length === 0) return null;
     const readings = new Readings();
     for (const { slot, atMs, metrics } of samples()) readings.add(slot, atMs, metrics);
     const toMs = Math.max(1_000, run.durationMs ?? 0);
     const [failure] = failuresOf(run.expectations, toMs);
-    const rows = all.filter(({ slot }, place) => place < MAX_ROWS || slot === failure?.slot);
     const operations = columnsBySlot(history?.() ?? [], toMs);
+    const flags = flagsOf(readings);
+    const isEventful = ({ slot, outages, events }: NodeRow) =>
+      slot === failure?.slot ||
+      operations.has(slot) ||
+      outages.some(({ fromMs, untilMs }) => untilMs > 0 && fromMs < toMs) ||
+      events.some(({ atMs }) => atMs >= 0 && atMs <= toMs) ||
+      flags.some((flag) =>
+        readings.lines
+          .get(flag)!
+          .get(slot)
+          ?.some(([, value]) => value === 1),
+      );
+    const wanted = all.length <= FEW_NODES ? all : all.filter(isEventful);
+    const rows = wanted.filter(({ slot }, place) => place < MAX_ROWS || slot === failure?.slot);
+    if (rows.length === 0) return null;
     const gap = operations.size > 0 ? LANES_HEIGHT : 0;
     const lanes = rows.map(({ slot }, place) =>
       drawOperations(operations.get(slot), topOfRow(place, gap) + ROW_HEIGHT),
@@ -51,8 +67,13 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       gap,
     });
     const which = variants.length * repeats > 1 ? `: ${name}, seed ${run.seed}` : '';
-    const rest = all.length > rows.length ? ` ${all.length - rows.length} more nodes are not shown.` : '';
-    const legend = flagsOf(readings).map((flag, place) => [
+    const notes = [
+      'A mark is an event of the program.',
+      all.length > wanted.length &&
+        `Nothing happened to ${all.length - wanted.length} of the ${all.length} nodes.`,
+      wanted.length > rows.length && `Only ${rows.length} of ${wanted.length} rows are shown.`,
+    ];
+    const legend = flags.map((flag, place) => [
       h('span', { style: `color:var(--${bandColour(place)});opacity:.6;margin-left:8px` }, ' ■\u00a0'),
       flag,
     ]);
@@ -64,7 +85,7 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       h(
         'p',
         { class: 'note' },
-        `A mark is an event of the program.${rest}`,
+        notes.filter(Boolean).join(' '),
         legend.length > 0 && [' A band shows that a metric is 1:', legend],
       ),
       operationsLegend(operations),

@@ -60,9 +60,14 @@ function Report({ results, summary }: ReportProps): ComponentChild {
   const words = failedRun ? failure : `${failure} ${sentence}`;
   const answer = words.trim().replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const figures = figuresOf(results, summary);
-  const views = figures.map((figure) => h(FigureView, figure));
-  // Only the completion curves are tall enough to stand beside the facts alone. An overview stands above them.
-  const beside = figures[0]?.id === 'completion' || summary.overview ? 1 : figures.length;
+  const views: ComponentChild[] = figures.map((figure) => h(FigureView, figure));
+  // Only these curves are tall enough to stand beside the facts alone. An overview stands above them.
+  const beside =
+    ['completion', 'messages'].includes(figures[0]?.id ?? '') || summary.overview ? 1 : figures.length;
+  // The figures of messages answer the question, so the rows of the nodes come after them.
+  const leading = figures.findLastIndex(({ id }) => id.startsWith('messages')) + 1;
+  const timelines = h(NodeTimelines, results);
+  if (leading > 0) views.splice(leading, 0, timelines);
   const warningList = h(
     'ul',
     { class: 'warnings' },
@@ -74,7 +79,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
     h('h1', null, question),
     h('div', { class: 'answer' }, badge(verdict, 22), h('p', null, h('b', null, headline), ' ', answer)),
     failedRun ? h(FaultsBefore, failedRun) : warningList,
-    h(NodeTimelines, results),
+    leading === 0 && timelines,
     h(Evidence, summary),
     failedRun && warnings.length > 0 && section('Warnings', warningList),
     h(
@@ -115,13 +120,13 @@ function Evidence({ expectations }: StudySummary): ComponentChild {
 
 function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
   const tiles = keyMetrics.map((metric) => {
-    const { label, unit } = metricNamed(metric);
+    const { label, ...quantity } = metricNamed(metric);
     const { value, note } = variants[0]!.metrics[metric]?.median ?? {};
     return h(
       'li',
       null,
       h('small', null, label),
-      h('b', null, formatValue(value, unit)),
+      h('b', null, formatValue(value, quantity)),
       note && h('small', null, note),
     );
   });

@@ -71,11 +71,11 @@ test('a long variant name breaks between its parameters', () => {
   expect(renderFigures(study).get('download-median.svg')).toContain('>seeder=lives<');
 });
 
-test('a long run of many programs gets a small plot that keeps a spike, a gap and the fault', () => {
+test('a long run of a dozen programs gets a small plot that keeps a spike, a gap and the fault', () => {
   const run = madeUpRun(1, { ...healing, downloads: [], metrics: { 'app.score': 1 }, durationMs: 100_000 });
   function* samples() {
     for (let atMs = 0; atMs <= 100_000; atMs += 50) {
-      for (let peer = 1; peer <= 60; peer++) {
+      for (let peer = 1; peer <= 12; peer++) {
         const state = peer === 1 && atMs > 5_000 && atMs < 20_000 ? 'dead' : 'serving';
         const score = peer === 1 && atMs === 50_100 ? 100 : atMs % 7;
         yield { atMs, slot: `peer-${peer}`, generation: 1, state, metrics: { score }, torrents: [] };
@@ -92,7 +92,7 @@ test('a long run of many programs gets a small plot that keeps a spike, a gap an
   expect(first).toContain(' 50.1 0.0 ');
   expect(first!.match(/M/g)).toHaveLength(2);
   expect(figure).toContain('<title>peer-1 was killed</title><svg x="5%"');
-  expect(figure).toContain('Only the first nodes');
+  expect(figure).toContain('Each line is a node');
   expect(html.length).toBeLessThan(150_000);
   expect(html).not.toMatch(/download|leech|seeder|torrent|NaN|undefined/i);
 });

@@ -62,10 +62,10 @@ function estimatesOf(
   const estimates: AnswerVariant['estimates'] = {};
   for (const name of names.filter((each) => each in metrics)) {
     const { median, difference } = metrics[name]!;
-    const { unit } = metricNamed(name);
+    const quantity = metricNamed(name);
     estimates[name] = {
-      median: formatEstimate(median, unit),
-      ...(isComparable && difference && { difference: formatEstimate(difference, unit, formatSigned) }),
+      median: formatEstimate(median, quantity),
+      ...(isComparable && difference && { difference: formatEstimate(difference, quantity, formatSigned) }),
     };
   }
   return estimates;

@@ -16,12 +16,15 @@ export function metricsTable({ variants }: StudySummary): Table {
       ...variants.flatMap(({ name }, index) => (index === 0 ? name : [name, 'Difference'])),
     ],
     rows: measuredMetrics(variants).map((metric) => {
-      const { label, unit } = metricNamed(metric);
+      const { label, ...quantity } = metricNamed(metric);
       const cells = variants.flatMap(({ metrics, runs }, index) => {
         const { median, difference, n = runs.planned } = metrics[metric] ?? {};
-        const cell = estimateCell(median, unit);
+        const cell = estimateCell(median, quantity);
         const detail = [cell.detail, n < runs.planned && `n = ${n}`].filter(Boolean).join(', ');
-        return [{ ...cell, detail }, ...(index === 0 ? [] : [estimateCell(difference, unit, formatSigned)])];
+        return [
+          { ...cell, detail },
+          ...(index === 0 ? [] : [estimateCell(difference, quantity, formatSigned)]),
+        ];
       });
       return { name: label, cells };
     }),
@@ -38,7 +41,7 @@ export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySumma
         cells: [
           { text: run.seed },
           ...keyMetrics.map((metric) => ({
-            ...valueCell(metricOf(run, metric), metricNamed(metric).unit),
+            ...valueCell(metricOf(run, metric), metricNamed(metric)),
             detail: coverageOf(run, metric),
           })),
           {

@@ -36,30 +36,30 @@ export function answerOf(
     return [...lacks.slice(0, MAX_NAMED), more, answer].filter(Boolean).join(' ');
   }
   const sentences = keyMetrics.slice(0, 3).map((name, index) => {
-    const { label, unit } = metricNamed(name);
+    const { label, ...quantity } = metricNamed(name);
     const { median } = variants[0]!.metrics[name]!;
     const interval =
-      index === 0 && median.interval ? ` (95 % interval: ${formatInterval(median, unit)})` : '';
-    return `${label}: ${formatValue(median.value, unit)}${interval}${median.note ? `; ${median.note}` : ''}.`;
+      index === 0 && median.interval ? ` (95 % interval: ${formatInterval(median, quantity)})` : '';
+    return `${label}: ${formatValue(median.value, quantity)}${interval}${median.note ? `; ${median.note}` : ''}.`;
   });
   return sentences.join(' ');
 }
 
 function listEffects({ name, metrics }: VariantSummary, metric: RunMetricName, effects: string[]): string {
-  const { label, unit } = metricNamed(metric);
-  const baseline = `${label}: ${formatValue(metrics[metric]?.median.value, unit)} for ${formatName(name)}.`;
+  const { label, ...quantity } = metricNamed(metric);
+  const baseline = `${label}: ${formatValue(metrics[metric]?.median.value, quantity)} for ${formatName(name)}.`;
   return [baseline, ...effects, 'Each range covers all values of the other parameters.'].join(' ');
 }
 
 function compareVariants(variants: readonly VariantSummary[], metric: RunMetricName): string {
-  const { label, unit } = metricNamed(metric);
+  const { label, ...quantity } = metricNamed(metric);
   const measured = variants.flatMap(({ name, metrics }) =>
     metrics[metric]?.isComparable ? [{ name, ...metrics[metric] }] : [],
   );
   if (measured.length === 0) return '';
   const isShort = measured.length <= MAX_NAMED;
   const parts = (isShort ? measured : measured.toSorted((a, b) => a.median.value - b.median.value)).map(
-    ({ name, median }) => `${formatValue(median.value, unit)} (${name})`,
+    ({ name, median }) => `${formatValue(median.value, quantity)} (${name})`,
   );
   const values = `${label} by variant: ${isShort ? parts.join(', ') : `from ${parts[0]} to ${parts.at(-1)}`}.`;
   const changes = measured.flatMap(({ name, difference }) =>
@@ -73,8 +73,8 @@ function compareVariants(variants: readonly VariantSummary[], metric: RunMetricN
   if (largest === undefined)
     return `${values} These runs show no clear difference from ${formatName(baseline)}.`;
   if (!Number.isFinite(largest.value)) return values;
-  const effect = `${largest.value < 0 ? 'lowers' : 'raises'} it by ${formatValue(Math.abs(largest.value), unit)}`;
+  const effect = `${largest.value < 0 ? 'lowers' : 'raises'} it by ${formatValue(Math.abs(largest.value), quantity)}`;
   const [low, high] = largest.interval;
-  const interval = formatInterval(high < 0 ? { interval: [-high, -low] } : largest, unit);
+  const interval = formatInterval(high < 0 ? { interval: [-high, -low] } : largest, quantity);
   return `${values} ${describeChange(baseline, largest.name)} ${inPoints(effect)} (95 % interval: ${inPoints(interval)}).`;
 }

@@ -10,6 +10,7 @@ import {
 import { namedMetrics } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
+import { formatValue } from './format.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';
 import { conclusiveRuns, gapsOf, isHealingMetric, lackOf, valuesOf } from './values.ts';
 
@@ -100,7 +101,9 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
     );
   for (const { metric, variant, before, after } of changes) {
     if (options.metrics && before === Infinity && after === Infinity)
-      gaps.push(`${metric} of ${variant} is unfinished in both A and B. Choose another metric.`);
+      gaps.push(
+        `${metric} of ${variant} is ${formatValue(Infinity, metricNamed(metric))} in both A and B. Choose another metric.`,
+      );
   }
   const findings = { changes, newFailures: pairs.filter(isNewFailure).map((pair) => pair.after.name), gaps };
   const { verdict, sentence } = conclude(findings, options.tolerance);

@@ -1,8 +1,8 @@
 /** Describes the effect of each parameter in a study that varies several. */
-import { type MetricUnit, metricNamed, type RunMetricName } from '@skep/contract';
+import { metricNamed, type RunMetricName } from '@skep/contract';
 import type { VariantResults } from '../study/results.ts';
 import { difference, type Estimate, excludesZero } from './bootstrap.ts';
-import { formatInterval, formatName, formatSigned, formatValue, inPoints } from './format.ts';
+import { formatInterval, formatName, formatSigned, formatValue, inPoints, type Quantity } from './format.ts';
 import { valuesOf } from './values.ts';
 
 /** With more values, a parameter's first value is compared only with its last. */
@@ -26,7 +26,7 @@ export function effectsOf(variants: readonly VariantResults[], metric: RunMetric
       const changes = rows
         .filter((row) => row[column] === from)
         .map((row) => difference(values.get(row.with(column, to).join())!, values.get(row.join())!));
-      return `${describeChange(from!, to)} ${describeEffect(changes, metricNamed(metric).unit)}.`;
+      return `${describeChange(from!, to)} ${describeEffect(changes, metricNamed(metric))}.`;
     }),
   );
 }
@@ -39,16 +39,17 @@ export function describeChange(from: string, to: string): string {
     : `Changing from ${formatName(from)} to ${formatName(to)}`;
 }
 
-function describeEffect(changes: readonly Estimate[], unit: MetricUnit): string {
+function describeEffect(changes: readonly Estimate[], quantity: Quantity): string {
   const amounts = changes.map(({ value }) => value);
-  if (!amounts.every(Number.isFinite)) return 'has an unknown effect, because some times are unfinished';
+  if (!amounts.every(Number.isFinite))
+    return `has an unknown effect, because some times are ${formatValue(Infinity, quantity)}`;
   const isClear = changes.some(excludesZero);
   if (!isClear && changes.every(({ interval }) => interval)) return 'makes no clear difference';
   const doubt = isClear ? '' : ', which may be chance';
   const [low, high] = [Math.min(...amounts), Math.max(...amounts)];
   // "By 2 to 10 s" could mean that the result is 10 s.
   const range = (interval: [number, number], format = formatValue) =>
-    inPoints(formatInterval({ interval }, unit, format).replace(/(.+) to /, 'between $1 and '));
+    inPoints(formatInterval({ interval }, quantity, format).replace(/(.+) to /, 'between $1 and '));
   if (low > 0) return `raises it by ${range([low, high])}${doubt}`;
   if (high < 0) return `lowers it by ${range([-high, -low])}${doubt}`;
   return `moves it by ${range([low, high], formatSigned)}${doubt}`;

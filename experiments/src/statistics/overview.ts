@@ -41,7 +41,7 @@ export function overviewText({ parameter, columns, rows }: Overview, format = fo
     ...rows.map(({ name, metric, cells }, index) => [
       name === rows[index - 1]?.name ? '' : name,
       metricNamed(metric).label,
-      ...cells.map(({ median }) => format(median, metricNamed(metric).unit)),
+      ...cells.map(({ median }) => format(median, metricNamed(metric))),
     ]),
   ];
 }

@@ -64,7 +64,8 @@ function judgeVariant(
     return open(`no run of ${values.length === 0 ? of : times} measured this metric`);
   }
   const measured = ratio(values, baseline);
-  const detail = `measured ${formatEstimate(measured, times === undefined ? metricNamed(metric).unit : 'ratio')}`;
+  const { unit, whenInfinite } = metricNamed(metric);
+  const detail = `measured ${formatEstimate(measured, { unit: times === undefined ? unit : 'ratio', whenInfinite })}`;
   if (measured.interval === undefined) return open(`${detail}; a judgement needs ${MIN_RUNS} runs of each`);
   const [low, high] = measured.interval;
   // An unfinished time is longer than the others, but nobody knows by what factor.
@@ -73,9 +74,11 @@ function judgeVariant(
   const highest = isOpenEnded.times ? ratio(values, atTheEarliest(baseline)).interval![1] : high;
   if (lowest >= atLeast && highest <= atMost) return { outcome: 'passed', detail };
   if (highest < atLeast || lowest > atMost) return { outcome: 'failed', detail };
-  return isOpenEnded.of || isOpenEnded.times
+  if (!isOpenEnded.of && !isOpenEnded.times)
+    return open(`${detail}; the interval includes the limit: add repeats`);
+  return whenInfinite === undefined
     ? open('unfinished runs leave the result open: give the runs more time')
-    : open(`${detail}; the interval includes the limit: add repeats`);
+    : open(`${whenInfinite} in some runs, which leaves the result open: compare another metric`);
 }
 
 /** Replaces each unfinished time by the longest finished one. */

@@ -75,7 +75,7 @@ function describeReason(name: string, reason: Reason): string {
     }
     case 'no-value': {
       const { slots, forMs, otherMetrics, atMs } = reason;
-      if (slots === undefined) return 'no value';
+      if (slots === undefined) return metricNamed(name as MetricName).whenInfinite ?? 'no value';
       const lack = slots.length === 0 ? 'no node left to judge' : `no value on ${named(slots)}`;
       const duration = forMs === undefined ? '' : ` for over ${time(forMs)}`;
       const hint = otherMetrics === undefined ? '' : ` (the run has ${otherMetrics.join(', ')})`;

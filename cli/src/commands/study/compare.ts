@@ -65,13 +65,13 @@ export function compareCommand(perform: Perform): Command {
 }
 
 function rowOf({ metric, before, after, difference, runs, p, outcome, repeats }: Change): string[] {
-  const { unit } = metricNamed(metric);
+  const quantity = metricNamed(metric);
   return [
     `  ${metric}`,
-    formatValue(before, unit),
-    formatValue(after, unit),
+    formatValue(before, quantity),
+    formatValue(after, quantity),
     formatSigned(Number((difference.value / Math.abs(before)).toFixed(3)), 'share'),
-    formatEstimate(difference, unit, formatSigned),
+    formatEstimate(difference, quantity, formatSigned),
     runs.join(', '),
     Number.isNaN(p) ? '–' : p < 0.001 ? '<0.001' : p.toFixed(3),
     outcome === 'unclear' && repeats ? `unclear: try ${repeats} repeats` : outcome,

@@ -57,19 +57,19 @@ function groupTable({ variants, overview, keyMetrics }: StudySummary, notes: Foo
 function variantTable({ variants, keyMetrics, overview }: StudySummary, notes: Footnotes): string[] {
   if (overview !== undefined) {
     // The intervals would not fit on a line.
-    const [headings, ...rows] = overviewText(overview, (median, unit) =>
-      notes.format(median && { ...median, interval: undefined }, unit),
+    const [headings, ...rows] = overviewText(overview, (median, quantity) =>
+      notes.format(median && { ...median, interval: undefined }, quantity),
     );
     return formatWideTable(headings!, rows, 2);
   }
   const columns = keyMetrics.slice(0, 2).flatMap((metric, index) => {
-    const { label, unit } = metricNamed(metric);
+    const { label, ...quantity } = metricNamed(metric);
     const all = variants.map(({ metrics }) => metrics[metric]);
-    const medians = { label, cells: all.map((one) => notes.format(one?.median, unit)) };
+    const medians = { label, cells: all.map((one) => notes.format(one?.median, quantity)) };
     if (index > 0 || variants.length === 1) return [medians];
     return [
       medians,
-      { label: 'Difference', cells: all.map((one) => notes.format(one?.difference, unit, formatSigned)) },
+      { label: 'Difference', cells: all.map((one) => notes.format(one?.difference, quantity, formatSigned)) },
     ];
   });
   return formatWideTable(

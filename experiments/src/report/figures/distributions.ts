@@ -3,7 +3,8 @@ import { quantile } from '../../statistics/bootstrap.ts';
 import { conclusiveRuns, lackOf } from '../../statistics/values.ts';
 import type { StudyResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
-import { scaleOf } from '../plots/axis.ts';
+import { distributionScaleOf, type Scale } from '../plots/axis.ts';
+import type { TimePlotProps } from '../plots/time-plot.ts';
 import { MAX_COLOURS, variantColour } from '../styles.ts';
 
 /** A figure for each name that the programs observe, with a curve for each variant. */
@@ -19,17 +20,33 @@ export function distributionFigures({ variants }: StudyResults): Figure[] {
       const name = note ? `${variant.name} (${note})` : variant.name;
       return { name, colour: variantColour(index, variants.length), stretches };
     });
-    const values = curves.flatMap(({ stretches }) => stretches.flat().map(([value]) => value));
-    const plot = { scale: scaleOf([0, ...values], metricNamed(metric).unit), limits: [], faultLanes: [] };
-    const isSplit = variants.length > MAX_COLOURS;
+    const values = curves.map(({ stretches }) => stretches.flat().map(([value]) => value));
+    const scale = distributionScaleOf(values, metricNamed(metric).unit);
     return {
       id: `distribution-${metric.replace(/\.|(?=[A-Z])/g, '-').toLowerCase()}`,
       title: `Distribution of ${metric}`,
-      note: 'The share of the observations of all nodes that do not exceed each value. Line: the median of the runs.',
-      legend: isSplit ? undefined : curves,
-      panels: isSplit
-        ? curves.map((curve) => ({ ...plot, height: 110, title: curve.name, curves: [curve] }))
-        : [{ ...plot, height: 240, curves }],
+      ...shareCurves(
+        curves,
+        scale,
+        'The share of the observations of all nodes that do not exceed each value. Line: the median of the runs.',
+      ),
     };
   });
+}
+
+/** The curves of the variants in one plot, or a small plot for each if the colours are too few. */
+export function shareCurves(
+  curves: TimePlotProps['curves'],
+  scale: Scale,
+  note: string,
+): Pick<Figure, 'note' | 'legend' | 'panels'> {
+  const plot = { scale, limits: [], faultLanes: [] };
+  const isSplit = curves.length > MAX_COLOURS;
+  return {
+    note: scale.isLogarithmic ? `${note} The axis is logarithmic.` : note,
+    legend: isSplit ? undefined : curves,
+    panels: isSplit
+      ? curves.map((curve) => ({ ...plot, height: 110, title: curve.name, curves: [curve] }))
+      : [{ ...plot, height: 240, curves }],
+  };
 }

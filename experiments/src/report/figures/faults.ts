@@ -14,7 +14,7 @@ const MAX_FAULTS = 100;
 
 /** The faults of a run, timed from `originMs`. */
 export function faultPeriods(run: RunRecord, originMs = 0): Period[] {
-  return run.faults.slice(0, MAX_FAULTS).map((fault) => ({
+  return run.faults.map((fault) => ({
     from: fault.atMs - originMs,
     to: fault.atMs + fault.forMs - originMs,
     title: faultTitle(fault),
@@ -52,7 +52,7 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
       title: 'Faults',
       note:
         `By time since the cluster was ready${repeats > 1 ? ', in the first run of each variant' : ''}.` +
-        (isCut ? ` Only the first ${MAX_FAULTS} faults are shown.` : ''),
+        (isCut ? ` Only the first ${MAX_FAULTS} faults are listed.` : ''),
       legend: [
         { name: 'fault', colour: FAULT_COLOUR },
         ...withRing({ name: 'waiting for a replacement', colour: REPAIR_COLOUR }),
@@ -61,7 +61,7 @@ export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
       numbers: {
         headings: ['Variant', 'Fault', 'At', 'For'],
         rows: examples.flatMap(({ name, faults }) =>
-          faults.map(({ title, from, to }) => ({
+          faults.slice(0, MAX_FAULTS).map(({ title, from, to }) => ({
             name,
             cells: [{ text: title }, valueCell(from, 'ms'), valueCell(to - from || undefined, 'ms')],
           })),

@@ -6,6 +6,7 @@ import { distributionFigures } from './distributions.ts';
 import { faultFigures } from './faults.ts';
 import { groupFigures, recordedFigures } from './groups.ts';
 import { healingFigures } from './healing.ts';
+import { messageFigures } from './messages.ts';
 import { metricFigures } from './metrics.ts';
 import { overTimeFigures } from './over-time.ts';
 import { overviewFigures } from './overview.ts';
@@ -13,6 +14,7 @@ import { overviewFigures } from './overview.ts';
 /** In the order of the report. Each returns no figure if the study has no data for it. */
 const makers = [
   overviewFigures,
+  messageFigures,
   completionFigures,
   groupFigures,
   metricFigures,

@@ -32,11 +32,12 @@ function metricFigure(
   summary: StudySummary,
   metric: RunMetricName,
 ): Figure {
-  const { label, unit, description } = metricNamed(metric);
+  const { label, description, ...quantity } = metricNamed(metric);
   const values = variants.flatMap((variant) => valuesOf(variant, metric));
   const limits = variants.map(({ plan }) => limitsOf(plan, metric));
   const shownLimits = nearLimits(limits.flat(), values);
-  const scale = scaleOf([...values, ...shownLimits], unit);
+  const scale = scaleOf([...values, ...shownLimits], quantity.unit);
+  const infinite = formatValue(Infinity, quantity);
   const hasNoBaseline = variants.length === 1 || summary.overview !== undefined;
   const colours = summary.overview?.columns.length ?? variants.length;
   const rows = summary.variants.map(({ name, runs, metrics }, index) => {
@@ -45,8 +46,8 @@ function metricFigure(
       name: name.replaceAll(',', ', '),
       colour: variantColour(index % colours, colours),
       cells: [
-        estimateCell(median, unit),
-        hasNoBaseline ? estimateCell(p90, unit) : estimateCell(difference, unit, formatSigned),
+        estimateCell(median, quantity),
+        hasNoBaseline ? estimateCell(p90, quantity) : estimateCell(difference, quantity, formatSigned),
         { text: `${runs.passed} of ${runs.planned}`, isBad: runs.passed < runs.planned },
       ],
       strip: h(DotStrip, { scale, median, dots: dotsOf(variants[index]!, metric), limits: limits[index] }),
@@ -56,7 +57,7 @@ function metricFigure(
     `${description} Each dot is a run.`,
     summary.variants.some(({ metrics }) => metrics[metric]?.median.interval) && 'Ranges are 95 % intervals.',
     summary.runs.failed > 0 && 'Hollow: a failed run.',
-    values.includes(Infinity) && 'Arrow: unfinished.',
+    values.includes(Infinity) && `Arrow: ${infinite}.`,
     shownLimits.length > 0 && 'Dashed: the limit.',
   ];
   return {
@@ -69,17 +70,25 @@ function metricFigure(
       scale,
     },
     numbers: {
-      headings: ['Variant', 'Runs', 'Unfinished', 'Lowest', 'Median', '90th percentile', 'Highest'],
+      headings: [
+        'Variant',
+        'Runs',
+        infinite.replace(/^./, (letter) => letter.toUpperCase()),
+        'Lowest',
+        'Median',
+        '90th percentile',
+        'Highest',
+      ],
       rows: summary.variants.map(({ name, metrics }, index) => {
         const { n = 0, unfinished, median, p90 } = metrics[metric] ?? {};
         const sorted = Float64Array.from(valuesOf(variants[index]!, metric)).sort();
         const cells = [
           valueCell(n, 'count'),
           valueCell(unfinished, 'count'),
-          valueCell(sorted[0], unit),
-          estimateCell(median, unit),
-          estimateCell(p90, unit),
-          valueCell(sorted.at(-1), unit),
+          valueCell(sorted[0], quantity),
+          estimateCell(median, quantity),
+          estimateCell(p90, quantity),
+          valueCell(sorted.at(-1), quantity),
         ];
         return { name, cells };
       }),
@@ -91,7 +100,7 @@ function metricFigure(
 export function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
   return conclusiveRuns(variant).flatMap((run) => {
     const value = metricOf(run, metric);
-    const title = `Seed ${run.seed}: ${formatValue(value, metricNamed(metric).unit)}`;
+    const title = `Seed ${run.seed}: ${formatValue(value, metricNamed(metric))}`;
     return value === undefined ? [] : [{ value, title, isHollow: run.verdict === 'failed' }];
   });
 }

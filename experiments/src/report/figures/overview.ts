@@ -28,7 +28,7 @@ export function overviewFigures(
       const own = judged.filter((entry) => entry.of === variant && entry.metric === metric);
       const [worst, mark = ''] =
         marks.find(([wanted]) => own.some(({ outcome }) => outcome === wanted)) ?? [];
-      const cell = estimateCell(median, metricNamed(metric).unit);
+      const cell = estimateCell(median, metricNamed(metric));
       return { ...cell, text: mark + cell.text, isBad: cell.isBad || worst === 'failed' };
     }),
   }));

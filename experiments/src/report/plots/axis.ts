@@ -2,12 +2,13 @@
  * Plots place their marks at percentages of the width. They therefore fit any screen without a script, and
  * their text keeps its size.
  */
-import type { MetricUnit } from '@skep/contract';
+import { formatMetric, type MetricUnit } from '@skep/contract';
 import { type ComponentChild, h } from 'preact';
 
 export interface Scale {
   readonly min: number;
   readonly max: number;
+  readonly isLogarithmic?: boolean;
   readonly ticks: readonly { readonly value: number; readonly label: string }[];
 }
 
@@ -29,6 +30,40 @@ export function scaleOf(values: readonly number[], unit: MetricUnit): Scale {
   return { min: ticks[0]!.value, max: ticks.at(-1)!.value, ticks };
 }
 
+/** A scale that ends with the longest of these runs. */
+export function runScaleOf(runs: readonly { readonly durationMs?: number }[]): Scale {
+  const max = Math.max(1, ...runs.map(({ durationMs = 0 }) => durationMs));
+  const ticks = scaleOf([0, max], 'ms')
+    .ticks.filter(({ value }) => value <= max)
+    .map(({ value }) => ({ value, label: value ? formatMetric(value, 'ms') : '0' }));
+  return { min: 0, max, ticks };
+}
+
+/** A tail is long if it ends at more than this multiple of a median. */
+const LONG_TAIL = 10;
+const MAX_POWERS = 6;
+
+/** A scale for several lists of ascending percentiles. It is logarithmic if a long tail would squeeze a curve. */
+export function distributionScaleOf(lists: readonly (readonly number[])[], unit: MetricUnit): Scale {
+  const values = lists.flat().sort((one, other) => one - other);
+  const high = values.at(-1) ?? 0;
+  const medians = lists.map((list) => list[list.length >> 1] ?? 0);
+  const hasLongTail = medians.some((median) => median > 0 && high > LONG_TAIL * median);
+  if (!hasLongTail || values[0]! < 0) return scaleOf([0, ...values], unit);
+  const base = unit.startsWith('bytes') ? 32 : 10;
+  const powerOf = (value: number) => Math.log10(value) / Math.log10(base);
+  const last = Math.floor(powerOf(high));
+  const first = Math.max(last - MAX_POWERS, Math.floor(powerOf(values.find((value) => value > 0)!)));
+  const powers = Array.from({ length: last - first + 1 }, (_, index) => base ** (first + index));
+  // The margin shows the level at which a curve ends.
+  const max = high * 1.25;
+  const ticks = powers
+    .flatMap((value) => (powers.length > 3 ? value : [value, 3 * value]))
+    .filter((value) => value <= max)
+    .map((value) => ({ value, label: formatMetric(value, unit) }));
+  return { min: powers[0]!, max, ticks, isLogarithmic: true };
+}
+
 function tickUnit(high: number, unit: MetricUnit): [size: number, suffix: string] {
   if (unit === 'ms') return high < 1_000 ? [1, ' ms'] : [1_000, ' s'];
   if (unit === 'share') return [0.01, ' %'];
@@ -39,8 +74,10 @@ function tickUnit(high: number, unit: MetricUnit): [size: number, suffix: string
 }
 
 /** The position of a value, from 0 to 100. A value outside the scale is at its end. */
-export function position({ min, max }: Scale, value: number): number {
-  return Math.round(Math.min(1, Math.max(0, (value - min) / (max - min))) * 1_000) / 10;
+export function position({ min, max, isLogarithmic }: Scale, value: number): number {
+  const inside = Math.min(max, Math.max(min, value));
+  const share = isLogarithmic ? Math.log(inside / min) / Math.log(max / min) : (inside - min) / (max - min);
+  return Math.round(share * 1_000) / 10;
 }
 
 /** The position of a value as an SVG length. */

@@ -1,7 +1,7 @@
 /** Plots that fill one row of a table. They draw in the current CSS colour, inside an `svg` element. */
 import { type ComponentChild, h } from 'preact';
 import type { Estimate } from '../../statistics/bootstrap.ts';
-import { at, Rule, type Scale, span } from './axis.ts';
+import { at, position, Rule, type Scale, span } from './axis.ts';
 
 export const STRIP_HEIGHT = 36;
 const MIDDLE = STRIP_HEIGHT / 2;
@@ -67,18 +67,30 @@ export function StepBar({ scale, steps }: { scale: Scale; steps: readonly Period
   );
 }
 
+const MAX_CROSSES = 20;
+
+/** Joins the faults that start close together, if they are too many to tell apart. */
+function joinFaults(scale: Scale, faults: readonly Period[]): readonly Period[] {
+  if (faults.length <= MAX_CROSSES) return faults;
+  const groups = Map.groupBy(faults, ({ from }) => Math.floor((position(scale, from) * MAX_CROSSES) / 100));
+  return [...groups.values()].map((group) => ({
+    ...group[0]!,
+    to: Math.max(...group.map(({ to }) => to)),
+    title: group.length === 1 ? group[0]!.title : `${group.length} faults`,
+  }));
+}
+
 /** A cross at the start of each fault, and a band for its duration. */
 export function FaultMarks(props: { scale: Scale; faults: readonly Period[]; y?: number }): ComponentChild {
   const { scale, faults, y = MIDDLE } = props;
-  return faults
-    .filter(({ from, to }) => to >= scale.min && from <= scale.max)
-    .map(({ from, to, title, colour }) =>
-      h(
-        'g',
-        { style: { color: colour } },
-        h('title', null, title),
-        to > from && h('rect', { class: 'band', ...span(scale, from, to), y: y - 6, height: 12, rx: 2 }),
-        h('svg', { x: at(scale, from), y }, h('path', { class: 'curve', d: 'M-4-4l8 8m0-8l-8 8' })),
-      ),
-    );
+  const visible = faults.filter(({ from, to }) => to >= scale.min && from <= scale.max);
+  return joinFaults(scale, visible).map(({ from, to, title, colour }) =>
+    h(
+      'g',
+      { style: { color: colour } },
+      h('title', null, title),
+      to > from && h('rect', { class: 'band', ...span(scale, from, to), y: y - 6, height: 12, rx: 2 }),
+      h('svg', { x: at(scale, from), y }, h('path', { class: 'curve', d: 'M-4-4l8 8m0-8l-8 8' })),
+    ),
+  );
 }

@@ -10,11 +10,15 @@ export interface Curve {
   readonly points: readonly CompletionPoint[];
 }
 
+export type Point = readonly [atMs: number, value: number];
+
 /** A line of values. Each stretch is drawn without a break. */
 export interface Trace {
   readonly name: string;
   readonly colour: string;
-  readonly stretches: readonly (readonly (readonly [atMs: number, value: number])[])[];
+  readonly stretches: readonly (readonly Point[])[];
+  /** The outlines of a band around the line. */
+  readonly band?: Trace['stretches'];
 }
 
 export interface TimePlotProps {
@@ -101,17 +105,24 @@ function Line({ scale, curve: { name, colour, points } }: { scale: Scale; curve:
   );
 }
 
-function TraceLine({ scale, levels, name, colour, stretches }: Trace & Record<'scale' | 'levels', Scale>) {
-  const paths = stretches.map((points) => {
+function TraceLine({
+  scale,
+  levels,
+  name,
+  colour,
+  stretches,
+  band,
+}: Trace & Record<'scale' | 'levels', Scale>) {
+  const pathOf = (points: readonly Point[]) => {
     const pairs = points.map(
       ([atMs, value]) => `${position(scale, atMs)} ${(100 - position(levels, value)).toFixed(1)}`,
     );
     // The empty segment makes a single point visible.
     return `M${pairs.join(' ')}h0`;
-  });
-  return h(
-    'path',
-    { class: 'curve trace', d: paths.join(''), style: { color: colour } },
-    h('title', null, name),
-  );
+  };
+  const style = { color: colour };
+  return [
+    band && h('path', { class: 'band', d: band.map(pathOf).join(''), style }),
+    h('path', { class: 'curve trace', d: stretches.map(pathOf).join(''), style }, h('title', null, name)),
+  ];
 }
