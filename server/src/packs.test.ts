@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
+import { missingFiles } from '@skep/contract';
 import { expect, it, onTestFinished } from 'vitest';
 import { packsIn } from './packs.ts';
 
@@ -31,11 +32,23 @@ it.each([
   ['tar cf - app.py', 'invalid'],
   ['gzip < lib/a.py', 'invalid'],
   ['tar czf - lib | head -c -100', 'invalid'],
+  ['ln -s ../../x lib/out; tar czf - lib', 'link lib/out leads outside'],
+  ['ln -s /etc/hosts out; tar czf - out', 'link out leads outside'],
+  ['ln -s .. lib/up; ln -s lib/up/.. out; tar czf - out lib', 'link out leads outside'],
+  ['tar cf a.tar lib; echo new > lib/a.py; tar rf a.tar ./lib/a.py; gzip < a.tar', 'lib/a.py appears twice'],
   ['cd lib; tar czPf - ../app.py a.py', '../app.py is outside'],
 ])('refuses the output of `%s`, and keeps nothing', async (command, reason) => {
   const { store, bytes, stored } = prepare(command);
   await expect(store.add(Readable.from(bytes))).rejects.toThrow(reason);
   expect(stored()).toEqual([]);
+});
+
+it('accepts links inside the pack, and finds a path inside a listed folder', async () => {
+  const { store, bytes } = prepare('ln -s ../app.py lib/link; ln app.py lib/hard; tar czf - .');
+  const packs = await store.add(Readable.from(bytes));
+  const naming = (path: string) => ({ groups: { app: { count: 1, files: [path] } } });
+  expect(missingFiles(naming('lib/a.py'), packs)).toBeUndefined();
+  expect(missingFiles(naming('library'), packs)).toContain('no pack with library');
 });
 
 it('refuses a small pack that expands beyond the limit', { tags: ['slow'], timeout: 60_000 }, async () => {

@@ -369,18 +369,24 @@ export function filesOf({ groups = {} }: Pick<Grouping, 'groups'>): string[] {
   return [...new Set(Object.values(groups).flatMap(({ files = [] }) => files))];
 }
 
+/** The entry of this path, or else that of the nearest folder around it. `git archive` always lists those folders. */
+export function packWith(packs: Packs, path: string): Packs[string] | undefined {
+  if (Object.hasOwn(packs, path)) return packs[path];
+  return path.includes('/') ? packWith(packs, path.slice(0, path.lastIndexOf('/'))) : undefined;
+}
+
 /** The ids of the packs that a peer needs. Undefined if its group has no `files`. */
 export function packsOf(spec: Grouping & { readonly packs?: Packs | undefined }, slot: string) {
-  const ids = memberOf(spec, slot)?.files?.map((path) => spec.packs![path]!.id);
+  const ids = memberOf(spec, slot)?.files?.map((path) => packWith(spec.packs!, path)!.id);
   return ids && [...new Set(ids)];
 }
 
 /** Explains which entries of `files` have no pack. Undefined if all have one. */
 export function missingFiles(spec: Pick<Grouping, 'groups'>, packs: Packs = {}): string | undefined {
-  const missing = filesOf(spec).filter((path) => !Object.hasOwn(packs, path));
+  const missing = filesOf(spec).filter((path) => packWith(packs, path) === undefined);
   if (missing.length === 0) return undefined;
   return (
-    `The request has no pack with ${missing.join(', ')}. Name each entry of \`files\` in \`tar czf\`, ` +
+    `The request has no pack with ${missing.join(', ')}. Put each entry of \`files\` into a .tar.gz file, ` +
     'send the result to POST /v1/packs, and pass the response as `packs`.'
   );
 }

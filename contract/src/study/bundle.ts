@@ -15,6 +15,7 @@ import {
   isJournalEvent,
   isRunAction,
   type JournalEvent,
+  programFailure,
   type RunAction,
 } from '../events/events.ts';
 import { faultKindNames } from '../faults/fault.ts';
@@ -265,6 +266,11 @@ export const RunRecord = z
     /** Absent if Skep's nodes shaped their own traffic. */
     shaping: Shaping.optional(),
     kernel: KernelFacts.optional(),
+    /** Set if a program failed before the timeline began. `problem` describes it. */
+    failedStart: z
+      .strictObject({ slot: SlotName, ...programFailure })
+      .omit({ message: true })
+      .optional(),
     /** Set if the scenario has `messages`. */
     messages: MessageSummary.optional(),
     /** Only for local processes and containers. */

@@ -309,6 +309,37 @@ describe('a hunt', () => {
     expect([trials.length, findings.length]).toEqual([1, 0]);
   });
 
+  describe('with a program that dies at its start', () => {
+    const study = studyOf(programs());
+    const record = {
+      ...inconclusiveRecord(study, study.runs[0]!, 'It died.'),
+      failedStart: { slot: 'store-1' },
+    };
+    /** The starts with these numbers fail. */
+    function dying(...starts: number[]) {
+      let start = 0;
+      return () => (starts.includes(++start) ? { record } : {});
+    }
+
+    it.each<[string, Options, numbers: number[]]>([
+      ['repeats the timeline, and counts that as a run', { runs: 4, facts: dying(2) }, [1, 2, 2, 3]],
+      ['repeats it at most twice', { runs: 5, facts: dying(2, 3, 4) }, [1, 2, 2, 2, 3]],
+      ['keeps to its number of runs', { runs: 2, facts: dying(2) }, [1, 2]],
+      ['keeps to its budget', { affordable: 2, facts: dying(2) }, [1, 2]],
+      ['does not repeat the first run', { facts: dying(1) }, [1]],
+    ])('%s', async (_, options, numbers) => {
+      const { trials } = await hunted(() => false, options);
+      expect(trials.map(({ number }) => number)).toEqual(numbers);
+    });
+
+    it('does not count such a start as a rerun that passed', async () => {
+      let reruns = 0;
+      const facts = ({ phase }: Trial) => (phase === 'confirm' && ++reruns === 2 ? { record } : {});
+      const { findings } = await hunted((trial) => has(trial, 'pause', 1) && lost, { facts });
+      expect(findings[0]!.reruns).toMatchObject({ failed: 5, of: 5 });
+    });
+  });
+
   it('shrinks the time of a fault, but not to the edge', async () => {
     const { words, findings } = await hunted((trial) => has(trial, 'pause', 1, 12_000) && lost, {
       hunt: ', faults: [pause]',

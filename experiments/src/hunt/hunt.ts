@@ -101,6 +101,10 @@ export class Hunt {
   readonly findings: Finding[] = [];
   /** The runs of the search, without those that examine a failure. */
   readonly results: TrialResult[] = [];
+  /** The number of runs that have examined a failure. */
+  otherRuns = 0;
+  /** The runs after the first one in which a program failed before the timeline began. */
+  readonly failedStarts: TrialResult[] = [];
   /** The alarms that may come from overload, unless their symptom has since become a finding. */
   doubts: Doubt[] = [];
   targets: Targets;
@@ -110,6 +114,8 @@ export class Hunt {
   readonly #options: HuntOptions;
   readonly #trials: Trials;
   readonly #waiting: Alarm[] = [];
+  /** The highest number of a run of the search, and how many of those runs it has repeated after a failed start. */
+  readonly #started = { number: 1, restarts: 0 };
   /** The alarm that the hunt is examining. */
   #current: Alarm | undefined;
 
@@ -117,7 +123,10 @@ export class Hunt {
     this.targets = new Targets(plan);
     this.#port = port;
     this.#options = options;
-    this.#trials = new Trials(port, options.isRepeatable, (result) => this.#receive(result));
+    this.#trials = new Trials(port, options.isRepeatable, {
+      onResult: (result) => this.#receive(result),
+      takesRestart: (result) => this.#takesRestart(result),
+    });
   }
 
   /** If this rejects, the fields keep what it has found so far. */
@@ -153,13 +162,32 @@ export class Hunt {
   /** An alarm cancels the other runs, so the search later begins again with those that have no result. */
   *#search(): Generator<Trial> {
     const done = new Set(this.results.map(({ number }) => number));
-    for (let number = 2; number <= this.#options.runs; number++)
+    for (let number = 2; number + this.#started.restarts <= this.#options.runs; number++) {
+      this.#started.number = Math.max(this.#started.number, number);
       if (!done.has(number)) yield { number, ...timelineOf(this.targets, this.#options.seed, number - 2) };
+    }
+  }
+
+  /** If the first run cannot start, the test is broken. */
+  #takesRestart(run: TrialResult): boolean {
+    const started = this.#started;
+    if (isSearch(run)) {
+      if (run.phase === 'baseline' || started.number + started.restarts >= this.#options.runs) return false;
+      started.restarts += 1;
+    }
+    this.#count(run);
+    return true;
+  }
+
+  #count(run: TrialResult): void {
+    if (run.record.failedStart !== undefined && run.phase !== 'baseline') this.failedStarts.push(run);
+    else if (!isSearch(run)) this.otherRuns += 1;
+    this.#port.onResult(run);
   }
 
   /** Every run passes through here, so a new failure raises an alarm in any phase. */
   #receive(run: TrialResult): void {
-    this.#port.onResult(run);
+    this.#count(run);
     const shown = this.findings.filter(({ symptom }) => this.#shows(run, symptom));
     if (isSearch(run)) {
       this.results.push(run);

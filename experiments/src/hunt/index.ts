@@ -3,7 +3,7 @@ export { findingInWords, findingReport, formatNodeLine } from './finding-text.ts
 export { type Alarm, type Finding, Hunt, type HuntPort, repeats } from './hunt.ts';
 export { Roles } from './roles.ts';
 export { scenarioWith } from './scenario-text.ts';
-export { listed, symptomsOf, timelineInWords } from './symptoms.ts';
+export { crashKey, listed, symptomsOf, timelineInWords } from './symptoms.ts';
 export { faultsIn, type HuntPlan, Targets } from './targets.ts';
 export { kindsOf, longFaults } from './timelines.ts';
 export { isSearch, type Trial, type TrialResult } from './trials.ts';

@@ -39,6 +39,11 @@ function isWrongData({ expectation, reason }: ExpectationOutcome): boolean {
   return expectation === 'integrity' || (expectation === 'linearizable' && !reason.isReadEmpty);
 }
 
+/** Equal for the same crash, although that can have other addresses, numbers and ids in each run. */
+export function crashKey({ slot, cause, ending, crash }: NonNullable<RunRecord['failedStart']>): string {
+  return [prefixOf(slot), cause, ending, crash && patternOf(crash)].join(' ');
+}
+
 function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   const { expectation, detail, reason, notes, expected, violation } = outcome;
   if (reason === undefined)
@@ -53,9 +58,7 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   }
   if (reason.kind === 'program') {
     const { crash } = reason;
-    // The same crash can have other addresses, numbers and ids in each run.
-    const pattern = crash && patternOf(crash);
-    const key = [prefixOf(violation?.slot ?? ''), reason.cause, reason.ending, pattern].join(' ');
+    const key = crashKey({ ...reason, slot: violation?.slot ?? '' });
     // The message goes on with advice and the log, which are too long to show.
     const [headline] = reason.message.replace('The', 'the').split('. It');
     return { key, text: crash ? `${headline} (${crash})` : headline! };

@@ -49,20 +49,29 @@ interface Batch {
   readonly jobs?: number;
 }
 
+/** A trial whose programs fail at their start is repeated this often, because its timeline has not been tried. */
+const MAX_RESTARTS = 2;
+
+interface Listener {
+  /**
+   * Gets the result of every trial once. If runs are repeatable, it gets them in order and only until a batch ends, so
+   * that the hunt does not depend on the number of jobs.
+   */
+  onResult(result: TrialResult): void;
+  /** Offers to repeat a trial after a failed start. If it returns true, `onResult` does not get this result. */
+  takesRestart(result: TrialResult): boolean;
+}
+
 export class Trials {
   readonly #port: TrialPort;
   readonly #isRepeatable: boolean;
-  readonly #onResult: (result: TrialResult) => void;
+  readonly #listener: Listener;
   readonly #counts = new Map<Trial['phase'], number>();
 
-  /**
-   * `onResult` gets every result once. If runs are repeatable, it gets them in order and only until a batch ends, so that
-   * the hunt does not depend on the number of jobs.
-   */
-  constructor(port: TrialPort, isRepeatable: boolean, onResult: (result: TrialResult) => void) {
+  constructor(port: TrialPort, isRepeatable: boolean, listener: Listener) {
     this.#port = port;
     this.#isRepeatable = isRepeatable;
-    this.#onResult = onResult;
+    this.#listener = listener;
   }
 
   /** The number of trials that `numbered` has given out for this phase. */
@@ -80,6 +89,15 @@ export class Trials {
 
   copies(phase: Trial['phase'], trial: Pick<Trial, 'timeline' | 'forMs'>, length: number): Generator<Trial> {
     return this.numbered(phase, Array<typeof trial>(length).fill(trial));
+  }
+
+  async #perform(trial: Trial, signal: AbortSignal, goesOn: Batch['goesOn']): Promise<TrialResult> {
+    for (let restarts = 0; ; restarts++) {
+      const result = await this.#port.run(trial, signal);
+      if (result.record.failedStart === undefined || restarts === MAX_RESTARTS) return result;
+      const isAllowed = !signal.aborted && goesOn?.() !== false && this.#port.canAfford?.(trial) !== false;
+      if (!isAllowed || !this.#listener.takesRestart(result)) return result;
+    }
   }
 
   /**
@@ -106,7 +124,7 @@ export class Trials {
         unaffordable = this.#port.canAfford?.(trial) === false ? trial : undefined;
         if (unaffordable && running.size === 0) throw new BudgetSpent();
         if (unaffordable) break;
-        const outcome = Promise.allSettled([this.#port.run(trial, cancel.signal)]);
+        const outcome = Promise.allSettled([this.#perform(trial, cancel.signal, goesOn)]);
         running.set(
           trial,
           outcome.then(([settled]) => [trial, settled]),
@@ -115,7 +133,7 @@ export class Trials {
       }
     };
     const receive = (result: TrialResult) => {
-      this.#onResult(result);
+      this.#listener.onResult(result);
       return endsAtOnce?.(result);
     };
     try {
@@ -138,7 +156,7 @@ export class Trials {
       cancel.abort();
       // A run can fail just before it is cancelled, and that may be the only time that its failure shows.
       for (const [, settled] of await Promise.all(running.values()))
-        if (settled.status === 'fulfilled' && !this.#isRepeatable) this.#onResult(settled.value);
+        if (settled.status === 'fulfilled' && !this.#isRepeatable) this.#listener.onResult(settled.value);
     }
   }
 }

@@ -24,7 +24,7 @@ import type { Clock } from '@skep/host';
 import type { Collector, Observer } from '../observe/observer.ts';
 import type { RunCheck } from '../observe/run-checks.ts';
 import { quantile } from '../statistics/bootstrap.ts';
-import { InconclusiveRun, type Subject } from '../subject.ts';
+import { FailedStart, InconclusiveRun, type Subject } from '../subject.ts';
 import { stillUndecided } from '../verdicts/checks.ts';
 import {
   type Add,
@@ -287,7 +287,7 @@ export class WorkloadRun implements RunCheck {
   async #collect(): Promise<void> {
     await this.#parts.subject.readEvents((event) => {
       // Once the timeline has started, the observer turns this into a failure.
-      if (event.kind === 'program-failed' && !this.#observer) throw new InconclusiveRun(event.data.message);
+      if (event.kind === 'program-failed' && !this.#observer) throw new FailedStart(event);
       if (event.kind === 'events-lost') {
         this.#hasGap = true;
         throw new InconclusiveRun(

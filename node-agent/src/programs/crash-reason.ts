@@ -7,6 +7,8 @@ const SURVIVED_MS = 3_000;
 const reasonLines = [
   // Go
   /^(panic|fatal error): /,
+  // glog and klog begin a fatal line with F, the date and the time.
+  /^F(\d{4}){1,2} \d\d:\d\d:\d\d/,
   // Rust
   /^thread .* (panicked|has overflowed)/,
   // Java

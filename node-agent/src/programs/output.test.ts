@@ -93,6 +93,16 @@ it.each([
   expect(output.endOfLog(printed)).toMatch(end);
 });
 
+it.each([
+  'F0102 10:00:00.000002 join.go:47 cannot copy',
+  'F0102 10:00:00.000002    4711 join.go:47] cannot copy',
+  'F20260102 10:00:00.000002 4711 join.cc:47] Check failed: ok',
+])('finds the fatal line %s', (line) => {
+  const { output, print } = open();
+  print(`${line}\nI0102 10:00:00.000003 main.go:1] flushed\ngoroutine 1 [running]:\n`);
+  expect(output.crashReason).toBe(line);
+});
+
 it('does not buffer a line without end', () => {
   expect(read(...Array(200).fill('x'.repeat(65_536))).problems).toHaveLength(1);
 });

@@ -1683,6 +1683,13 @@ class RunRecordPeer(TypedDict):
     downloadedBytes: float
 
 
+class RunRecordFailedStart(TypedDict):
+    slot: SlotName
+    cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
+    ending: NotRequired[str]
+    crash: NotRequired[str]
+
+
 class RunRecordRedeployment(TypedDict):
     slot: SlotName
     generation: int
@@ -1723,6 +1730,7 @@ class RunRecord(TypedDict):
     edges: NotRequired[list[RunRecordEdge]]
     shaping: NotRequired[Literal['kernel', 'client']]
     kernel: NotRequired[KernelFacts]
+    failedStart: NotRequired[RunRecordFailedStart]
     messages: NotRequired[RunRecordMessages]
     load: NotRequired[RunRecordLoad]
     lateness: NotRequired[RunRecordLateness]

@@ -36,6 +36,7 @@ describe('formats', () => {
 
   it('replaces control characters and invisible characters', () => {
     expect(printable('a\u001b[2Jb\u202ec\n')).toBe('a\ufffd[2Jb\ufffdc\ufffd');
+    expect(printable('\tmain.go')).toBe('    main.go');
     expect(printable('caf\udce9 \u200fx\ufeff')).toBe('caf\ufffd \ufffdx\ufffd');
     expect(printable('👩‍🚀 ä')).toBe('👩‍🚀 ä');
   });

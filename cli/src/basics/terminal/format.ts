@@ -40,10 +40,10 @@ export function formatPercent(fraction: number): string {
 
 /**
  * Replaces control characters, direction marks, invisible characters and invalid UTF-8 with `\ufffd`. This
- * keeps untrusted text from torrents and logs from controlling the terminal.
+ * keeps untrusted text from torrents and logs from controlling the terminal. Tabs become spaces.
  */
 export function printable(text: string): string {
-  return text.toWellFormed().replace(deceptive, '\ufffd');
+  return text.toWellFormed().replaceAll('\t', '    ').replace(deceptive, '\ufffd');
 }
 
 const deceptive =

@@ -16,9 +16,15 @@ import { formatDuration, printable } from '../../basics/terminal/format.ts';
 import type { Jobs } from './load.ts';
 import type { HuntAssignment } from './options.ts';
 
+const phaseNames: Partial<Record<Trial['phase'], string>> = {
+  control: 'control',
+  alone: 'retry',
+  shrink: 'shrink',
+  confirm: 'rerun',
+};
+
 /** For example "run 3" or "rerun 1". */
-export const labelOf = (trial: Trial) =>
-  `${isSearch(trial) ? 'run' : trial.phase.replace('confirm', 'rerun')} ${trial.number}`;
+export const labelOf = (trial: Trial) => `${phaseNames[trial.phase] ?? 'run'} ${trial.number}`;
 
 export type HuntBoard = ReturnType<typeof createHuntBoard>;
 
@@ -62,9 +68,13 @@ export function createHuntBoard(
   const printResult = (result: TrialResult) => {
     const { timeline, record, wasOverloaded } = result;
     const left = isSearch(result) ? timeLeft() : '';
-    const words = timelineInWords(timeline, hunt.targets) + (left && ` (${left})`);
+    // The summary shows such a crash, once for all its runs.
+    const failedStart =
+      record.failedStart && `${record.failedStart.slot} failed at its start, before any fault`;
+    const words = (failedStart ?? timelineInWords(timeline, hunt.targets)) + (left && ` (${left})`);
     note(printable(`  ${labelOf(result).padEnd(10)} ${record.verdict.padEnd(7)} ${words}`));
-    for (const line of record.problem?.split('\n') ?? []) note(printable(`             ${line}`));
+    const problem = failedStart === undefined ? record.problem : undefined;
+    for (const line of problem?.split('\n') ?? []) note(printable(`             ${line}`));
     if (wasOverloaded && !hasNotedOverload) {
       note('This computer is overloaded, which can slow the programs down.');
       hasNotedOverload = true;
@@ -74,7 +84,11 @@ export function createHuntBoard(
   };
   const printAlarm = ({ run, symptom }: Alarm, isInDoubt: boolean) => {
     const headline = isInDoubt ? 'Possible failure' : 'Found a failure';
-    note(printable(`${headline} in ${labelOf(run)}: ${symptom.text}.`));
+    note(
+      printable(
+        `${headline} in ${labelOf(run)}${run.phase === 'alone' ? ', which ran alone' : ''}: ${symptom.text}.`,
+      ),
+    );
     note(`  report        ${join(run.bundle!, studyFiles.report)}`);
     if (isInDoubt) note('  The other runs may have slowed it down, so it must also fail alone.');
   };

@@ -10,9 +10,17 @@ const run = (verdict: string, entry: object, phase = 'long') => ({
   record: { verdict, metrics: { acknowledged: 40 } },
 });
 
-function summaryOf(results: object[], settings: object = {}): string[] {
+function summaryOf(results: object[], settings: object = {}, more: object = {}): string[] {
   const targets = { plan: { name: 'app', hunt: settings, workload: {} }, arePrograms: true };
-  const hunt = { findings: [], doubts: [], results, targets } as unknown as Hunt;
+  const hunt = {
+    findings: [],
+    doubts: [],
+    failedStarts: [],
+    otherRuns: 0,
+    results,
+    targets,
+    ...more,
+  } as unknown as Hunt;
   const lines: string[] = [];
   const output = { line: (text: string) => lines.push(text), result() {} } as unknown as Output;
   new HuntReport(hunt, {
@@ -46,4 +54,22 @@ it('names the kinds that it has not tried, counts the adds, and advises power on
   expect(lines).toContain('  adds          80 acknowledged');
   expect(lines.join()).not.toContain('add `power`');
   expect(summaryOf(results).join()).toContain('add `power`');
+});
+
+it('counts the runs outside the search too', () => {
+  const results = [1, 2].map(() => run('passed', { action: 0 }));
+  expect(summaryOf(results, {}, { otherRuns: 9 }).join()).toMatch(
+    /No finding in 11 runs: .* and 9 to examine failures/,
+  );
+});
+
+it('reports a crash at the start once, with its count', () => {
+  const failedStarts = [1, 2].map((number) => {
+    const failedStart = { slot: `app-${number}`, crash: `panic: peer ${number}` };
+    return { ...run('', {}), record: { verdict: 'inconclusive', problem: 'It died.', failedStart } };
+  });
+  const lines = summaryOf([run('passed', { action: 0 }), failedStarts[1]!], {}, { failedStarts });
+  expect(lines.filter((line) => line.includes('It died'))).toEqual([
+    'A program failed at its start in 2 runs, before any fault had happened. It died.',
+  ]);
 });

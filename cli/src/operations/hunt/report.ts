@@ -12,6 +12,7 @@ import {
 import { countOf } from '@skep/contract/words';
 import { runWarnings, shellCommand } from '@skep/experiments';
 import {
+  crashKey,
   type Finding,
   faultsIn,
   findingInWords,
@@ -67,9 +68,11 @@ export class HuntReport {
   }
 
   get verdict(): Verdict {
-    const { findings, results } = this.#hunt;
+    const { findings, results, failedStarts } = this.#hunt;
     if (findings.length > 0) return 'failed';
-    return results.length > 1 && results.every(({ record }) => record.verdict === 'passed')
+    return results.length > 1 &&
+      failedStarts.length === 0 &&
+      results.every(({ record }) => record.verdict === 'passed')
       ? 'passed'
       : 'inconclusive';
   }
@@ -131,12 +134,13 @@ export class HuntReport {
 
   /** `isComplete` is false if an interrupt or an error has ended the hunt. */
   print(output: Output, isComplete: boolean): void {
-    const { findings, results, doubts, targets } = this.#hunt;
+    const { findings, results, doubts, targets, failedStarts } = this.#hunt;
     const broken = results.filter(({ phase, record }) => phase === 'baseline' && record.verdict !== 'passed');
     const { name } = targets.plan;
     const verdict = isComplete || findings.length > 0 ? this.verdict : 'inconclusive';
     const unfinished = results.filter(
-      (each) => each.record.verdict === 'inconclusive' && !broken.includes(each),
+      (each) =>
+        each.record.verdict === 'inconclusive' && !broken.includes(each) && !failedStarts.includes(each),
     );
     const found = findings.map((finding) => {
       const file = this.#files.get(finding)!;
@@ -162,6 +166,12 @@ export class HuntReport {
     const problems = [
       ...broken.slice(0, 1).map((result) => ({ result, text: this.#whyBroken(result) })),
       ...doubts.map((doubt) => ({ result: doubt.run, text: doubtInWords(doubt) })),
+      ...Map.groupBy(failedStarts, ({ record }) => crashKey(record.failedStart!))
+        .values()
+        .map((runs) => ({
+          result: runs[0]!,
+          text: `A program failed at its start in ${countOf(runs.length, 'run')}, before any fault had happened. ${runs[0]!.record.problem}`,
+        })),
       ...unfinished.slice(0, 1).map((result) => ({
         result,
         text: `${countOf(unfinished.length, 'run')} could not be completed. Run ${result.number}: ${result.record.problem}`,
@@ -238,8 +248,9 @@ export class HuntReport {
   }
 
   #tried(): string[] {
-    const { findings, results, targets } = this.#hunt;
-    const count = (phase: string) => results.filter((each) => each.phase === phase).length;
+    const { findings, results, targets, failedStarts, otherRuns } = this.#hunt;
+    const started = results.filter((each) => !failedStarts.includes(each));
+    const count = (phase: string) => started.filter((each) => each.phase === phase).length;
     const completed = results.filter(({ record }) => record.verdict !== 'inconclusive');
     // A run can end at its failure, before its later faults.
     const kinds = Map.groupBy(
@@ -251,7 +262,14 @@ export class HuntReport {
     const untried = kindsOf(targets).filter((kind) => !kinds.has(kind));
     const adds = completed.reduce((sum, { record }) => sum + (record.metrics.acknowledged ?? 0), 0);
     const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
-    const runs = `1 without faults, ${count('series')} with a series of short faults, ${count('long')} with a long fault and ${count('random')} with random timelines`;
+    const runs = [
+      '1 without faults',
+      `${count('series')} with a series of short faults`,
+      `${count('long')} with a long fault`,
+      `${count('random')} with random timelines`,
+      ...(failedStarts.length > 0 ? [`${failedStarts.length} that did not start`] : []),
+      ...(otherRuns > 0 ? [`${otherRuns} to examine failures`] : []),
+    ];
     const withActions = completed.filter(
       ({ phase, timeline }) => phase !== 'baseline' && timeline.some((each) => 'action' in each),
     );
@@ -262,7 +280,7 @@ export class HuntReport {
       : [];
     const sparesWrites = targets.arePrograms && kinds.has('crash') && !kindsOf(targets).includes('power');
     return [
-      `${outcome} in ${countOf(results.length, 'run')}: ${runs}.`,
+      `${outcome} in ${countOf(started.length + failedStarts.length + otherRuns, 'run')}: ${listed(runs)}.`,
       ...(faults ? [`  faults        ${faults}`] : []),
       ...(untried.length > 0 ? [`  not tried     ${listed(untried)}`] : []),
       ...(targets.plan.hunt.actions ? [actions] : []),

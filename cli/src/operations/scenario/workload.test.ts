@@ -93,3 +93,9 @@ test('the summary of a study keeps the lines of the evidence', () => {
   const lines = studySummaryLines(analyse({ variants: [{ ...variant, runs }], repeats: 1, command: '' }));
   expect(lines.join('\n')).toContain('✗ durable: Lost.\n  | add\n');
 });
+
+test('the summary of a study keeps the lines of a log in a warning', () => {
+  const runs = [{ ...runWith(1), verdict: 'inconclusive' as const, problem: 'Its log ends with:\nboom' }];
+  const lines = studySummaryLines(analyse({ variants: [{ ...variant, runs }], repeats: 1, command: '' }));
+  expect(lines.join('\n')).toContain('Its log ends with:\n  | boom\n');
+});

@@ -18,15 +18,17 @@ export function studySummaryLines(summary: StudySummary, table?: string[]): stri
     ...groupTable(summary, notes),
     ...notes.lines,
     ...(changes === '' ? [] : [changes]),
-    ...expectations.flatMap(({ expectation, outcome, detail }) => {
-      const [finding, ...evidence] = detail.split('\n');
-      return [`${marks[outcome]} ${expectation}: ${finding}`, ...evidence.map((line) => `  | ${line}`)];
-    }),
-    ...warnings.map((warning) => `! ${warning}`),
+    ...expectations.flatMap(({ expectation, outcome, detail }) =>
+      withEvidence(`${marks[outcome]} ${expectation}: ${detail}`),
+    ),
+    ...warnings.flatMap((warning) => withEvidence(`! ${warning}`)),
     '',
     `${headline} ${sentence}`.trim(),
   ].map(printable);
 }
+
+/** The lines after the first one quote a log or a command. */
+const withEvidence = (text: string) => text.split('\n').map((line, at) => (at === 0 ? line : `  | ${line}`));
 
 const MAX_GROUP_COLUMNS = 4;
 
