@@ -61,10 +61,10 @@ it('keeps the result and the other nodes if a data folder has become a link', as
   expect(readdirSync(data)).toEqual(['app-2']);
 });
 
-it('keeps nothing of a run that passes', async () => {
+it('keeps the files of a run that passes', async () => {
   const { code, said, data } = await skep('passed', scenario([]));
   expect(code, said).toBe(0);
-  expect(data).toBeUndefined();
+  for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
 });
 
 it.each([

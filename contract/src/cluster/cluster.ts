@@ -96,6 +96,18 @@ export const ClusterSpec = z
     watches: Watches.optional().describe(
       'Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.',
     ),
+    usageMetrics: z
+      .array(
+        z
+          .string()
+          .max(50)
+          .regex(/^[\w-]+\.(cpuMs|memoryBytes)$/, 'Write GROUP.cpuMs or GROUP.memoryBytes.'),
+      )
+      .max(200)
+      .optional()
+      .describe(
+        'Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.',
+      ),
     messageClock: MessageClock.optional().describe(
       'Makes programs report their `sent` and `received` lines. A run fills this in.',
     ),

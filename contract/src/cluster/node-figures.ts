@@ -19,7 +19,7 @@ type Measured = Pick<NodeView, 'program' | 'strategy' | 'traffic' | 'group'>;
 
 /** The last values of a node's program or strategy, and the traffic of a node in a group. */
 export function lastMetricsOf({ program, strategy, traffic, group }: Measured) {
-  const own = (program ?? strategy)?.metrics;
+  const own = program?.usage ? { ...program.metrics, ...program.usage } : (program ?? strategy)?.metrics;
   if (traffic === undefined || group === undefined) return own;
   return { ...own, sentBytes: traffic.sentBytes, receivedBytes: traffic.receivedBytes };
 }

@@ -20,6 +20,10 @@ export const EXEC_SCRIPT = 'exec.sh';
 /** HdrHistogram counts integers, so it counts an observation as this many times its value. */
 export const OBSERVATION_SCALE = 1e6;
 
+/** The metrics that Skep measures for a group of programs, if a scenario names them. */
+export const usageMetrics = ['cpuMs', 'memoryBytes'] as const;
+export const isUsageMetric = (name: string): boolean => usageMetrics.some((each) => each === name);
+
 const Text = z.string().min(1).max(4_096);
 /** YAML reads `8080` and `true` as a number and a boolean, but a program receives them as texts. */
 const Word = z.union([z.string().max(4_096), z.number(), z.boolean()]);
@@ -173,6 +177,8 @@ export const RunProgram = z.object({
   directory: z.string().optional(),
   /** The ids of the packs that hold the `files` of the group. */
   packs: z.array(Sha256).optional(),
+  /** The metrics that the agent must measure. Absent if there are none. */
+  usageMetrics: z.array(z.enum(usageMetrics)).optional(),
   restartsOnFailure: z.boolean(),
   /** All groups of programs, including those that have no nodes. */
   groups: z.array(z.string()),
@@ -225,6 +231,7 @@ export const ProgramStatus = z
       .optional()
       .describe('Why the program is not ready, after its first seconds.'),
     metrics: OwnMetrics.describe('The last value of each metric since that start.'),
+    usage: OwnMetrics.optional().describe("The values of the cluster's `usageMetrics` on this node."),
     metricsAgeMs: z
       .number()
       .optional()

@@ -8,6 +8,7 @@ import type { ClusterSpec } from './cluster.ts';
 import { hasGroupWith, hasOnlyPrograms, sizedGroups } from './groups.ts';
 import { hasPrograms } from './kinds.ts';
 import { isTrafficMetric } from './node-figures.ts';
+import { isUsageMetric } from './programs.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -137,16 +138,27 @@ type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powe
 /** Whether some peers run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
 
-/** Whether a scenario names a metric that only the kernel counts. */
-export function countsTraffic({ measure = [], expect, timeline }: ScenarioPlan): boolean {
+/** The metrics that a scenario names, each split at its dots. */
+function namedMetrics({ measure = [], expect, timeline }: ScenarioPlan): string[][] {
   const uses = [
     ...(expect.metrics ?? []),
     ...(expect.variants ?? []),
     ...timeline.flatMap(({ when }) => when ?? []),
   ];
-  return [...measure, ...uses.map(({ metric }) => metric)].some((name) =>
-    isTrafficMetric(name.split('.')[1] ?? ''),
-  );
+  return [...measure, ...uses.map(({ metric }) => metric)].map((name) => name.split('.'));
+}
+
+/** Whether a scenario names a metric that only the kernel counts. */
+export function countsTraffic(plan: ScenarioPlan): boolean {
+  return namedMetrics(plan).some(([, name = '']) => isTrafficMetric(name));
+}
+
+/** The usage metrics that a scenario names. A percentile is about a program's own observations, so it does not count. */
+function usageMetricsOf(plan: ScenarioPlan): string[] {
+  const named = namedMetrics(plan)
+    .filter(([, name = '', summary = '']) => isUsageMetric(name) && !/^p\d/.test(summary))
+    .map(([group, name]) => `${group}.${name}`);
+  return [...new Set([...(plan.cluster.usageMetrics ?? []), ...named])];
 }
 
 /** The scenario's cluster. It asks for kernel shaping and for disks if its faults or its metrics need them. */
@@ -155,8 +167,10 @@ export function plannedCluster(plan: ScenarioPlan) {
   const hasNetworkFaults = timeline.some(({ fault }) => fault && isNetworkFault(fault));
   const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
   const needsDisks = hasPrograms(cluster) && timeline.some(({ fault }) => cutsPower(fault));
+  const usageMetrics = usageMetricsOf(plan);
   return {
     ...cluster,
+    ...(usageMetrics.length > 0 && { usageMetrics }),
     ...(needsDisks && { powerCuts: true }),
     ...(network && { network }),
     ...(sources && { sources }),

@@ -10,7 +10,8 @@ import {
   peerNames,
   programGroups,
 } from '../cluster/groups.ts';
-import { clusterKindOf, hasPrograms, isTorrentPeer } from '../cluster/kinds.ts';
+import { clusterKindOf, hasPrograms, isProgram, isTorrentPeer } from '../cluster/kinds.ts';
+import { isUsageMetric } from '../cluster/programs.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';
@@ -189,6 +190,10 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
       const advice = groups.length > 0 ? groups.join(', ') : 'another metric';
       return { path, message: `there is no group ${group}: add it to cluster.groups, or use ${advice}` };
     }
+    const settings = cluster.groups?.[group ?? ''];
+    const hasOwnValues = settings !== undefined && (isProgram(settings) || settings.strategy !== undefined);
+    if (isUsageMetric(metric.split('.')[1] ?? '') && !hasOwnValues)
+      return { path, message: 'Skep measures this only for programs: use another group or metric' };
     if (
       clusterKindOf(cluster).hasEngine ||
       isClusterRefused ||

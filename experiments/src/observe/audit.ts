@@ -69,6 +69,8 @@ export function shortageIn({ kind, data, slot }: JournalEvent): Shortage | undef
 export class Audit {
   /** The latest shortage after the start. If it is not final, the run may still pass, but a failure says nothing. */
   shortage: Shortage | undefined;
+  /** The warnings about lines that Skep ignored, each with the first node that gave it. */
+  readonly ignoredOutput = new Map<string, string>();
   readonly #plan: ScenarioPlan;
   readonly #slots = new Map<string, Watched>();
   /** The peers that the scenario told to leave. */
@@ -113,6 +115,8 @@ export class Audit {
     const { kind, data, slot } = event;
     if (atMs > 0) this.shortage = shortageIn(event) ?? this.shortage;
     if (kind === 'events-lost') this.flag(`${slot} lost ${data.count} events before it could report them.`);
+    if (kind === 'output-ignored' && !this.ignoredOutput.has(data.message))
+      this.ignoredOutput.set(data.message, slot);
     // A peer can leave or die before a poll shows the failure.
     if (kind === 'strategy-failed') this.flag(`A strategy failed on ${slot}. ${data.message}`);
     if (kind === 'shaping-failed')

@@ -31,5 +31,6 @@ export function auditCheck(audit: Audit, onShortage: (shortage: Shortage | undef
     isDecided: () => audit.doubt === undefined,
     problem: (isComplete) => audit.problem ?? (isComplete ? audit.doubt : undefined),
     excuse: () => audit.shortage?.reason,
+    warnings: () => [...audit.ignoredOutput].map(([message, slot]) => `${slot}: ${message}`),
   };
 }

@@ -2,7 +2,7 @@
  * Rule 2: an old value is no evidence. A program that hangs or gives up keeps its last values, and they usually look
  * good. So a pass needs values that the program has printed recently, and after the last fault.
  */
-import { isOwnMetric, isTrafficMetric, type MetricExpectation } from '@skep/contract';
+import { isOwnMetric, isTrafficMetric, isUsageMetric, type MetricExpectation } from '@skep/contract';
 import { failure } from './moment.ts';
 import { isPresent, partsOf, type Reading, type Sample } from './readings.ts';
 import { doubt, type Judgement } from './reasons.ts';
@@ -92,7 +92,8 @@ export class Expiry {
   #printedAtMs({ life, printedAtMs, metricsAtMs }: Reading): number {
     const { metric, missing } = this.#plan;
     const { name, percent } = partsOf(metric);
-    if (!isOwnMetric(metric) || isTrafficMetric(name) || missing === 'ignore') return Infinity;
+    const isMeasuredBySkep = isTrafficMetric(name) || (isUsageMetric(name) && !percent);
+    if (!isOwnMetric(metric) || isMeasuredBySkep || missing === 'ignore') return Infinity;
     // A program that has finished must have printed its final metrics. Observations do not count for that.
     return (life === 'finished' && !percent ? metricsAtMs : printedAtMs) ?? Infinity;
   }

@@ -14,6 +14,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import {
   MAX_OUTPUT_BYTES,
+  type ProcessUsage,
   type Program,
   type ProgramExit,
   ProgramNotFound,
@@ -181,8 +182,23 @@ class Guard {
 
   /** Returns whether the program has a process. As in kill(2), the signal `0` only asks that. */
   async send(signal: '0' | 'STOP' | 'CONT' | 'TERM'): Promise<boolean> {
-    if (this.#process.stdin.writable) this.#process.stdin.write(`${signal}\n`);
-    return Boolean((await this.#answers.next()).value);
+    return Boolean(await this.#ask(signal));
+  }
+
+  async usage(): Promise<ProcessUsage[]> {
+    const entries = (await this.#ask('USAGE')).split(',').slice(0, -1);
+    return entries.map((entry) => {
+      const [pid = 0, parent = 0, startTime = 0, ownMs = 0, childrenMs = 0, memoryBytes = 0] = entry
+        .split(' ')
+        .map(Number);
+      return { pid, parent, startTime, ownMs, childrenMs, memoryBytes };
+    });
+  }
+
+  /** The answer is empty if the guard has ended. */
+  async #ask(request: string): Promise<string> {
+    if (this.#process.stdin.writable) this.#process.stdin.write(`${request}\n`);
+    return (await this.#answers.next()).value ?? '';
   }
 
   async killAll(): Promise<void> {
@@ -229,6 +245,7 @@ function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: Pr
     output: () => tail.toString(),
     pause: () => guard.send('STOP'),
     resume: () => guard.send('CONT'),
+    usage: () => guard.usage(),
     async stop(graceMs = 0) {
       isStopping = true;
       if (graceMs > 0 && (await guard.send('TERM'))) await waitAtMost(graceMs, exited);

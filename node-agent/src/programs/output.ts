@@ -26,20 +26,24 @@ const SCRAPE_PART_LENGTH = 2 ** 17;
 const fields = ['metrics', 'observe', 'event', 'tags'];
 const logEnd = { lines: 15, characters: 1_400 };
 
-export interface OutputListener {
-  /** Receives every valid line, including those with metrics and events. */
-  onPrinted(line: string): void;
-  /** Receives the lines that belong in the log. */
-  onLine(line: string): void;
+/** Takes the JSON lines that both a program and a script can print. */
+export interface RecordListener {
   onEvent(message: string): void;
-  /** Called after each line that sets or removes metrics. */
-  onMetrics(): void;
   /** Returns false if the node already has too many distributions. */
   onObservation(name: string, value: number): boolean;
   /** Returns advice if the node cannot have these tags. */
   onTags(tags: object): string | undefined;
   /** Takes a line with `sent` or `received`, and returns advice if it is invalid. Without it, such lines go to the log. */
   onMessage?: ((line: Record<string, unknown>) => string | undefined) | undefined;
+}
+
+export interface OutputListener extends RecordListener {
+  /** Receives every valid line, including those with metrics and events. */
+  onPrinted?(line: string): void;
+  /** Receives the lines that belong in the log. Without it, such lines have no limit. */
+  onLine?(line: string): void;
+  /** Called after each line that sets or removes metrics. */
+  onMetrics(): void;
   /** `problem` continues the sentence "The program …". No calls follow. */
   onProblem(problem: string): void;
 }
@@ -105,7 +109,7 @@ export class ProgramOutput {
     for (const part of partsOf(line)) problem ??= this.#interpret(part);
     if (problem === undefined) {
       // This comes last, because the line may make the node ready, and its tags must be known by then.
-      this.#listener.onPrinted(line);
+      this.#listener.onPrinted?.(line);
       return;
     }
     this.#hasProblem = true;
@@ -114,6 +118,7 @@ export class ProgramOutput {
 
   /** Returns the problem, if the program logs too much. */
   #log(line: string): string | undefined {
+    if (this.#listener.onLine === undefined) return undefined;
     if (!this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now()))
       return `printed more than ${outputLimit.perSecond / 1_024} KiB per second. Lower its log level`;
     this.#crash.take(withoutColours(line), this.#clock.now());

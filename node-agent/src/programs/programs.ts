@@ -49,8 +49,23 @@ export interface Program {
   /** Freezes all its processes. Like `resume`, returns whether it had any. */
   pause(): Promise<boolean>;
   resume(): Promise<boolean>;
+  /** Its current processes, parents first. Needs Linux. */
+  usage(): Promise<ProcessUsage[]>;
   /** Kills all its processes. With `graceMs`, first sends SIGTERM to them and waits up to that long. */
   stop(graceMs?: number): Promise<ProgramExit>;
+}
+
+export interface ProcessUsage {
+  readonly pid: number;
+  readonly parent: number;
+  /** Tells apart two processes that have had the same ID. */
+  readonly startTime: number;
+  /** The processor time of all its threads. */
+  readonly ownMs: number;
+  /** The processor time of the ended children for which it has waited. */
+  readonly childrenMs: number;
+  /** Its resident memory. */
+  readonly memoryBytes: number;
 }
 
 /** Exactly one of the fields is null. */

@@ -7,6 +7,8 @@
 # Each search reads all of /proc, so one guard can kill several programs. The line `ADOPT MARK [GROUP]` gives it the
 # processes of another guard, and `LEAVE` ends that guard without a search. These two lines get no answer.
 #
+# The answer to `USAGE` is a line with `PID PARENT START OWN_MS CHILDREN_MS BYTES,` for each process.
+#
 # A daemon leaves its parent and its process group, and may overwrite its environment, as Redis does. But it keeps
 # its resource limits. So the mark is a huge, random value of RLIMIT_RSS, which Linux does not enforce. Unlike a PID
 # namespace or a cgroup, this needs no rights, and so it also works in a restricted pod.
@@ -71,6 +73,22 @@ freeze() {
   while send STOP; [ "$pids" != "$before" ]; do before=$pids; done
 }
 
+# This starts no process while the list in /proc stays the same, so hundreds of guards can do it often.
+print_usage() {
+  : "${page_kib:=$(awk '/^KernelPageSize/ { print $2; exit }' /proc/self/smaps)}"
+  set -- /proc/[0-9]*
+  [ "$*" = "$searched" ] || send
+  searched=$* usage=''
+  for pid in $pids; do
+    read -r stat <"/proc/$pid/stat" || continue
+    # shellcheck disable=SC2086 # Each field is an argument. See proc_pid_stat(5). A tick is 10 ms.
+    set -- ${stat##*) }
+    [ $# -ge 22 ] || continue
+    usage="$usage$pid $2 ${20} $(((${12} + ${13}) * 10)) $(((${14} + ${15}) * 10)) $((${22} * page_kib * 1024)),"
+  done 2>/dev/null
+  echo "$usage"
+}
+
 # The agent may die before it has read an answer.
 trap '' PIPE
 read -r groups
@@ -78,6 +96,10 @@ while read -r signal other_mark other_group; do
   case $signal in
     ADOPT)
       marks="$marks $((other_mark * 1024))" groups="$groups $other_group"
+      continue
+      ;;
+    USAGE)
+      print_usage
       continue
       ;;
     LEAVE) exit ;;

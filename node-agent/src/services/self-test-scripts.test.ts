@@ -8,6 +8,7 @@ import { type ScriptCommand, ScriptService } from './self-test-scripts.ts';
 
 const host = createNodeHost();
 const patient = { timeout: 20_000 };
+const emit = vi.fn();
 let dataDirectory: string;
 let service: ScriptService;
 
@@ -31,7 +32,7 @@ function createService(): ScriptService {
     healthPort: 1,
     dataDirectory,
   } as const;
-  return new ScriptService({ host, config, programs: nodePrograms, reportNow: () => undefined });
+  return new ScriptService({ host, config, programs: nodePrograms, reportNow: () => undefined, emit });
 }
 
 function commandFor(file: string, source: string, limitMs = 20_000): ScriptCommand {
@@ -91,4 +92,16 @@ it('runs scripts side by side, and kills one whose command is withdrawn', async 
   await service.apply([]);
   expect(() => process.kill(Number(readFileSync(pidFile, 'utf8')), 0)).toThrow('ESRCH');
   expect(service.report()).toEqual({});
+});
+
+it('warns once about observations on a node without a program', async () => {
+  emit.mockClear();
+  const check = await run(commandFor('a.sh', `yes '{"observe":{"getMs":1}}' | head -3`));
+  expect(check.outcome).toBe('passed');
+  expect(emit.mock.calls).toMatchObject([[{ kind: 'output-ignored' }]]);
+});
+
+it('fails a script whose last line is an invalid observation', async () => {
+  const check = await run(commandFor('a.sh', `printf '{"observe":{"getMs":}}'`));
+  expect(check).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('not valid JSON') });
 });

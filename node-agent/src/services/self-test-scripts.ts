@@ -4,7 +4,8 @@ import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
 import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
-import type { Program } from '../programs/programs.ts';
+import type { Program, ProgramSpec } from '../programs/programs.ts';
+import { ScriptOutput } from '../programs/script-output.ts';
 import type { ProgramService } from './program.ts';
 import { MAX_DETAIL_LENGTH } from './self-test.ts';
 import type { Service, ServiceContext, ServiceReport } from './service.ts';
@@ -13,7 +14,7 @@ import { tryWithin } from './trial.ts';
 export type ScriptCommand = Extract<Command, { kind: 'run-script' }>;
 
 export interface ScriptContext
-  extends Pick<ServiceContext, 'host' | 'programs' | 'groupPrograms' | 'reportNow'> {
+  extends Pick<ServiceContext, 'host' | 'programs' | 'groupPrograms' | 'reportNow' | 'emit'> {
   readonly config: Pick<
     AgentConfig,
     'cluster' | 'slot' | 'role' | 'generation' | 'dataDirectory' | 'healthPort'
@@ -84,10 +85,16 @@ export class ScriptService implements Service {
     const { host, config } = this.#context;
     const directory = `${config.dataDirectory}/scripts/${command.id}`;
     try {
-      const program = await this.#launch(command, directory);
+      const lines = new ScriptOutput(this.#context, this.#program?.recordListener());
+      const program = await this.#launch(command, directory, (chunk, stream) =>
+        lines.parser.take(chunk, stream),
+      );
       const ending = await this.#awaitExit(program, command.script.limitMs, signal);
+      lines.parser.flush();
       await this.#program?.readAssertions();
-      return { ...ending, output: program.output().slice(-scriptLimits.outputCharacters) };
+      const output = program.output().slice(-scriptLimits.outputCharacters);
+      if (lines.problem === undefined) return { ...ending, output };
+      return { outcome: 'failed', detail: lines.problem.slice(0, MAX_DETAIL_LENGTH), output };
     } catch (error) {
       const message = messageOf(error);
       return { outcome: 'inconclusive', detail: message.slice(0, MAX_DETAIL_LENGTH) };
@@ -96,7 +103,11 @@ export class ScriptService implements Service {
     }
   }
 
-  async #launch({ script, address }: ScriptCommand, directory: string): Promise<Program> {
+  async #launch(
+    { script, address }: ScriptCommand,
+    directory: string,
+    onOutput: NonNullable<ProgramSpec['onOutput']>,
+  ): Promise<Program> {
     const { host, config, programs, groupPrograms } = this.#context;
     if (programs === undefined) throw new Error('A simulated node cannot run scripts. Use another runner.');
     await host.files.makeDirectory(directory);
@@ -120,12 +131,12 @@ export class ScriptService implements Service {
     };
     if (script.file === undefined) {
       const beside = this.#program?.specOf(script.source, env);
-      if (beside !== undefined) return groupPrograms!.start(beside);
-      return programs.start({ command: 'sh', args: ['-c', script.source], directory, env });
+      if (beside !== undefined) return groupPrograms!.start({ ...beside, onOutput });
+      return programs.start({ command: 'sh', args: ['-c', script.source], directory, env, onOutput });
     }
     const { command, flags, file } = interpreters[scriptLanguage(script.file)!];
     await host.files.writeAtomic(`${directory}/${file}`, new TextEncoder().encode(script.source));
-    return programs.start({ command, args: [...flags, file], directory, env });
+    return programs.start({ command, args: [...flags, file], directory, env, onOutput });
   }
 
   async #awaitExit(program: Program, limitMs: number, cancelled: AbortSignal): Promise<Ending> {

@@ -213,6 +213,9 @@ class ClusterSpecWatch(TypedDict):
     """
 
 
+ClusterSpecUsageMetric: TypeAlias = str
+
+
 class DownloadSettings(TypedDict):
     stopped: bool
     """
@@ -449,6 +452,10 @@ class ProgramStatus(TypedDict):
     metrics: dict[str, float | str]
     """
     The last value of each metric since that start.
+    """
+    usage: NotRequired[dict[str, float | str]]
+    """
+    The values of the cluster's `usageMetrics` on this node.
     """
     metricsAgeMs: NotRequired[float]
     """
@@ -1060,6 +1067,10 @@ class ClusterFile(TypedDict):
     seed: NotRequired[str]
     """
     The random seed for programs. By default, a random one.
+    """
+    usageMetrics: NotRequired[list[str]]
+    """
+    Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.
     """
     restart: NotRequired[Literal['on-failure', 'never']]
     """
@@ -1852,6 +1863,10 @@ class ClusterSpec(TypedDict):
     watches: NotRequired[list[ClusterSpecWatch]]
     """
     Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.
+    """
+    usageMetrics: NotRequired[list[ClusterSpecUsageMetric]]
+    """
+    Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.
     """
     messageClock: NotRequired[Literal['shared', 'estimated']]
     """

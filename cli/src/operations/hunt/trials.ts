@@ -39,7 +39,14 @@ export function trialRunner(
     const run = study.runs[0]!;
     const { plan, scenario } = run.variant;
     const bundle = new BundleWriter(join(folder.path, labelOf(trial).replace(' ', '-')), scenario);
-    const options = { seed: run.seed, scenario, flags, note: board.note, bundle: bundle.draft };
+    const options = {
+      seed: run.seed,
+      scenario,
+      flags,
+      note: board.note,
+      bundle: bundle.draft,
+      discardsPassed: true,
+    };
     const isBaseline = trial.phase === 'baseline';
     const runsAtOnce = { sum: 0, samples: 0 };
     const jobsAtStart = jobs.count;

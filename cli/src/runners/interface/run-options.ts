@@ -24,6 +24,8 @@ export interface RunOptions extends RunnerOptions {
   readonly listener: RunListener;
   /** The folder in which the bundle is being written. */
   readonly bundle?: string;
+  /** Whether the caller deletes the bundle of a run that passes. `--keep-data` then copies nothing into it. */
+  readonly discardsPassed?: boolean;
   /** Whether a control API must keep all other runs away from this run of a worker, also those of other users. */
   readonly isAlone?: boolean;
 }

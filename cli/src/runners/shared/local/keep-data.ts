@@ -1,4 +1,4 @@
-/** `--keep-data`: copies the data folders of a failed run's programs into its bundle. */
+/** `--keep-data`: copies the data folders of a run's programs into its bundle. */
 import { chmod, copyFile, lstat, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ApiClient, BUNDLE_DATA, isRunning, type NodeView } from '@skep/contract';

@@ -37,14 +37,15 @@ export async function runOnMachines(
     };
     const scratch = join(session.directory, 'content');
     let kept: KeptData = { slots: [], warnings: [] };
-    const copyData = async () => {
+    const copyData = async (verdict: RunRecord['verdict']) => {
+      if (verdict === 'passed' && options.discardsPassed) return;
       kept = await keepData({ api: session.api, cluster: 'run', clock: host.clock, signal }, bundle!);
     };
-    const onFailed = flags.keepData ? copyData : undefined;
+    const onVerdict = flags.keepData ? copyData : undefined;
     const record = await runOnCluster(
       plan,
       { host, api: session.api, listener: { ...listener, onProgress } },
-      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal, onFailed },
+      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal, onVerdict },
     );
     if (record.verdict === 'inconclusive' && bundle !== undefined)
       await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);
