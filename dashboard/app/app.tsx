@@ -23,7 +23,6 @@ const NEW_CLUSTER = '+';
 const view = computed(() => route.value.view ?? 'cluster');
 const wantedCluster = computed(() => route.value.cluster);
 const wantedRun = computed(() => route.value.run);
-const isRunLink = computed(() => route.value.from === 'run');
 
 export const App = () => (
   <>
@@ -116,18 +115,12 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
       </div>
     </Empty>
   );
-  const noRun = (
-    <Empty title="The run has no nodes now">
-      <p>It is about to start, or it has ended. The terminal shows its progress and its results.</p>
-    </Empty>
-  );
-  const nothing = endedRun ? runEnded : isRunLink.value ? noRun : noCluster;
+  const nothing = endedRun ? runEnded : noCluster;
   const loading = (
     <Empty title={error ? 'This run cannot be replayed' : 'Loading…'}>
       <Problem text={error ?? listError} />
     </Empty>
   );
-  const isLost = listError !== undefined || player?.live?.lostAtMs.value !== undefined;
   const hasNothing = run === undefined && clusters !== undefined && cluster === undefined;
   return (
     <>
@@ -149,12 +142,6 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
         <Views hasStudies={hasStudies} player={player} />
       </Bar>
       <main>
-        {isRunLink.value && isLost && (
-          <p class="lost">
-            <b role="alert">The connection is lost.</b> The run may have ended. The terminal shows its
-            results.
-          </p>
-        )}
         {player?.live && <Refresher key={cluster?.uid} player={player} live={player.live} />}
         {view.value === 'experiments' ? (
           <ExperimentsView />
@@ -200,7 +187,7 @@ export function Playing({ player, loading }: { player: Player; loading: Componen
   const lostAtMs = player.live?.lostAtMs.value;
   return (
     <div class={lostAtMs === undefined ? 'playing' : 'playing stale'}>
-      {lostAtMs !== undefined && !isRunLink.value && <ConnectionLost lostAtMs={lostAtMs} />}
+      {lostAtMs !== undefined && <ConnectionLost lostAtMs={lostAtMs} />}
       {!isReady ? (
         loading
       ) : view.value === 'files' ? (

@@ -1,6 +1,20 @@
 import { render } from 'preact';
-import { App } from './app.tsx';
-import { connectToServer } from './shell/session.ts';
+import { App, Overlays } from './app.tsx';
+import { CommandPage } from './command/command-page.tsx';
+import { route } from './shell/route.ts';
+import { connectToServer, session } from './shell/session.ts';
+
+function Root() {
+  const isCommand = typeof session.value === 'object' && route.peek().from === 'run';
+  return isCommand ? (
+    <>
+      <CommandPage />
+      <Overlays />
+    </>
+  ) : (
+    <App />
+  );
+}
 
 connectToServer();
-render(<App />, document.getElementById('app')!);
+render(<Root />, document.getElementById('app')!);

@@ -86,7 +86,7 @@ const cliLayers = [
   ['commands'],
   ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
   ['operations/run', 'operations/cluster'],
-  ['operations/assignment'],
+  ['operations/assignment', 'operations/watch'],
   ['operations/scenario', 'operations/daemon', 'operations/torrent'],
   ['runners/registry'],
   ['sim', 'process', 'docker', 'kubernetes', 'aws'].map((name) => `runners/${name}`),

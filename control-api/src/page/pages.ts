@@ -40,14 +40,26 @@ export function createPages(
   return {
     // The dashboard's own script may add scripts. With 'self', markup could run any file that this server sends.
     dashboard: page(compute, html.dashboard, { script: "'strict-dynamic'" }),
-    pictures: Object.entries(html.pictures).map(([name, text]) => [
-      `/${name}`,
-      () => new Response(text, { headers: { 'content-type': 'text/javascript' } }),
-    ]),
+    pictures: scripts(html.pictures),
     docs: page(compute, html.docs, { script: "'self'", style: "'self' 'unsafe-inline'" }),
     swaggerUi: (name) =>
       new Response(inChunks(fileOf(name)), { headers: { 'content-type': swaggerUiFiles[name] } }),
   };
+}
+
+/** The dashboard as `skep run` serves it, by path. It shows reports in a frame, which inherits its policy for styles. */
+export function commandPages(
+  compute: Pick<Compute, 'hash'>,
+  html: string,
+  pictures: Record<string, string>,
+): Map<string, () => Response> {
+  const dashboard = page(compute, html, { script: "'strict-dynamic'", style: "'unsafe-inline'" });
+  return new Map([['/', dashboard], ...scripts(pictures)]);
+}
+
+function scripts(texts: Record<string, string>): Pages['pictures'] {
+  const headers = { 'content-type': 'text/javascript' };
+  return Object.entries(texts).map(([name, text]) => [`/${name}`, () => new Response(text, { headers })]);
 }
 
 /** Streams a file, so that a slow client costs one chunk of memory instead of a full copy. */
@@ -80,7 +92,8 @@ function page(
   const policy = [
     "default-src 'none'",
     `script-src ${allowed('script')}`,
-    `style-src ${allowed('style')}`,
+    // Browsers ignore 'unsafe-inline' beside a hash.
+    `style-src ${sources.style ?? allowed('style')}`,
     "connect-src 'self'",
     "img-src 'self' data: blob:",
     "base-uri 'none'",

@@ -1,5 +1,8 @@
 /** The Cluster view. */
+
+import { verdictWords } from '@skep/contract/study/command-state';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
+import type { Words } from '../model/headline.ts';
 import { isRunning, type NodeMoment } from '../model/moment.ts';
 import { Action, Dialog, show } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
@@ -36,13 +39,21 @@ export function ClusterView({ player }: { player: Player }) {
   );
 }
 
+/** The nodes of a failed run may look well, so a kept cluster leads with its verdict. */
+function wordsOf(player: Player, view: View): Words {
+  const words = view.headlineOf(player);
+  const { judged } = player.recording;
+  if (judged === undefined || judged.atMs > player.timeMs.value) return words;
+  return [`The run ${verdictWords[judged.data.verdict]}. ${words[0]}`, judged.data.reason];
+}
+
 function Headline({ player, view }: { player: Player; view: View }) {
-  const [headline, ...background] = view.headlineOf(player);
+  const [headline, ...background] = wordsOf(player, view);
   const announcer = useRef<HTMLParagraphElement>(null);
   // Screen readers get only the main sentence, and not too often.
   useEffect(() => {
     const timer = setInterval(() => {
-      const [text] = view.headlineOf(player);
+      const [text] = wordsOf(player, view);
       if (announcer.current!.textContent !== text) announcer.current!.textContent = text;
     }, ANNOUNCE_EVERY_MS);
     return () => clearInterval(timer);

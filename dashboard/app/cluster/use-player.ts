@@ -7,7 +7,7 @@ import { Player } from './player.ts';
 import { LiveSource, loadRun } from './source.ts';
 
 /** Returns the player of a recorded run, or else of a live cluster. It is undefined while it loads. */
-export function usePlayer(run: string | undefined, cluster: ClusterView | undefined) {
+export function usePlayer(run: string | undefined, cluster: ClusterView | undefined, load = loadRun) {
   const key = run ?? cluster?.uid;
   const [state, setState] = useState<{ key?: string; player?: Player; error?: string }>({});
   const [restarts, setRestarts] = useState(0);
@@ -16,7 +16,7 @@ export function usePlayer(run: string | undefined, cluster: ClusterView | undefi
     if (key === undefined) return;
     let isCurrent = true;
     let player: Player | undefined;
-    (run === undefined ? Promise.resolve(new LiveSource(cluster!)) : loadRun(run)).then(
+    (run === undefined ? Promise.resolve(new LiveSource(cluster!)) : load(run)).then(
       (source) => {
         if (source instanceof LiveSource) source.onOutdated = () => setRestarts(restarts + 1);
         player = new Player(source);

@@ -60,6 +60,11 @@ function load(name: string): void {
   document.head.append(script);
 }
 
+/** Loads all pictures now, instead of when their tabs open. */
+export function loadPictures(): void {
+  for (const name of Object.keys(tabs)) if (!requested.has(name)) load(name);
+}
+
 /** Returns the view of the open tab, or one that says why it is missing. */
 export function useView(player: Player): View {
   const name = useComputed(() => player.moment.value && openTab(player)).value;

@@ -114,6 +114,7 @@ interface StripProps {
 
 /** One dot per run. A dot is a link to the run's replay. A run without a value goes to the right end. */
 export function Strip({ runs, metric, range: [low, high], limit, colour }: StripProps) {
+  const whenInfinite = metric && metricNamed(metric as RunMetricName).whenInfinite;
   const x = (value: number | undefined) =>
     `${value === undefined ? 98 : 3 + 90 * (high > low ? (value - low) / (high - low) : 0.5)}%`;
   return (
@@ -123,7 +124,9 @@ export function Strip({ runs, metric, range: [low, high], limit, colour }: Strip
         <line class="limit" x1={x(limit)} x2={x(limit)} y2="34" />
       )}
       {runs.map(({ id, seed, verdict, values: { [metric]: value } }, place) => {
-        const label = `Seed ${seed}: ${value === undefined ? 'no value' : formatValue(metric, value)}, ${verdict}. Replay it.`;
+        // An inconclusive run has no values at all.
+        const lack = (verdict !== 'inconclusive' && whenInfinite) || 'no value';
+        const label = `Seed ${seed}: ${value === undefined ? lack : formatValue(metric, value)}, ${verdict}. Replay it.`;
         return (
           <a
             key={id}

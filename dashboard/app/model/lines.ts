@@ -2,6 +2,7 @@
 
 import { type FaultSpan, machineOf, type Story, type StoryEvent } from '@skep/contract/events/story';
 import { faultWords } from '@skep/contract/faults/kinds';
+import { verdictWords } from '@skep/contract/study/command-state';
 import { countOf, formatDuration } from './format.ts';
 
 /** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */
@@ -77,6 +78,11 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
   switch (kind) {
     case 'cluster-created':
       return ['new', 'The cluster was created.'];
+    case 'run-judged':
+      return [
+        data.verdict === 'failed' ? 'dead' : 'gone',
+        `The run ${verdictWords[data.verdict]}. ${data.reason}`,
+      ];
     case 'cluster-deleting':
       return ['gone', 'The cluster is being deleted.'];
     case 'node-added':

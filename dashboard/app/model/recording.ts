@@ -46,7 +46,10 @@ const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
 
 export class Recording {
   readonly name: string;
-  readonly startMs: number;
+  /** The zero of the page's clock. It moves once, when the timeline of a live run starts. */
+  startMs: number;
+  /** The verdict of the run that has kept this cluster. */
+  judged: Extract<StoryEvent, { kind: 'run-judged' }> | undefined;
   /** Infinite for a live cluster. */
   readonly endMs: number;
   /** Known for a live cluster. */
@@ -139,6 +142,8 @@ export class Recording {
     const life = programLives[kind];
     if (life)
       this.programs.set(slot, [...(this.programs.get(slot) ?? []).slice(-999), { atMs, life, generation }]);
+    if (event.kind === 'timeline-started' && this.isLive) this.startMs = event.data.zeroMs;
+    if (event.kind === 'run-judged') this.judged = event;
     if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
     if (event.kind === 'torrent-added' && !this.torrents.has(event.data.infoHash))
       this.setTorrent({ ...event.data, lengthBytes: 0 });

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { Action, copy } from './dialog.tsx';
-import { linkTo, type Route } from './route.ts';
+import { linkTo, type Route, route } from './route.ts';
 import { session } from './session.ts';
 import { hexagon } from './sign.tsx';
 import { RoleButton } from './sign-in.tsx';
@@ -22,7 +22,7 @@ export function Bar({ children, linked }: { children?: ComponentChildren; linked
       </div>
       {children}
       <div class="end">
-        {isSignedIn && <RoleButton />}
+        {isSignedIn && (route.peek().from === 'run' ? <small>Read-only</small> : <RoleButton />)}
         {linked && <Action onClick={() => copy(linkTo(linked()), 'the link')}>Copy link</Action>}
         <button
           type="button"

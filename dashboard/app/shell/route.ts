@@ -7,7 +7,7 @@ export interface Route {
   /** A finished run to replay instead of the cluster. */
   readonly run?: string;
   readonly study?: string;
-  /** `run` marks a link from `skep run`, which stops working when the run or the study ends. */
+  /** `run` marks a page that `skep run` or `skep hunt` serves, instead of a control API. */
   readonly from?: string;
   /** A second study to show beside `study`. */
   readonly compare?: string;

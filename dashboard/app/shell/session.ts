@@ -29,7 +29,8 @@ function fetchWith(tokenOf: () => string | undefined): Fetch {
   return (url, { timeoutMs = REQUEST_TIMEOUT_MS, signal: given, headers, ...init }) => {
     const timeout = Number.isFinite(timeoutMs) ? AbortSignal.timeout(timeoutMs) : undefined;
     const signal = AbortSignal.any([given, timeout].filter((each) => each !== undefined));
-    return fetch(url, {
+    // A relative URL also works under the path of a reverse proxy.
+    return fetch(`.${url}`, {
       ...init,
       signal,
       headers: { ...headers, authorization: `Bearer ${tokenOf() ?? ''}` },
@@ -137,6 +138,13 @@ export function connectToServer(): void {
 export function connectTo(simulated: Fetch): void {
   send = simulated;
   session.value = 'simulated';
+}
+
+/** Reads a path that is not in the endpoint table, without a time limit. Rejects if the server refuses. */
+export async function readPath(path: string): Promise<Response> {
+  const response = await send(path, { method: 'GET', headers: {}, timeoutMs: Infinity });
+  if (!response.ok) throw new Error(`The server answered ${path} with status ${response.status}.`);
+  return response;
 }
 
 /** Reads data that only a simulated cluster has, and for which the control API has no endpoint. */

@@ -1,6 +1,5 @@
 /** Decides from the arguments of `skep run` which runs to perform, where, and how many at a time. */
 import { existsSync, statSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import {
   bundleFiles,
@@ -21,6 +20,7 @@ import {
 import { readBundle, StudyFolder } from '@skep/experiments/node';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
+import { usableCores } from '../../basics/cores.ts';
 import { usageError } from '../../basics/failure.ts';
 import { placeOptions, type RunnerFlags, type StackFlags } from '../../runners/interface/flags.ts';
 import type { RunEstimate, Runner } from '../../runners/interface/runner.ts';
@@ -170,11 +170,10 @@ function requireCompatible(
     );
 }
 
-/** One job per core, as far as the memory allows. Slurm does not always hide the cores of other jobs. */
+/** One job per core, as far as the memory allows. */
 function defaultJobs({ env }: Context, estimates: readonly RunEstimate[]): number {
   const fitting = process.availableMemory() / Math.max(...estimates.map(({ memoryBytes }) => memoryBytes));
-  const granted = Number(env.SLURM_CPUS_PER_TASK) || Infinity;
   // Only Linux counts the file cache as available memory.
   const byMemory = process.platform === 'linux' ? Math.floor(fitting) : Infinity;
-  return Math.max(1, Math.min(availableParallelism(), granted, byMemory));
+  return Math.max(1, Math.min(usableCores(env), byMemory));
 }

@@ -1,11 +1,21 @@
+import { availableParallelism } from 'node:os';
 import type { Abilities } from '@skep/contract';
 import { expect, test } from 'vitest';
+import { usableCores } from '../../basics/cores.ts';
 import { Jobs, jobsFor } from './load.ts';
 
 test('the cores or the memory limit the number of jobs', () => {
   const busyShare = 0.15;
   expect(jobsFor({ busyShare, memoryShare: 0.01 })).toBe(4);
   expect(jobsFor({ busyShare, memoryShare: 0.3 })).toBe(2);
+});
+
+test('a hunt uses only the cores that Slurm grants', () => {
+  const cores = usableCores({ SLURM_CPUS_PER_TASK: '1' });
+  expect(new Jobs({ simulates: true } as Abilities, undefined, cores).count).toBe(1);
+  const jobs = new Jobs({ isLocal: true } as Abilities, undefined, cores);
+  jobs.adapt({ busyShare: 0.3 / availableParallelism(), memoryShare: 0.01 }, true, 1);
+  expect(jobs.count).toBe(2);
 });
 
 test('the number of jobs rises after two light runs in a row, and falls after an overload', () => {

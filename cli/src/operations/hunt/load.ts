@@ -25,14 +25,22 @@ export class Jobs {
   count: number;
   readonly max: number;
   readonly #adapts: boolean;
+  /** The hunt's share of the cores whose load the runs measure. */
+  readonly #coreShare: number;
   /** The number of runs that would have fitted, by the load of the previous run. */
   #fitted = 1;
   /** A run that starts while another ends seems to need no memory. So the first run's need counts for all. */
   #memoryShare = 0;
 
-  constructor({ isLocal = false, simulates }: Abilities, given: number | undefined) {
+  /** `cores` is the number of cores that the hunt may use. */
+  constructor(
+    { isLocal = false, simulates }: Abilities,
+    given: number | undefined,
+    cores = availableParallelism(),
+  ) {
     this.#adapts = isLocal && given === undefined;
-    this.count = given ?? (simulates ? availableParallelism() : 1);
+    this.count = given ?? (simulates ? cores : 1);
+    this.#coreShare = cores / availableParallelism();
     this.max = this.#adapts ? MAX_JOBS : this.count;
   }
 
@@ -40,7 +48,8 @@ export class Jobs {
   adapt(load: Load, isBaseline: boolean, countAtStart: number): void {
     if (!this.#adapts) return;
     if (isBaseline) this.#memoryShare = load.memoryShare;
-    const fitting = isOverload(load) ? 1 : jobsFor({ ...load, memoryShare: this.#memoryShare });
+    const busyShare = load.busyShare / this.#coreShare;
+    const fitting = isOverload(load) ? 1 : jobsFor({ ...load, busyShare, memoryShare: this.#memoryShare });
     if (isBaseline) this.count = fitting;
     // The runs that share an overload end at about the same time, and must lower the number only once.
     else if (isOverload(load)) this.count = Math.min(this.count, Math.max(1, countAtStart - 1));

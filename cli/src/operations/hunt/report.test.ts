@@ -1,6 +1,7 @@
 import { type Hunt, UsualLines } from '@skep/experiments/hunt';
 import { expect, it } from 'vitest';
 import type { Output } from '../../basics/terminal/output.ts';
+import { Watch } from '../watch/watch.ts';
 import { HuntReport } from './report.ts';
 
 const run = (verdict: string, entry: object, phase = 'long') => ({
@@ -28,6 +29,7 @@ function summaryOf(results: object[], settings: object = {}, more: object = {}):
     text: '',
     flags: {},
     runner: 'kubernetes',
+    watch: new Watch('hunt', 'test'),
     usualLines: new UsualLines(),
   }).print(output, true);
   return lines;

@@ -34,6 +34,7 @@ import type { Output } from '../../basics/terminal/output.ts';
 import { placeOptions } from '../../runners/interface/flags.ts';
 import { saving } from '../run/saving.ts';
 import { namedFiles } from '../scenario/program-files.ts';
+import type { Watch } from '../watch/watch.ts';
 import { labelOf } from './hunt-board.ts';
 import type { HuntFlags } from './options.ts';
 
@@ -44,6 +45,7 @@ interface Source {
   readonly flags: HuntFlags;
   readonly runner: string;
   readonly usualLines: UsualLines;
+  readonly watch: Watch;
 }
 
 const BUG_REPORT = 'finding.md';
@@ -110,6 +112,7 @@ export class HuntReport {
         }),
       );
     });
+    this.#showFindings();
     if (isNew) note(`  bug report    ${bugReport}`);
   }
 
@@ -209,6 +212,10 @@ export class HuntReport {
     // A hunt that has ended at its first run has tried nothing.
     if (results.length === 1 && problems.length > 0) blocks.pop();
     for (const { lines } of blocks) for (const line of ['', ...lines]) output.line(printable(line));
+    const [problem] = found.length > 0 ? [] : problems;
+    const reason = `${isComplete ? '' : 'It ended early. '}${problem?.text ?? this.#tried()[0]}`;
+    this.#showFindings();
+    this.#source.watch.conclude({ verdict, reason, folder: found[0]?.bundle ?? problem?.result.bundle });
     const warnings = runWarnings(results.map(({ record }) => record));
     if (this.#hunt.isBudgetSpent)
       warnings.push('The hunt ended early, because its next run could have exceeded --instance-hours.');
@@ -228,6 +235,10 @@ export class HuntReport {
       details: lines.join('\n'),
     }));
     if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
+  }
+
+  #showFindings(): void {
+    this.#source.watch.setFindings(this.#hunt.findings.map((finding) => this.#sentence(finding)));
   }
 
   #sentence(finding: Finding): string {

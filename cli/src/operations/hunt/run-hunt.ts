@@ -4,13 +4,16 @@ import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { runSizeOf } from '@skep/experiments';
-import { Hunt, type HuntPort, type Trial, UsualLines } from '@skep/experiments/hunt';
+import { Hunt, type HuntPort, type Trial, timelineInWords, UsualLines } from '@skep/experiments/hunt';
 import type { Context } from '../../basics/context.ts';
+import { usableCores } from '../../basics/cores.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { packFiles } from '../scenario/program-files.ts';
 import { runSetup } from '../scenario/setup.ts';
+import { withLink } from '../watch/link.ts';
+import { Watch } from '../watch/watch.ts';
 import { Budget, HOUR_MS } from './budget.ts';
-import { createHuntBoard } from './hunt-board.ts';
+import { createHuntBoard, labelOf } from './hunt-board.ts';
 import { HuntFolder } from './hunt-folder.ts';
 import { Jobs } from './load.ts';
 import { assignHunt, type HuntAssignment, type HuntFlags } from './options.ts';
@@ -19,20 +22,29 @@ import { trialRunner } from './trials.ts';
 
 /** Returns the exit status. Rejects with `CliError` or `Interrupted`, after it has reported its findings. */
 export async function runHunt(context: Context, file: string, given: HuntFlags): Promise<number> {
-  const { host, output, interrupts } = context;
   const assignment = await assignHunt(context, file, given);
-  const { flags, runner, study, plan, limitHours } = assignment;
-  if (limitHours !== undefined) output.note(await describeLimit(context, assignment, limitHours));
+  const { runner, study, plan, limitHours } = assignment;
+  if (limitHours !== undefined) context.output.note(await describeLimit(context, assignment, limitHours));
   const text = readFileSync(file, 'utf8');
   await runSetup(context, file, plan.setup);
   await packFiles(file, study.variants, runner.name);
+  const watch = new Watch('hunt', plan.name);
+  return withLink(context, runner, watch, () => performHunt(context, assignment, text, watch));
+}
 
+async function performHunt(context: Context, assignment: HuntAssignment, text: string, watch: Watch) {
+  const { host, output, interrupts, env } = context;
+  const { file, flags, runner, plan, limitHours } = assignment;
   const folder = new HuntFolder(assignment.path);
-  const jobs = new Jobs(runner.abilities, flags.jobs);
+  const jobs = new Jobs(runner.abilities, flags.jobs, usableCores(env));
   const budget = new Budget(host.clock, limitHours);
   const planOf = (trial: Trial) => assignment.planOf(trial).variants[0]!.plan;
   const port: HuntPort = {
-    run: (trial, cancel) => budget.spend(planOf(trial), () => runTrial(trial, cancel)),
+    run(trial, cancel) {
+      watch.start(trial, labelOf(trial), timelineInWords(trial.timeline, hunt.targets));
+      const result = budget.spend(planOf(trial), () => runTrial(trial, cancel));
+      return result.finally(() => watch.stop(trial, 'cancelled'));
+    },
     canAfford: (trial) => budget.allows(planOf(trial)),
     now: () => host.clock.now(),
     jobs: () => jobs.count,
@@ -46,11 +58,11 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   const hunt = new Hunt(plan, port, assignment.search);
   const board = createHuntBoard(context, hunt, assignment, jobs);
   const usualLines = new UsualLines();
-  const report = new HuntReport(hunt, { file, text, flags, runner: runner.name, usualLines });
+  const report = new HuntReport(hunt, { file, text, flags, runner: runner.name, usualLines, watch });
 
   setMaxListeners(0, interrupts.signal);
   const workers = await runner.runs.workers(context, { flags, note: board.note }, jobs.max);
-  const runTrial = trialRunner(context, assignment, { workers, jobs, folder, board, usualLines });
+  const runTrial = trialRunner(context, assignment, { workers, jobs, folder, board, usualLines, watch });
   const noteDeletion = () => board.note('Deleting the machines. Press Ctrl-C again to stop waiting.');
   if (runner.billing) interrupts.signal.addEventListener('abort', noteDeletion);
   let isComplete = false;

@@ -7,8 +7,9 @@ import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import type { RunWorker } from '../../runners/interface/run-options.ts';
+import type { LiveCluster, RunWorker } from '../../runners/interface/run-options.ts';
 import { hasOtherCode } from '../scenario/program-files.ts';
+import type { Watch } from '../watch/watch.ts';
 import { type HuntBoard, labelOf } from './hunt-board.ts';
 import type { HuntFolder } from './hunt-folder.ts';
 import type { Jobs } from './load.ts';
@@ -19,6 +20,7 @@ interface TrialParts {
   readonly jobs: Jobs;
   readonly folder: HuntFolder;
   readonly board: HuntBoard;
+  readonly watch: Watch;
   /** Learns the logs of the runs that pass without faults. */
   readonly usualLines: UsualLines;
 }
@@ -27,7 +29,7 @@ interface TrialParts {
 export function trialRunner(
   context: Context,
   { file, flags, planOf }: HuntAssignment,
-  { workers, jobs, folder, board, usualLines }: TrialParts,
+  { workers, jobs, folder, board, usualLines, watch }: TrialParts,
 ): HuntPort['run'] {
   const idle = [...workers];
   const running = new Map<Trial, number>();
@@ -39,11 +41,13 @@ export function trialRunner(
     const run = study.runs[0]!;
     const { plan, scenario } = run.variant;
     const bundle = new BundleWriter(join(folder.path, labelOf(trial).replace(' ', '-')), scenario);
+    const onLive = (live: LiveCluster) => watch.connect(trial, live);
     const options = {
       seed: run.seed,
       scenario,
       flags,
       note: board.note,
+      onLive,
       bundle: bundle.draft,
       discardsPassed: true,
     };
@@ -83,6 +87,7 @@ export function trialRunner(
       parallel.delete(trial);
       idle.push(worker);
     });
+    watch.finish(trial, { record, path });
     if (path !== undefined) folder.unused.add(path);
     else if (record.verdict !== 'passed')
       throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
+import { MAX_REASON_LENGTH, type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/node';
 import { version } from '@skep/host/version';
 import { deleteCluster } from '../../api/delete-cluster.ts';
@@ -15,6 +15,7 @@ import type { RunOptions } from '../../runners/interface/run-options.ts';
 import { chosenRunner } from '../../runners/registry.ts';
 import { pageAddress } from '../daemon/connect.ts';
 import { connectOrStart } from '../daemon/start.ts';
+import { reasonOf } from '../watch/watch.ts';
 
 const REMOVAL_MS = 60_000;
 
@@ -22,7 +23,7 @@ const REMOVAL_MS = 60_000;
 export async function runKeeping(
   context: Context,
   plan: ScenarioPlan,
-  { seed, flags, listener, note, onWatchable }: RunOptions,
+  { seed, flags, listener, note, onLive }: RunOptions,
   onKept: (lines: string[]) => void,
 ): Promise<RunRecord> {
   const { host, interrupts, env } = context;
@@ -33,7 +34,7 @@ export async function runKeeping(
   let isKept = false;
   try {
     await sendPacks(api, plan.packs, signal);
-    await onWatchable?.(connection, { cluster });
+    onLive?.({ server: connection, cluster });
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {
       showObstacle(progress.obstacle);
@@ -57,6 +58,11 @@ export async function runKeeping(
     );
     const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
     isKept = record.verdict !== 'passed' && nodes.length > 0;
+    const body = { verdict: record.verdict, reason: reasonOf(record).slice(0, MAX_REASON_LENGTH) };
+    if (isKept)
+      await api
+        .recordVerdict({ params: { cluster }, body })
+        .catch(() => note('The dashboard did not get the verdict.'));
     const blamed = record.expectations.flatMap(({ violation }) => violation?.slot ?? []);
     // A program that fails at its start leaves no violation, because the timeline never began.
     const failed = nodes.filter(({ program }) => program?.state === 'failed').map((node) => node.slot);

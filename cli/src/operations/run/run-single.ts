@@ -1,23 +1,31 @@
 /** Performs a single run in this process, and shows its events as they happen. */
 import { join } from 'node:path';
-import { BUNDLE_DATA, MERGED_LOG, studyFiles } from '@skep/contract';
+import { BUNDLE_DATA, MERGED_LOG, type RunRecord, studyFiles } from '@skep/contract';
 import { BundleWriter, LineFile, performRun, type RunListener } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { caseOfRun, writeJunit } from '../../basics/junit.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
+import type { LiveCluster } from '../../runners/interface/run-options.ts';
 import type { Assignment } from '../assignment/assignment.ts';
 import { hasOtherCode } from '../scenario/program-files.ts';
+import { withLink } from '../watch/link.ts';
+import { reasonOf, Watch } from '../watch/watch.ts';
 import { RunBoard } from './run-board.ts';
 import { saving } from './saving.ts';
 import { interruptionLines, summaryLines } from './summary.ts';
-import { linkPrinter } from './watch-link.ts';
 
 /** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
-export async function runSingle(
+export function runSingle(context: Context, assignment: Assignment): Promise<number> {
+  const watch = new Watch('run', assignment.study.name);
+  return withLink(context, assignment.runner, watch, () => performSingle(context, assignment, watch));
+}
+
+async function performSingle(
   context: Context,
   { file, study, runs, runner, path, flags }: Assignment,
+  watch: Watch,
 ): Promise<number> {
   const { host, output } = context;
   const run = runs[0]!;
@@ -31,12 +39,17 @@ export async function runSingle(
   const advice: string[] = [];
   const measure = async (listener: RunListener) => {
     const note = (text: string) => terminal.print(text);
-    const onWatchable = linkPrinter(output, note, 'the run');
-    const options = { seed, scenario, flags, listener, note, onWatchable, bundle: bundle.draft };
+    const onLive = (live: LiveCluster) => watch.connect(run, live);
+    const options = { seed, scenario, flags, listener, note, onLive, bundle: bundle.draft };
     if (!flags.keep) return runner.runs.run(context, plan, options);
     const { runKeeping } = await import('./kept-run.ts');
     return runKeeping(context, plan, options, (lines) => advice.push(...lines));
   };
+  const showResult = (record: RunRecord, folder: string | undefined) => {
+    watch.finish(run, { record, path: folder });
+    watch.conclude({ verdict: record.verdict, reason: reasonOf(record), folder });
+  };
+  watch.start(run, `${plan.name} seed ${seed}`);
   try {
     if (bundle.failure !== undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure);
     trace = saving(() => (flags.trace === undefined ? undefined : new LineFile(flags.trace)));
@@ -53,11 +66,13 @@ export async function runSingle(
         ...(trace && { onTrace: (entry) => saving(() => trace?.add(JSON.stringify(entry))) }),
       },
       onInterrupted(place, record) {
+        showResult(record, place);
         board.settle();
         for (const line of interruptionLines(place, record)) output.note(line);
       },
     });
     board.settle();
+    showResult(record, place);
     for (const line of summaryLines(record)) output.line(line);
     if (place !== undefined) {
       output.line(`  bundle        ${place}`);

@@ -9,6 +9,7 @@ import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { type RunFlags, runCommandFor } from '../assignment/assignment.ts';
 import { saving } from '../run/saving.ts';
+import type { Watch } from '../watch/watch.ts';
 import { studySummaryLines } from './study-summary.ts';
 
 const MAX_LISTED = 20;
@@ -19,6 +20,7 @@ export function concludeStudy(
   folder: StudyFolder,
   runs: readonly PlannedRun[],
   { junit, ...flags }: RunFlags = {},
+  watch?: Watch,
 ): number {
   const summary = analyse(saving(() => folder.publish()));
   const { path, study } = folder;
@@ -29,6 +31,9 @@ export function concludeStudy(
   const verdict = isWhole ? summary.verdict : ownVerdict;
   const report = join(path, studyFiles.report);
   const logged = [...(by.failed ?? []), ...(by.inconclusive ?? [])].find((run) => folder.recordOf(run)?.logs);
+  const part = `This part, ${runs.length} of ${study.runs.length} runs: ${verdict}`;
+  const reason = isWhole ? `${summary.headline} ${summary.failure || summary.sentence}` : `${part}.`;
+  watch?.conclude({ verdict, reason, folder: path });
   const lines = [
     ...studySummaryLines(summary),
     ...(['failed', 'inconclusive', 'missing'] as const).flatMap((kind) => listRuns(kind, by[kind] ?? [])),
@@ -36,7 +41,7 @@ export function concludeStudy(
     ...(by.inconclusive
       ? ['That uses saved copies. If you change a file, run the scenario again instead.']
       : []),
-    isWhole ? verdict : `This part, ${runs.length} of ${study.runs.length} runs: ${verdict}`,
+    isWhole ? verdict : part,
     `  table         ${join(path, studyFiles.table)}`,
     `  report        ${report}`,
     ...(logged ? [`  log           ${join(folder.bundleOf(logged), MERGED_LOG)}`] : []),

@@ -13,23 +13,28 @@ import type { RunWorker, StudyRunOptions } from '../../runners/interface/run-opt
 import { type Assignment, runCommandFor } from '../assignment/assignment.ts';
 import { saving } from '../run/saving.ts';
 import { interruptionLines } from '../run/summary.ts';
-import { linkPrinter } from '../run/watch-link.ts';
+import { withLink } from '../watch/link.ts';
+import { Watch } from '../watch/watch.ts';
 import { concludeStudy } from './conclusion.ts';
 import { earlierFolder, openFolder } from './resume.ts';
 import { runLabel, StudyBoard } from './study-board.ts';
 
 /** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
 export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
-  return concludeStudy(
-    context.output,
-    await performStudy(context, assignment),
-    assignment.runs,
-    assignment.flags,
-  );
+  const { study, runner, runs, flags } = assignment;
+  const watch = new Watch('study', study.name);
+  return withLink(context, runner, watch, async () => {
+    const folder = await performStudy(context, assignment, watch);
+    return concludeStudy(context.output, folder, runs, flags, watch);
+  });
 }
 
 /** Like `runStudy`, but leaves the tables, the report and the verdict to the caller. */
-export async function performStudy(context: Context, assignment: Assignment): Promise<StudyFolder> {
+export async function performStudy(
+  context: Context,
+  assignment: Assignment,
+  watch?: Watch,
+): Promise<StudyFolder> {
   const { host, output } = context;
   const { study, runs, runner, flags } = assignment;
   const earlier = earlierFolder(assignment);
@@ -61,11 +66,23 @@ export async function performStudy(context: Context, assignment: Assignment): Pr
     flags,
     jobs,
     note,
-    onWatchable: linkPrinter(output, note, 'the study'),
-    onStart: (run) => board.update(run),
-    onQueued: (run) => board.postpone(run),
+    onStart(run) {
+      watch?.start(run, runLabel(run));
+      board.update(run);
+    },
+    onLive(run, live) {
+      watch?.start(run, runLabel(run));
+      watch?.connect(run, live);
+    },
+    onQueued(run) {
+      watch?.stop(run, 'postponed');
+      board.postpone(run);
+    },
     onProgress: (run, progress) => board.update(run, progress),
     onFinish: (run, { record, path }) => {
+      // A control API may have finished the run before this command saw it start.
+      watch?.start(run, runLabel(run));
+      watch?.finish(run, { record, path });
       if (record.interrupted && path)
         for (const line of interruptionLines(path, record)) terminal.print(line);
       else board.finish(run, record);
@@ -125,20 +142,20 @@ function runOnWorker(
   context: Context,
   folder: StudyFolder,
   run: PlannedRun,
-  { flags, note, onProgress, onFinish }: StudyRunOptions,
+  { flags, note, onLive, onProgress, onFinish }: StudyRunOptions,
   { worker, parallel }: { worker: RunWorker; parallel: ParallelRuns<PlannedRun> },
 ): Promise<SavedRun> {
   parallel.add(run);
   const { plan, scenario } = run.variant;
   const bundle = folder.begin(run);
-  const onWatchable = linkPrinter(context.output, note, runLabel(run));
-  const options = { seed: run.seed, scenario, flags, note, onWatchable, bundle: bundle.draft };
+  const options = { seed: run.seed, scenario, flags, note, bundle: bundle.draft };
   return performRun({
     study: folder.study,
     run,
     bundle,
     signal: context.interrupts.signal,
-    measure: (listener) => worker.run(context, plan, { ...options, listener }),
+    measure: (listener) =>
+      worker.run(context, plan, { ...options, listener, onLive: (live) => onLive(run, live) }),
     watcher: { onProgress: (progress) => onProgress(run, progress) },
     tolerates: () => true,
     onInterrupted: (path, record) => onFinish(run, { path, record }),

@@ -4,16 +4,15 @@ import type { RunListener, SavedRun } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import type { RunnerFlags, StackFlags } from './flags.ts';
 
-/** Called when the dashboard of `server` can show a run or a study on `page`. Never rejects. */
-export type OnWatchable = (
-  server: { readonly api: ApiClient; readonly url: string },
-  page: { cluster: string } | { view: 'experiments'; study: string },
-) => Promise<void>;
+/** The cluster of a run, and its control API. The cluster may not exist yet. */
+export interface LiveCluster {
+  readonly server: { readonly api: ApiClient; readonly url: string };
+  readonly cluster: string;
+}
 
 export interface RunnerOptions {
   readonly flags: RunnerFlags & Partial<StackFlags>;
   readonly note: (text: string) => void;
-  readonly onWatchable?: OnWatchable;
 }
 
 /** The options of one run. */
@@ -22,6 +21,8 @@ export interface RunOptions extends RunnerOptions {
   /** The text of a scenario file that gives the plan. */
   readonly scenario: string;
   readonly listener: RunListener;
+  /** Tells where the run can be watched. May be called several times. */
+  readonly onLive?: (live: LiveCluster) => void;
   /** The folder in which the bundle is being written. */
   readonly bundle?: string;
   /** Whether the caller deletes the bundle of a run that passes. `--keep-data` then copies nothing into it. */
@@ -35,6 +36,8 @@ export interface StudyRunOptions extends RunnerOptions {
   /** Max runs at a time. */
   readonly jobs: number;
   onStart(run: PlannedRun): void;
+  /** See `RunOptions.onLive`. */
+  onLive(run: PlannedRun, live: LiveCluster): void;
   /** Called for a run that had started, and must wait again. */
   onQueued(run: PlannedRun): void;
   onProgress(run: PlannedRun, progress: Partial<ExperimentProgress>): void;

@@ -27,7 +27,7 @@ export async function runOnMachines(
     await session.start();
     await sendPacks(session.api, plan.packs, signal);
     session.expectCluster();
-    await options.onWatchable?.(session, { cluster: 'run' });
+    options.onLive?.({ server: session, cluster: 'run' });
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {
       showObstacle(progress.obstacle);

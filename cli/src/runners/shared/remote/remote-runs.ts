@@ -40,20 +40,24 @@ export async function runRemotely(
   await session.requireRoom?.([plan], 1);
   return withSession(context, session, options, async (open) => {
     await sendPacks(session.api, plan.packs, context.interrupts.signal);
-    return runOnce(context, open(newId()), plan, options);
+    return runOnce(context, session, open(newId()), plan, options);
   });
 }
 
 async function runOnce(
   { interrupts }: Context,
+  server: RemoteSession,
   remote: RemoteStudy,
   { packs }: ScenarioPlan,
-  { scenario, seed, listener, jobs }: RunOptions & { readonly jobs?: number },
+  { scenario, seed, listener, jobs, onLive }: RunOptions & { readonly jobs?: number },
 ): Promise<RunRecord> {
   let record: RunRecord | undefined;
   await remote.create({ scenario, seed, repeats: 1, packs, jobs });
   await remote.follow({
-    onProgress: ({ progress = {} }) => listener.onProgress(progress),
+    onProgress({ cluster, progress = {} }) {
+      onLive?.({ server, cluster });
+      listener.onProgress(progress);
+    },
     onFinish: async (run) => {
       record = await remote.download(run, listener);
       // After Ctrl-C, `follow` rejects even if the run has just finished.
@@ -87,7 +91,7 @@ export async function remoteWorkers(
     const parts = { api: session.api, clock: host.clock, interrupts: context.interrupts, note: options.note };
     const remote = new RemoteStudy({ ...parts, isQuiet: true }, newId());
     const jobs = options.isAlone ? 1 : count;
-    return runOnce(context, remote, plan, { ...options, jobs }).finally(() => remote.discard());
+    return runOnce(context, session, remote, plan, { ...options, jobs }).finally(() => remote.discard());
   };
   return Array(count).fill({ run, close });
 }
@@ -113,7 +117,7 @@ export async function runStudyRemotely(
   return withSession(context, session, options, async (open) => {
     const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
     if (earlier && (await earlier.exists()))
-      await earlier.follow(collector(earlier, folder, missing, options));
+      await earlier.follow(collector(session, earlier, folder, missing, options));
     if (missing.size > 0) {
       const { packs } = runs[0]!.variant.plan;
       await sendPacks(session.api, packs, context.interrupts.signal);
@@ -121,13 +125,14 @@ export async function runStudyRemotely(
       const remote = open(id);
       writeFileSync(pending, id, { flush: true });
       await remote.create({ scenario, seed, vary, repeats, packs, jobs, only: [...missing.keys()] });
-      await remote.follow(collector(remote, folder, missing, options));
+      await remote.follow(collector(session, remote, folder, missing, options));
     }
   });
 }
 
 /** Saves each run in `missing` when it has finished, and removes it from `missing`. */
 function collector(
+  server: RemoteSession,
   remote: RemoteStudy,
   folder: StudyFolder,
   missing: Map<number, PlannedRun>,
@@ -135,11 +140,12 @@ function collector(
 ): RunFollower {
   return {
     onEnd: () => rmSync(join(folder.path, PENDING_FILE), { force: true }),
-    onProgress({ number, state, progress = {} }) {
+    onProgress({ number, state, cluster, progress = {} }) {
       const run = missing.get(number);
       if (run === undefined) return;
-      if (state === 'queued') options.onQueued(run);
-      else options.onProgress(run, progress);
+      if (state === 'queued') return options.onQueued(run);
+      options.onLive(run, { server, cluster });
+      options.onProgress(run, progress);
     },
     async onFinish(view) {
       const run = missing.get(view.number);
@@ -160,15 +166,12 @@ function collector(
 async function withSession<T>(
   { host, interrupts }: Context,
   session: RemoteSession,
-  { note, onWatchable }: Pick<RunOptions, 'note' | 'onWatchable'>,
+  { note }: Pick<RunOptions, 'note'>,
   work: (open: (id: string) => RemoteStudy) => Promise<T>,
 ): Promise<T> {
   try {
     await session.start();
-    const onFollow = (study: string) => onWatchable?.(session, { view: 'experiments', study });
-    return await work(
-      (id) => new RemoteStudy({ api: session.api, clock: host.clock, interrupts, note, onFollow }, id),
-    );
+    return await work((id) => new RemoteStudy({ api: session.api, clock: host.clock, interrupts, note }, id));
   } finally {
     await session.end(interrupts.hurry);
   }

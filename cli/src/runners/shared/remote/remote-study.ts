@@ -28,8 +28,6 @@ export interface RemoteStudyComponents {
   readonly clock: Clock;
   readonly interrupts: Pick<Context['interrupts'], 'signal' | 'hurry'>;
   readonly note: (text: string) => void;
-  /** Called with the study's id before the first poll. */
-  readonly onFollow?: (study: string) => Promise<void> | undefined;
   /** Notes only problems. */
   readonly isQuiet?: boolean;
 }
@@ -88,7 +86,6 @@ export class RemoteStudy {
     const study = this.#id;
     if (!isQuiet)
       note(`The control API has this as study ${study}. Ctrl-C cancels it; a lost connection does not.`);
-    await this.#parts.onFollow?.(study);
     let isCancelled = false;
     try {
       while (!(await this.#update(follower))) {
