@@ -37,6 +37,9 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
   expect(read('runs/mine-hunt-process/run-2/finding.md')).toMatch(
     /node mine\.mjs.*kill the program on store-\d.*next\[other\]/s,
   );
+  expect(read('runs/mine-hunt-process/run-2/report.html')).toMatch(
+    /\(not confirmed\).*final reads that lack it: store-\d/s,
+  );
 
   const program = read('mine.mjs');
   const [, bug] = /Delete the line `(.+)`\.\n$/.exec(program)!;

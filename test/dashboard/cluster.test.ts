@@ -97,6 +97,14 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     await tab.click('Go live');
   });
 
+  it('labels a replay, and goes live before it asks about a fault', async () => {
+    await tab.page.keyboard.press('ArrowLeft');
+    await tab.sees('.replay', 'Replay');
+    await tab.click('Kill the leader');
+    await tab.page.waitForSelector('.replay', { hidden: true });
+    await tab.confirm('Leave it');
+  });
+
   it('replays the story for the link of the demo, and then goes live', async () => {
     const other = await Tab.open(browser, `${viewerLink}&t=story`);
     await other.page.waitForFunction(() => /[#&]t=\d/.test(location.hash), { polling: 50 });

@@ -127,6 +127,9 @@ export interface RowsPicture {
   readonly width: number;
   /** Free pixels below each row, for the caller's own marks. */
   readonly gap?: number;
+  readonly colours?: Readonly<Record<Outage, string>>;
+  /** The address to which the name of a node links, by slot. */
+  readonly links?: ReadonlyMap<string, string>;
 }
 
 export const ROW_HEIGHT = 22;
@@ -139,7 +142,18 @@ const MAX_EVENTS_PER_ROW = 100;
 /** Draws the rows into an SVG element of any width. `h` is the function of Preact that creates an element. */
 export function drawRows<T>(
   h: (tag: string, attributes: object | null, ...children: (T | string)[]) => T,
-  { rows, readings, failure, zeroMs, fromMs, toMs, width, gap = 0 }: RowsPicture,
+  {
+    rows,
+    readings,
+    failure,
+    zeroMs,
+    fromMs,
+    toMs,
+    width,
+    gap = 0,
+    colours = outageColours,
+    links,
+  }: RowsPicture,
 ): T {
   const share = (ms: number) => Math.max(0, Math.min(1, (ms - fromMs) / (toMs - fromMs)));
   const percent = (part: number) => `${(100 * part).toFixed(2)}%`;
@@ -208,8 +222,10 @@ export function drawRows<T>(
       .filter(({ label, fromMs, untilMs }) => label !== 'gone' && share(untilMs) > share(fromMs))
       .sort((one, other) => one.fromMs - other.fromMs);
     const laneHeight = (ROW_HEIGHT - 8) / (own.length || 1);
+    const name = text('0', top + 15, slot, 'text-anchor:end', -6);
+    const href = links?.get(slot);
     return [
-      text('0', top + 15, slot, 'text-anchor:end', -6),
+      href === undefined ? name : h('a', { href }, name),
       box({ label: 'runs', fromMs, untilMs: toMs }, top + 1, ROW_HEIGHT - 2, 'fill:var(--sunk)'),
       bands.map((band) =>
         box(
@@ -220,7 +236,7 @@ export function drawRows<T>(
         ),
       ),
       outages.map((span) => {
-        const colour = `var(--${outageColours[span.label]})`;
+        const colour = `var(--${colours[span.label]})`;
         const style =
           span.label === 'gone' ? 'fill:var(--paper)' : `fill:${colour};fill-opacity:.2;stroke:${colour}`;
         return box(span, top + 1.5, ROW_HEIGHT - 3, style);

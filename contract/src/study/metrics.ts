@@ -21,6 +21,7 @@ function metric(label: string, unit: MetricUnit, better: Metric['better'], descr
 export const workloadMetrics = {
   acknowledged: metric('Acknowledged adds', 'count', 'higher', 'Adds of the workload that succeeded.'),
   lost: metric('Lost values', 'count', 'lower', 'Acknowledged values that no final read has.'),
+  missing: metric('Values that some nodes lack', 'count', 'lower', 'Values that only some final reads have.'),
   stale: metric(
     'Stale reads',
     'count',
@@ -244,7 +245,7 @@ export const runMetrics = {
   meanLeeches: metric('Mean leeches', 'count', 'neither', 'Mean of `leeches` over a run with churn.'),
   meanSeeders: metric('Mean seeders', 'count', 'neither', 'Mean of `seeders` over a run with churn.'),
   healingTime: metric(
-    'Healing time',
+    'Time unhealthy after the faults',
     'ms',
     'lower',
     'Time from the end of the last fault until the cluster was healthy.',

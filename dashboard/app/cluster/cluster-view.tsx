@@ -60,6 +60,12 @@ function Headline({ player, view }: { player: Player; view: View }) {
   }, [player, view]);
   return (
     <header>
+      {player.live && !player.isSimulated && !player.isFollowing.value && (
+        <p class="replay">
+          <b>Replay of the past</b>
+          <Action onClick={() => player.seek(Infinity)}>Go live</Action>
+        </p>
+      )}
       <h1>{headline}</h1>
       <p class="background">{background.filter(Boolean).join(' ')}</p>
       <p ref={announcer} class="unseen" aria-live="polite" />

@@ -133,6 +133,7 @@ export function refusalOf({ recording: { spec, kind: cluster } }: Player, kind: 
 
 /** Asks before it injects a fault. With several `candidates`, the user chooses one. */
 export function askFault(player: Player, kind: Kind, candidates: readonly string[]): void {
+  player.showActionMoment();
   const refusal = refusalOf(player, kind) ?? (candidates.length === 0 && 'The cluster has no such node now.');
   if (refusal) tell(refusal);
   else if (kind === 'crash' && player.isSimulated) void attempt(() => killAtOnce(player, candidates[0]!));

@@ -28,12 +28,14 @@ export const addNode = ({ recording }: Player, body: NewNode) =>
     return `Added ${slot}. It is starting.`;
   });
 
-/** Asks, acts, and then shows the present. */
+/** Goes live, asks, and then acts. */
 function confirmThen(
+  player: Player,
   question: { title: string; confirm: string },
   text: string,
   act: () => Promise<unknown>,
 ) {
+  player.showActionMoment();
   show(
     <Dialog
       {...question}
@@ -45,18 +47,20 @@ function confirmThen(
   );
 }
 
-export const removeNode = ({ recording }: Player, slot: string) =>
+export const removeNode = (player: Player, slot: string) =>
   confirmThen(
+    player,
     { title: `Remove ${slot}?`, confirm: 'Remove it' },
     'It stops, and nothing replaces it. Data that only this node has is lost to the cluster.',
-    () => api.removeNode({ params: { cluster: recording.name, slot } }),
+    () => api.removeNode({ params: { cluster: player.recording.name, slot } }),
   );
 
-export const redeployNode = ({ recording }: Player, slot: string) =>
+export const redeployNode = (player: Player, slot: string) =>
   confirmThen(
+    player,
     { title: `Redeploy ${slot}?`, confirm: 'Redeploy it' },
     'Its machine stops, and a new one starts at the same address.',
-    () => api.redeployNode({ params: { cluster: recording.name, slot } }),
+    () => api.redeployNode({ params: { cluster: player.recording.name, slot } }),
   );
 
 export const cancelRedeployment = ({ recording }: Player, slot: string, generation: number) =>

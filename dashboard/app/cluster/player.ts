@@ -88,6 +88,11 @@ export class Player {
     return this.isSimulated ? this.moment.peek() : momentOf(this.recording, nowMs, nowMs);
   }
 
+  /** Shows the moment to which an action applies, so that its dialog agrees with the picture. */
+  showActionMoment(): void {
+    if (!this.isSimulated) this.seek(Infinity);
+  }
+
   /** Seconds of the recording per second. */
   get pace(): number {
     const speed = this.speed.value;

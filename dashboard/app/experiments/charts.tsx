@@ -64,9 +64,12 @@ export function Curves({ variants, limitMs, lit }: CurvesProps) {
           )}
           {variants.map(({ name, curve }, place) => {
             if (curve.length === 0) return null;
+            // The share stays level until the next download completes.
             const edge = (key: 'ms' | 'lowMs' | 'highMs') =>
-              [{ ...curve[0]!, share: 0 }, ...curve].map(
-                (point) => `${x(point[key]).toFixed(1)} ${y(point.share).toFixed(1)}`,
+              curve.flatMap((point, at) =>
+                [curve[at - 1]?.share ?? 0, point.share].map(
+                  (share) => `${x(point[key]).toFixed(1)} ${y(share).toFixed(1)}`,
+                ),
               );
             const rest = curve.at(-1)!.share === 1 ? `H${width - 24}` : '';
             return (

@@ -235,11 +235,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     promise,
     '## Actual result',
     fenced(detail),
-    ...(lost
-      ? [
-          `The final reads lack ${lost} of ${acknowledged} acknowledged values. Long outputs above are shortened.`,
-        ]
-      : []),
+    ...(lost ? [`The final reads lack ${lost} of ${acknowledged} acknowledged values.`] : []),
     '## How often',
     frequencyOf(finding),
   ];

@@ -3,7 +3,7 @@
  * Every change is one rename, so shards can share a folder without locks, and a crash damages nothing.
  */
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contract';
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
@@ -104,7 +104,10 @@ export class StudyFolder {
   }
 
   results(finished = this.finished()): StudyResults {
-    return resultsOfStudy(this.study, finished, (run) => readData(this.bundleOf(run)));
+    return resultsOfStudy(this.study, finished, (run) => {
+      const bundle = this.bundleOf(run);
+      return { ...readData(bundle), folder: relative(this.path, bundle) };
+    });
   }
 
   /** Starts the bundle of a run. */

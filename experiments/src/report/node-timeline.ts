@@ -1,4 +1,5 @@
 /** The timeline in a report on programs, with one row per node. */
+import { bundleLog } from '@skep/contract';
 import {
   bandColour,
   drawRows,
@@ -8,6 +9,7 @@ import {
   NAME_WIDTH,
   type NodeRow,
   nodeRowsOf,
+  outageColours,
   ROW_HEIGHT,
   topOfRow,
 } from '@skep/contract/events/node-rows';
@@ -23,6 +25,8 @@ const MAX_ROWS = 30;
 const FEW_NODES = 12;
 /** A narrower page scrolls, because the words in the rows are cut for this width. */
 const WIDTH = 960;
+/** In a report, red is only for the failure. */
+const colours = { ...outageColours, down: 'ink', 'cut off': 'v0' };
 
 /** Shows one run of each of the first variants. Failed runs come first. */
 export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChild {
@@ -30,12 +34,14 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
   examples.sort(
     (one, other) => Number(other.run.verdict === 'failed') - Number(one.run.verdict === 'failed'),
   );
-  return examples.slice(0, MAX_TIMELINES).map(({ name, run, samples, events, history }) => {
+  return examples.slice(0, MAX_TIMELINES).map(({ name, run, samples, events, history, folder = '.' }) => {
     const all = nodeRowsOf(inOrderOfTime([...events()]));
     const readings = new Readings();
     for (const { slot, atMs, metrics } of samples()) readings.add(slot, atMs, metrics);
     const toMs = Math.max(1_000, run.durationMs ?? 0);
-    const [failure] = failuresOf(run.expectations, toMs);
+    const failures = failuresOf(run.expectations, toMs);
+    const [failure] = failures;
+    const failed = failures.map(({ expectation }) => expectation);
     const operations = columnsBySlot(history?.() ?? [], toMs);
     const flags = flagsOf(readings);
     const isEventful = ({ slot, outages, events }: NodeRow) =>
@@ -54,8 +60,10 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
     if (rows.length === 0) return null;
     const gap = operations.size > 0 ? LANES_HEIGHT : 0;
     const lanes = rows.map(({ slot }, place) =>
-      drawOperations(operations.get(slot), topOfRow(place, gap) + ROW_HEIGHT),
+      drawOperations(operations.get(slot), topOfRow(place, gap) + ROW_HEIGHT, failed),
     );
+    const bundle = folder.split('/').map(encodeURIComponent).join('/');
+    const links = new Map(run.logs!.map((slot) => [slot, `${bundle}/${bundleLog(slot)}`]));
     const picture = drawRows<ComponentChild>(h, {
       rows,
       readings,
@@ -65,10 +73,12 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       toMs,
       width: WIDTH,
       gap,
+      colours,
+      links,
     });
     const which = variants.length * repeats > 1 ? `: ${name}, seed ${run.seed}` : '';
     const notes = [
-      'A mark is an event of the program.',
+      'A mark in a row is an event of the program. Point at any mark for details. An underlined name opens its log.',
       all.length > wanted.length &&
         `Nothing happened to ${all.length - wanted.length} of the ${all.length} nodes.`,
       wanted.length > rows.length && `Only ${rows.length} of ${wanted.length} rows are shown.`,
@@ -88,13 +98,13 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
         notes.filter(Boolean).join(' '),
         legend.length > 0 && [' A band shows that a metric is 1:', legend],
       ),
-      operationsLegend(operations),
+      operationsLegend(operations, failed),
       h(
         'div',
         { class: 'scroll', tabindex: 0 },
         h(
           'svg',
-          { height: heightOfRows(rows, gap), style, role: 'img', 'aria-label': 'A row for each node' },
+          { height: heightOfRows(rows, gap), style, role: 'group', 'aria-label': 'A row for each node' },
           gap > 0 && lanes,
           picture,
         ),

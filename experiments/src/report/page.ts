@@ -1,4 +1,5 @@
 import { hasGroupWith, metricNamed, type RunRecord } from '@skep/contract';
+import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
@@ -110,9 +111,9 @@ function FaultsBefore(run: RunRecord): ComponentChild {
 
 /** The later lines of each failure, such as a command's output. The column of facts is too narrow for them. */
 function Evidence({ expectations }: StudySummary): ComponentChild {
-  return expectations.map(({ expectation, outcome, detail }) => {
+  return failuresOf(expectations, Infinity).map(({ expectation, detail }) => {
     const [finding, ...lines] = detail.split('\n');
-    if (outcome !== 'failed' || lines.length === 0) return null;
+    if (lines.length === 0) return null;
     const evidence = h('pre', { class: 'evidence' }, lines.join('\n'));
     return section(`Why ${expectation} failed`, h('p', null, finding), evidence);
   });

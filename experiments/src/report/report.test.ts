@@ -1,6 +1,7 @@
 import type { ExpectationOutcome, RunEvent } from '@skep/contract';
 import type { HistoryEntry } from '@skep/contract/study/history';
 import { expect, test } from 'vitest';
+import { historyOf } from '../testing/histories.ts';
 import { madeUpRun, madeUpStudy, programFields, runsAround } from '../testing/made-up-results.ts';
 import { renderReport } from './page.ts';
 import { renderFigures } from './standalone.ts';
@@ -120,7 +121,7 @@ test('a long workload gets a small picture that keeps a single lost add', () => 
   const html = renderReport({ ...made, variants: [{ ...made.variants[0]!, example }] });
   expect(html).toMatch(/d="M0 3h400"[^>]*><title>acknowledged add/);
   expect(html).toMatch(/d="M400 9h80"[^>]*><title>add with unknown result/);
-  expect(html).toMatch(/d="M100 3h1" style="stroke:var\(--dead\)[^>]*><title>lost add/);
+  expect(html).toMatch(/d="M100 3h1"><title>lost add: v on app-1, 1000.000 to 1000.005 s</);
   expect(html.length).toBeLessThan(20_000);
 });
 
@@ -184,6 +185,23 @@ test('the timeline marks an add that only some nodes lack', () => {
     mark: 'missing',
   } as const;
   expect(failedReport({}, [add])).toContain('<title>add that some nodes lack');
+});
+
+test.each([
+  ['durable', ['add that some nodes lack', 'lost add']],
+  ['linearizable', ['stale read']],
+  ['recovers', []],
+])('if %s fails, only the marks %j are red', (expectation, expected) => {
+  const marks = ['missing', 'lost', 'stale'] as const;
+  const history = historyOf(['1 1 add 1', '1 2 add 2', '1 3 read']);
+  const marked = history.map((entry, at) => ({ ...entry, slot: 'app-1', mark: marks[at]! }));
+  const html = failedReport({ expectation }, marked);
+  const red = html.matchAll(/--dead[^>]*><path[^>]*><title>(.+?)(?::| on )/g);
+  expect([...red].map(([, look]) => look)).toEqual(expected);
+});
+
+test('the name of a node links to its log', () => {
+  expect(failedReport({})).toMatch(/<a href=".\/logs\/app-1.log"><text[^>]*>app-1</);
 });
 
 test('a report never announces a log without showing it', () => {

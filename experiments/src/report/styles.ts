@@ -89,6 +89,8 @@ section, .tiles { margin-top: 28px }
 pre { padding: 10px 12px; border-radius: 8px; background: var(--sunk); white-space: pre-wrap;
   font: 12px/1.6 ui-monospace,monospace; user-select: all }
 .evidence { margin-top: 6px; user-select: text }
+a text { text-decoration: underline }
+.operations path:hover { stroke: var(--ink) }
 pre span { display: inline-block }
 .tiles { display: grid; grid-template-columns: repeat(auto-fit, minmax(150px, 1fr)); gap: 12px }
 .tiles li { padding: 12px 16px; background: var(--card); border: 1px solid var(--line); border-radius: 10px }

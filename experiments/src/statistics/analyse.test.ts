@@ -169,3 +169,21 @@ test('a study shows the similar warnings of its runs once', () => {
     '3 of 10 runs had a warning like this: db-0 lacked v0a.',
   ]);
 });
+
+test('the answer leads with the figure that failed', () => {
+  const reason = { kind: 'workload', problem: 'missing', message: '' } as const;
+  const expectations = [{ expectation: 'durable', outcome: 'failed', detail: '', reason } as const];
+  const run = madeUpRun(1, { verdict: 'failed', expectations, metrics: { lost: 0, missing: 3 } });
+  expect(analyse(madeUpStudy({ a: [run], b: [run] })).sentence).toMatch(
+    /^Values that some nodes lack by variant: 3/,
+  );
+});
+
+test('the answer names a parameter by its fault', () => {
+  const timeline = [{ at: '1s', fault: { kind: 'pause', nodes: 'peer-1', for: '5s' } }];
+  const study = madeUpStudy({ 'for=5s': one, 'for=30s': runsAround(20) }, { timeline });
+  const variants = study.variants.map((each) => ({ ...each, values: { 'timeline.0.fault.for': '5s' } }));
+  expect(analyse({ ...study, variants }).sentence).toContain(
+    "Changing the pause fault's duration from 5s to 30s",
+  );
+});

@@ -13,7 +13,7 @@ import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
 import { describeChanges } from './changes.ts';
-import { describeStudyFailure } from './first-failure.ts';
+import { describeStudyFailure, failedMetricsOf } from './first-failure.ts';
 import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
@@ -43,7 +43,8 @@ export function analyse(results: StudyResults): StudySummary {
   const overview = overviewOf(results, variants);
   const measure = overview?.rows.map(({ metric }) => metric) ?? baseline.plan.measure;
   const measured = measuredMetrics(variants);
-  const chosen = chooseMetrics({ ...baseline.plan, measure }, measured);
+  const failed = results.variants.flatMap(conclusiveRuns).flatMap(failedMetricsOf);
+  const chosen = chooseMetrics({ ...baseline.plan, measure }, measured, failed);
   const keyMetrics = overview ? chosen : withWorstNodes(chosen, baseline.plan, measured);
   // No single metric answers the question of a study with an overview.
   const answer = overview ? countOutcomes(comparisons) : answerOf(results, variants, keyMetrics);
@@ -100,11 +101,14 @@ function summariseMetrics(variant: VariantResults, baseline: VariantResults): Va
   return summaries;
 }
 
+/** The metrics that `failed` come first, unless the scenario has its own list. */
 function chooseMetrics(
   { measure, expect, workload, messages }: ScenarioPlan,
   measured: readonly RunMetricName[],
+  failed: readonly string[],
 ): RunMetricName[] {
   const wanted = measure ?? [
+    ...failed,
     ...(expect.variants ?? []).map(({ metric }) => metric),
     ...(workload ? ['lost', 'longestOutage', 'acknowledged'] : []),
     ...(messages ? ['reach', 'delayMedian', 'delayP99', 'duplicates'] : []),

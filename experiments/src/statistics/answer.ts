@@ -21,7 +21,7 @@ export function answerOf(
   if (variants.length > 1) {
     const runs = results.variants.flatMap(conclusiveRuns);
     // A comparison of zeros says little, so the next metric answers instead.
-    if (metric === 'lost' && runs.every(({ metrics }) => metrics.lost === 0))
+    if (metric === 'lost' && runs.every(({ metrics }) => metrics.lost === 0 && !metrics.missing))
       return `No run lost an acknowledged value. ${answerOf(results, variants, keyMetrics.slice(1))}`.trim();
     const lacks = variants.flatMap(({ name, metrics: { [metric]: own } }) =>
       own?.median.note
@@ -32,7 +32,9 @@ export function answerOf(
     const comparable = results.variants.every((variant) => lackOf(variant, metric).isComparable);
     const effects = comparable ? effectsOf(results.variants, metric) : [];
     const answer =
-      effects.length > 0 ? listEffects(variants[0]!, metric, effects) : compareVariants(variants, metric);
+      effects.length > 0
+        ? listEffects(variants[0]!, metric, effects)
+        : compareVariants(results, variants, metric);
     return [...lacks.slice(0, MAX_NAMED), more, answer].filter(Boolean).join(' ');
   }
   const sentences = keyMetrics.slice(0, 3).map((name, index) => {
@@ -51,7 +53,11 @@ function listEffects({ name, metrics }: VariantSummary, metric: RunMetricName, e
   return [baseline, ...effects, 'Each range covers all values of the other parameters.'].join(' ');
 }
 
-function compareVariants(variants: readonly VariantSummary[], metric: RunMetricName): string {
+function compareVariants(
+  results: StudyResults,
+  variants: readonly VariantSummary[],
+  metric: RunMetricName,
+): string {
   const { label, ...quantity } = metricNamed(metric);
   const measured = variants.flatMap(({ name, metrics }) =>
     metrics[metric]?.isComparable ? [{ name, ...metrics[metric] }] : [],
@@ -76,5 +82,5 @@ function compareVariants(variants: readonly VariantSummary[], metric: RunMetricN
   const effect = `${largest.value < 0 ? 'lowers' : 'raises'} it by ${formatValue(Math.abs(largest.value), quantity)}`;
   const [low, high] = largest.interval;
   const interval = formatInterval(high < 0 ? { interval: [-high, -low] } : largest, quantity);
-  return `${values} ${describeChange(baseline, largest.name)} ${inPoints(effect)} (95 % interval: ${inPoints(interval)}).`;
+  return `${values} ${describeChange(baseline, largest.name, results.variants[0]!)} ${inPoints(effect)} (95 % interval: ${inPoints(interval)}).`;
 }

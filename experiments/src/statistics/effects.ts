@@ -26,16 +26,28 @@ export function effectsOf(variants: readonly VariantResults[], metric: RunMetric
       const changes = rows
         .filter((row) => row[column] === from)
         .map((row) => difference(values.get(row.with(column, to).join())!, values.get(row.join())!));
-      return `${describeChange(from!, to)} ${describeEffect(changes, metricNamed(metric))}.`;
+      return `${describeChange(from!, to, variants[0]!)} ${describeEffect(changes, metricNamed(metric))}.`;
     }),
   );
 }
 
-/** `Changing seeders from 1 to 4` for two values of a parameter, or `Changing from “good” to “slow”`. */
-export function describeChange(from: string, to: string): string {
+const fieldWords: Record<string, string> = { for: 'duration', at: 'start' };
+
+/** A variant's name has only the end of a path, such as `for`. This gives "the pause fault's duration", or the whole path. */
+function parameterInWords(name: string, { values, steps, plan }: VariantResults): string {
+  if (steps?.[name] !== undefined) return name;
+  const path = Object.keys(values).find((each) => `.${each}`.endsWith(`.${name}`)) ?? name;
+  const [, entry, field = ''] = /^timeline\.(\d+)\.(?:fault\.)?(\w+)$/.exec(path) ?? [];
+  const kind = plan.timeline[Number(entry)]?.fault?.kind;
+  const isOnlyOne = kind && plan.timeline.filter(({ fault }) => fault?.kind === kind).length === 1;
+  return isOnlyOne ? `the ${kind} fault's ${fieldWords[field] ?? field}` : path;
+}
+
+/** `Changing cluster.peers from 1 to 4` for two values of a parameter, or `Changing from “good” to “slow”`. */
+export function describeChange(from: string, to: string, baseline: VariantResults): string {
   const [one, other] = [from, to].map((name) => /^([^=]+)=([^=]+)$/.exec(name));
   return one && other && one[1] === other[1]
-    ? `Changing ${one[1]} from ${formatName(one[2]!)} to ${formatName(other[2]!)}`
+    ? `Changing ${parameterInWords(one[1]!, baseline)} from ${formatName(one[2]!)} to ${formatName(other[2]!)}`
     : `Changing from ${formatName(from)} to ${formatName(to)}`;
 }
 

@@ -1,5 +1,5 @@
 /** Says what went wrong first. Reports and summaries begin with it. */
-import { type FaultRecord, formatMetric, type RunRecord } from '@skep/contract';
+import { type FaultRecord, formatMetric, type RunRecord, type WorkloadMetricName } from '@skep/contract';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
 import type { StudyResults } from '../study/results.ts';
@@ -14,6 +14,24 @@ function firstFailureOf({ expectations, violations }: RunRecord) {
     violation: { atMs: each.atMs },
   }));
   return failuresOf([...invariants, ...expectations], Infinity).at(0);
+}
+
+/** The metric that measures each problem of a workload. */
+const problemMetrics: Record<string, WorkloadMetricName> = {
+  lost: 'lost',
+  missing: 'missing',
+  diverged: 'missing',
+  stale: 'stale',
+  'no-add': 'longestOutage',
+};
+
+/** The names of the metrics behind the failures of a run, earliest first. A check without a metric keeps its own name. */
+export function failedMetricsOf({ expectations, metrics }: RunRecord): string[] {
+  return failuresOf(expectations, Infinity).flatMap(({ expectation, reason }) => {
+    if (reason?.kind !== 'workload') return expectation;
+    const metric = problemMetrics[reason.problem];
+    return metric && metrics[metric] ? metric : [];
+  });
 }
 
 /** The faults that began before the first failure of a run. */

@@ -35,6 +35,8 @@ export interface VariantResults extends Variant {
 }
 
 export interface RunData {
+  /** The path of the run's bundle from the folder of the report, if these differ. */
+  readonly folder?: string;
   samples(): Iterable<RunSample>;
   events(): Iterable<RunEvent>;
   /** The operations of a workload. */

@@ -1,4 +1,5 @@
 import { type JournalEvent, WorkloadPlan } from '@skep/contract';
+import { failuresOf } from '@skep/contract/events/node-rows';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../observe/fault-log.ts';
 import { historyOf } from '../testing/histories.ts';
@@ -149,6 +150,19 @@ it('fails a value that nobody added, but only if all histories are complete', ()
   const evidence = evidenceOf([], [...adds, '1 4 read 1 7', ...goodEnd]);
   expect(problemsOf(evidence)).toEqual({ integrity: 'never-added' });
   expect(problemsOf({ ...evidence, skipped: ['store-3'] })).toEqual({ integrity: 'not-judged' });
+});
+
+it('follows one missing value from its add to the final reads, and fails durable first', () => {
+  const evidence = evidenceOf(['durable'], [...adds, ...stops, '1 9 read 1', '2 10 read 1 2']);
+  const failures = failuresOf(judgeWorkload(evidence), Infinity);
+  expect(failures.map(({ expectation }) => expectation)).toEqual(['durable', 'converges']);
+  for (const { detail } of failures)
+    expect(detail.split('\n').slice(1)).toEqual([
+      'add of v00000000002 on store-2 at 3.0 s exited with 0, and printed nothing',
+      'store-2 acknowledged it at 3.1 s',
+      'final reads that have it: store-2 at 10.0 s',
+      'final reads that lack it: store-1 at 9.0 s',
+    ]);
 });
 
 const withLoss = [...adds, ...stops, '1 9 read 1', '2 9 read 1'];

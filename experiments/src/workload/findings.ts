@@ -11,6 +11,7 @@ import { countOf } from '@skep/contract/words';
 import {
   type Add,
   acknowledgedIn,
+  addsIn,
   finalReads,
   findAnomaly,
   findDisorder,
@@ -29,6 +30,10 @@ interface Problem {
   readonly problem: string;
   readonly sentence: string;
   readonly shown?: readonly (Add | Read | undefined)[];
+  /** One affected value. The evidence says which reads have it, because the start of their output cannot show that. */
+  readonly value?: string;
+  /** Set if the final reads show the problem, and not only the reads in `shown`. */
+  readonly isFinal?: true;
   readonly atMs: number;
   readonly slot?: string;
 }
@@ -133,6 +138,34 @@ export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Ev
   ];
 }
 
+/** The lines below the sentence of a failure. They follow its value from the add to the reads. */
+function evidenceLines(
+  { shown = [], value, isFinal }: Problem,
+  evidence: Evidence,
+  { finals }: Finals,
+): string[] {
+  const operations = shown.filter((each) => each !== undefined);
+  if (value === undefined) return operations.map((each) => describeOperation(each));
+  const { history } = evidence;
+  const lines: string[] = [];
+  const add = addsIn(history).find((each) => each.value === value);
+  if (add !== undefined) lines.push(describeOperation(add));
+  if (add?.code === 0)
+    lines.push(`${add.slot} acknowledged it at ${time(add.endedMs)}${during(add, evidence)}`);
+  const reads = operations.filter((each) => each.kind === 'read');
+  const compared = isFinal ? finals : reads.map((read) => ({ read, values: valuesOf(history, read) }));
+  for (const [verb, hasIt] of Object.entries({ have: true, lack: false })) {
+    const places = compared
+      .filter(({ values }) => values.has(value) === hasIt)
+      .map(({ read }) => `${read.slot} at ${time(read.beganMs)}`);
+    if (isFinal) lines.push(`final reads that ${verb} it: ${named(places) || 'none'}`);
+    else if (places.length > 0) lines.push(`reads that ${verb} it include ${named(places)}`);
+  }
+  // The output of a read without values may be an error message.
+  const empty = reads.filter((read) => isEmptyRead(read, history));
+  return [...lines, ...empty.map((read) => describeOperation(read))];
+}
+
 const recovers: Check = (evidence, { stoppedAtMs, unanswered }) => {
   const { history, running, recoveredAtMs } = evidence;
   if (running.length === 0)
@@ -177,7 +210,17 @@ const converges: Check = (evidence, { finals, unanswered, stoppedAtMs }) => {
     const lack = `${read.slot} lacks ${countOf(missing.length, 'value')} that other nodes have`;
     const progress = describeCatchingUp(read, all, evidence, stoppedAtMs);
     const sentence = `${lack} at the end, such as ${missing[0]} on ${holder}.${progress}`;
-    return { problem: 'diverged', sentence, shown: [read], atMs: read.beganMs, slot: read.slot };
+    // The comparison needs all final reads. So `durable`, which says more, always fails before it.
+    const atMs = Math.max(...finals.map((each) => each.read.endedMs));
+    return {
+      problem: 'diverged',
+      sentence,
+      shown: [read],
+      value: missing[0]!,
+      isFinal: true,
+      atMs,
+      slot: read.slot,
+    };
   }
   if (unanswered.length > 0) return undefined;
   const note = evidence.hasSeparateClients ? ' (this compares clients, and not replicas)' : '';
@@ -207,7 +250,15 @@ const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => 
     const verdict = lost.length === 1 ? 'No node has it.' : 'No node has them.';
     const sentence = `${describeAdds(lost, evidence)}. ${verdict}${describeFates(lost, evidence)}${describePowerCut(lost, evidence)}`;
     const { endedMs: atMs, slot } = lost.at(-1)!;
-    return { problem: 'lost', sentence, shown: [lost[0], finals[0]!.read], atMs, slot };
+    return {
+      problem: 'lost',
+      sentence,
+      shown: [finals[0]!.read],
+      value: lost[0]!.value,
+      isFinal: true,
+      atMs,
+      slot,
+    };
   }
   for (const { read, values } of finals) {
     const missing = acknowledged.filter(({ value }) => !values.has(value));
@@ -221,7 +272,16 @@ const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => 
       stoppedAtMs,
     );
     const sentence = `${describeAdds(missing, evidence)}. ${read.slot} lacks ${them} at the end${elsewhere}.${progress}`;
-    return { problem: 'missing', sentence, shown: [missing[0], read], atMs: read.beganMs, slot: read.slot };
+    const { beganMs: atMs, slot } = read;
+    return {
+      problem: 'missing',
+      sentence,
+      shown: [read],
+      value: missing[0]!.value,
+      isFinal: true,
+      atMs,
+      slot,
+    };
   }
   return unanswered.length > 0
     ? undefined
@@ -250,7 +310,7 @@ const linearizable: Check = (evidence, { lost }) => {
   } else if (found.kind === 'overtaken') {
     sentence = `${subject} has ${found.other.value}, but lacks ${value}, which was acknowledged before that add began.`;
   } else sentence = `${subject} has ${value}, which no node had begun to add.`;
-  return { problem: found.kind, sentence, shown: [other, read], atMs: read.beganMs, slot: read.slot };
+  return { problem: found.kind, sentence, shown: [other, read], value, atMs: read.beganMs, slot: read.slot };
 };
 
 const ordered: Check = ({ history }) => {
@@ -321,7 +381,7 @@ function judge(evidence: Evidence, usable: Partial<typeof checks>): ExpectationO
       return { expectation, outcome: 'passed', detail: result + note };
     }
     const { problem, sentence, shown = [], atMs, slot } = result;
-    const lines = shown.flatMap((each) => (each ? describeOperation(each) : []));
+    const lines = evidenceLines(result, evidence, finals);
     const advice = pipeAdvice(shown.at(-1), evidence);
     const reason = {
       kind: 'workload',

@@ -207,6 +207,7 @@ export class WorkloadRun implements RunCheck {
     return defined({
       acknowledged: acknowledgedIn(this.#history).length,
       lost: this.#lost?.length,
+      missing: this.#lost && this.#missing.length - this.#lost.length,
       stale: staleReads(this.#history, this.#lost).length,
       longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
       addMedian: timeAt(0.5),

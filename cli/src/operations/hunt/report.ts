@@ -10,7 +10,7 @@ import {
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { runWarnings, shellCommand } from '@skep/experiments';
+import { analyse, renderReport, runWarnings, shellCommand } from '@skep/experiments';
 import {
   crashKey,
   type Finding,
@@ -28,6 +28,7 @@ import {
   type TrialResult,
   type UsualLines,
 } from '@skep/experiments/hunt';
+import { readResults } from '@skep/experiments/node';
 import { problemOf, type TestCase, writeJunit } from '../../basics/junit.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
@@ -81,7 +82,7 @@ export class HuntReport {
 
   /**
    * Writes a finding's scenario beside the user's file, because its commands start in that folder. Never replaces another
-   * file. The bug report goes into the finding's bundle.
+   * file. The bug report goes into the finding's bundle, whose report then leads with the same sentence.
    */
   save(finding: Finding, note: (line: string) => void): void {
     const { file, text } = this.#source;
@@ -100,7 +101,10 @@ export class HuntReport {
     const command = this.#command(basename(path));
     const header = `# ${this.#sentence(finding)}\n# ${command}\n`;
     const bugReport = join(run.bundle!, BUG_REPORT);
+    const results = readResults(run.bundle!);
+    const summary = { ...analyse(results), failure: this.#sentence(finding) };
     saving(() => {
+      writeFileSync(join(run.bundle!, studyFiles.report), renderReport(results, summary));
       writeFileSync(path, header + scenarioWith(text, targets.plan, run));
       writeFileSync(
         bugReport,

@@ -55,10 +55,11 @@ function downloadLines(download: DownloadSummary): string[] {
 }
 
 function workloadLines({ metrics }: RunRecord): string[] {
-  const { acknowledged, lost, stale, longestOutage = 0, addMedian, addP99 = 0 } = metrics;
+  const { acknowledged, lost, missing, stale, longestOutage = 0, addMedian, addP99 = 0 } = metrics;
   if (acknowledged === undefined) return [];
   const figures = [
     `${acknowledged} acknowledged`,
+    ...(missing ? [`${missing} missing on some nodes`] : []),
     lost === undefined ? 'losses unknown' : `${lost} lost`,
     `${stale} stale`,
     `longest outage ${formatDuration(longestOutage)}`,

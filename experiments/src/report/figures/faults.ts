@@ -7,7 +7,7 @@ import { type Figure, valueCell } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
 import { FaultMarks, type Period, StepBar } from '../plots/strips.ts';
 
-const FAULT_COLOUR = 'var(--dead)';
+const FAULT_COLOUR = 'var(--ink)';
 const REPAIR_COLOUR = 'var(--faint)';
 /** Keeps the report of a run with thousands of faults small. */
 const MAX_FAULTS = 100;

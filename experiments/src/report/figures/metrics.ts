@@ -16,7 +16,11 @@ export function metricFigures({ variants }: StudyResults, summary: StudySummary)
   // A plot of only unfinished values would be empty. The tables and the warnings report those.
   const hasDots = (metric: RunMetricName) =>
     variants.some((variant) => valuesOf(variant, metric).some(Number.isFinite));
-  return summary.keyMetrics.filter(hasDots).map((metric) => {
+  // A plot of only zeros is worth its room only for the first metric, which answers the question.
+  const isTelling = (metric: RunMetricName, place: number) =>
+    place === 0 || variants.some((variant) => valuesOf(variant, metric).some((value) => value !== 0));
+  const plotted = summary.keyMetrics.filter(isTelling).filter(hasDots);
+  return plotted.map((metric) => {
     const isShown = (_: unknown, index: number) =>
       !summary.overview || variants[index]!.plan.measure?.includes(metric);
     return metricFigure(
