@@ -91,7 +91,7 @@ function atTheEarliest(values: readonly number[]): number[] {
 export function tallyExpectations({ variants }: StudyResults): ExpectationOutcome[] {
   const all = variants.flatMap(({ plan, runs }) =>
     runs.flatMap((run) =>
-      outcomesOf(run).map(({ expectation, outcome, detail }, index, expectations) => {
+      outcomesOf(run).map(({ expectation, outcome, detail, violation }, index, expectations) => {
         const namesakes = expectations.slice(0, index).filter((other) => other.expectation === expectation);
         const title = titleOf(expectation, namesakes.length, plan);
         return {
@@ -99,6 +99,7 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
           outcome: run.verdict === 'inconclusive' ? 'not-judged' : outcome,
           // A title that is more than a name already says what was expected.
           detail: title.startsWith(expectation) ? detail : detail.replace(/, expected .*/, ''),
+          ...(violation && { violation }),
         };
       }),
     ),
