@@ -8,7 +8,7 @@ import { scaleOf } from '../plots/axis.ts';
 import { FaultMarks, type Period, StepBar } from '../plots/strips.ts';
 
 const FAULT_COLOUR = 'var(--ink)';
-const REPAIR_COLOUR = 'var(--faint)';
+const REPAIR_COLOUR = 'var(--honey)';
 /** Keeps the report of a run with thousands of faults small. */
 const MAX_FAULTS = 100;
 
