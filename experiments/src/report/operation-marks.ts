@@ -43,7 +43,7 @@ interface Mark {
 /** For each look, a sparse list with the operations that begin in each column. */
 type Columns = Map<Look, Mark[]>;
 
-function lookOf({ kind, code, mark }: Add | Read): Look {
+function lookOf({ kind, code, mark }: Exclude<HistoryEntry, { kind: 'stop' }>): Look {
   if (mark !== undefined) return markedLooks[mark];
   if (kind === 'read') return code === 0 ? 'read' : 'failed read';
   return code === 0 ? 'acknowledged add' : 'add with unknown result';
