@@ -63,12 +63,15 @@ export const redeployNode = (player: Player, slot: string) =>
     () => api.redeployNode({ params: { cluster: player.recording.name, slot } }),
   );
 
-export const cancelRedeployment = ({ recording }: Player, slot: string, generation: number) =>
+export const cancelRedeployment = (player: Player, slot: string, generation: number) =>
   confirmThen(
+    player,
     { title: `Cancel the replacement of ${slot}?`, confirm: 'Cancel it' },
     'The new machine stops. The slot stays empty until you redeploy it.',
     () =>
-      api.cancelRedeployment({ params: { cluster: recording.name, redeployment: `${slot}@${generation}` } }),
+      api.cancelRedeployment({
+        params: { cluster: player.recording.name, redeployment: `${slot}@${generation}` },
+      }),
   );
 
 export function deleteCluster(cluster: string): void {
