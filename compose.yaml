@@ -7,7 +7,7 @@
 #
 # Each file or directory in ./content is shared as one torrent. If it is empty, the Node binary is shared.
 #
-# SKEP_IMAGE          an existing image to use instead of building one
+# SKEP_IMAGE          a local image to use instead of building one
 # SKEP_BASE_IMAGE     base image for the build: Debian with Node 24 and npm
 # SKEP_CONTENT        directory with the content to share
 # SKEP_DOCKER_SOCKET  path of the Docker daemon's socket, if it is not /var/run/docker.sock
@@ -17,6 +17,7 @@
 # SKEP_SUBNET_REST    the last /26 of that subnet, for containers that have no slot
 x-container: &container
   image: ${SKEP_IMAGE:-skep:compose}
+  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

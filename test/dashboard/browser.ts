@@ -1,5 +1,9 @@
 /** Drives the dashboard in Debian's Chromium, or with SKEP_BROWSER=firefox in its Firefox. */
+
+import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type axe from 'axe-core';
@@ -126,6 +130,25 @@ export class Tab {
       ];
     });
   }
+}
+
+/** Serves the page of `link` under /skep/, as a reverse proxy does. `strays` lists the requests for other paths. */
+export async function behindProxy(link: string) {
+  const { origin, hash } = new URL(link);
+  const strays: string[] = [];
+  const server = createServer((incoming, outgoing) => {
+    const { url = '', method, headers } = incoming;
+    if (!url.startsWith('/skep/')) {
+      if (url !== '/favicon.ico') strays.push(url);
+      return outgoing.writeHead(404).end();
+    }
+    const forwarded = request(origin + url.slice('/skep'.length), { method, headers }, (answer) =>
+      answer.pipe(outgoing.writeHead(answer.statusCode!, answer.headers)),
+    );
+    return incoming.pipe(forwarded).on('error', () => outgoing.destroy());
+  });
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return { link: `http://127.0.0.1:${(server.address() as AddressInfo).port}/skep/${hash}`, strays };
 }
 
 /** The content of each file in the browser's download folder. */

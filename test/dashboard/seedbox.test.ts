@@ -5,9 +5,9 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { linkIn, savedFiles, startBrowser, Tab } from './browser.ts';
+import { behindProxy, linkIn, savedFiles, startBrowser, Tab } from './browser.ts';
 
-it('downloads a pasted magnet link, and saves the file through the browser', {
+it('downloads a pasted magnet link, and saves the file through the browser, behind a reverse proxy', {
   timeout: 120_000,
 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-ui-page-'));
@@ -28,7 +28,8 @@ it('downloads a pasted magnet link, and saves the file through the browser', {
     rmSync(directory, { recursive: true, force: true });
   });
   const { stdout } = await runCli(['ui', '--no-open', '--folder', folder, ...offline], state);
-  const tab = await Tab.open(browser, linkIn(stdout));
+  const { link, strays } = await behindProxy(linkIn(stdout));
+  const tab = await Tab.open(browser, link);
   await tab.sees('.result', 'No files yet');
   expect(await tab.texts('.top nav')).toEqual([]);
 
@@ -57,4 +58,11 @@ it('downloads a pasted magnet link, and saves the file through the browser', {
   await tab.sees('.about', 'Sends at most 488 KiB/s');
   await tab.page.setViewport({ width: 390, height: 800 });
   expect([...(await tab.flaws()), ...tab.problems]).toEqual([]);
+
+  const docs = await Tab.open(browser, new URL('docs', link).href);
+  await (await docs.page.waitForSelector('.opblock-get .opblock-summary-control'))!.click();
+  await docs.click('Try it out');
+  await docs.click('Execute');
+  await docs.sees('.request-url', '/skep/');
+  expect(strays).toEqual([]);
 });

@@ -44,7 +44,7 @@ async function checkMetainfo(input: Uint8Array) {
   const { info } = roundTrip(input, parse, encodeMetainfo)!;
   assert.ok(info.files.every(({ length }) => Number.isSafeInteger(length) && length >= 0));
   for (const system of ['linux', 'macos', 'windows'] as const) {
-    const disk = { nameRules: async () => system } as Partial<Files> as Files;
+    const disk = { nameRules: async () => system, list: async () => [] } as Partial<Files> as Files;
     assertSafePaths(await fitToDisk({ files: disk }, '/', info), system);
   }
   return info;

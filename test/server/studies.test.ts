@@ -223,7 +223,13 @@ it('does not read a script from its own disk', async () => {
 
 it('lets viewers only read, and refuses all other tokens', async () => {
   for (const { method, path } of Object.values(studyEndpoints)) {
-    const url = baseUrl + path.replace('{study}', 'a').replace('{run}', 'a-1').replace('{slot}', 'peer-1');
+    const url =
+      baseUrl +
+      path
+        .replace('{study}', 'a')
+        .replace('{run}', 'a-1')
+        .replace('{slot}', 'peer-1')
+        .replace('{table}', 'messages.csv');
     // A run that passes keeps no logs of Skep's own nodes.
     const found = path.includes('/logs/') ? 404 : 200;
     const statusFor = async (token: string) =>

@@ -48,6 +48,8 @@ export function openApiDocument(version: string): { [key: string]: Json } {
       description: 'Deploys clusters of peer-to-peer nodes, breaks them and measures them.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
+    // The default is the root of the host, which is wrong under the path of a reverse proxy.
+    servers: [{ url: './' }],
     tags: tags.map(({ name, description }) => ({ name, description })),
     paths,
     components: {

@@ -71,6 +71,15 @@ export async function readEvents(
   return events;
 }
 
+/** Reads the `id` of a streamed event, which is `uid:sequence`. Throws ProblemError for any other text. */
+export function parseEventId(id: string): { uid: string; after: number } {
+  const [, uid, sequence] = /^(\w+):(\d{1,15})$/.exec(id) ?? [];
+  if (uid !== undefined) return { uid, after: Number(sequence) };
+  const detail =
+    'Last-Event-ID must be the id of an event from this stream. For a sequence number, use `after`.';
+  throw new ProblemError({ code: 'bad-request', detail });
+}
+
 /**
  * Sends the events after sequence number `after`, and the changes to the nodes and the lease. With `samplesAfterMs`,
  * it also sends the samples after that time.
@@ -134,7 +143,9 @@ export function eventStream(
       const newest = events.at(-1);
       if (newest !== undefined) {
         cursor = newest.sequence;
-        return events.map((event) => format('event', JSON.stringify(event), event.sequence)).join('');
+        return events
+          .map((event) => format('event', JSON.stringify(event), `${record.uid}:${event.sequence}`))
+          .join('');
       }
       if (unread) continue;
       if (record.ended) return undefined;
@@ -177,6 +188,6 @@ export function eventStream(
   );
 }
 
-function format(event: string, data: string, id?: number): string {
+function format(event: string, data: string, id?: string): string {
   return `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: ${data}\n\n`;
 }

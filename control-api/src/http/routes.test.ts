@@ -470,7 +470,8 @@ describe('the event stream', () => {
     const stream = await open();
     await world.advance(1_000);
     const events = stream.messages.filter(({ event }) => event === 'event');
-    expect(events.map(({ id }) => Number(id))).toEqual(events.map((_, index) => index + 1));
+    const { uid } = await world.client(VIEWER_TOKEN).getCluster({ params });
+    expect(events.map(({ id }) => id)).toEqual(events.map((_, index) => `${uid}:${index + 1}`));
     expect(JSON.parse(events[0]!.data!)).toMatchObject({
       kind: 'cluster-created',
       cluster: 'bees',
@@ -521,8 +522,31 @@ describe('the event stream', () => {
     await world.advance(100);
     const stream = await open('2');
     await world.advance(10);
-    expect(stream.messages[0]).toMatchObject({ id: '3' });
+    expect(stream.messages[0]).toMatchObject({ id: expect.stringMatching(/:3$/) });
     await stream.reader.cancel();
+  });
+
+  it('resumes from Last-Event-ID, unless the cluster was deleted and created again', async () => {
+    function resume(id: string) {
+      const headers = { authorization: `Bearer ${VIEWER_TOKEN}`, 'last-event-id': id };
+      const url = `http://127.0.0.1${endpoints.streamEvents.path.replace('{cluster}', params.cluster)}`;
+      return world.api.handler(new Request(url, { headers }), { host: '127.0.0.1', port: 1 });
+    }
+    await create();
+    const stream = await open();
+    await world.advance(1_000);
+    const [first, second] = stream.messages.flatMap(({ id }) => id ?? []);
+    const reader = (await resume(first!)).body!.getReader();
+    const text = new TextDecoder().decode((await reader.read()).value);
+    expect(text.split('\n')[1]).toBe(`id: ${second}`);
+    await reader.cancel();
+
+    await world.client(ADMIN_TOKEN).deleteCluster({ params });
+    await world.until(stream.isEnded);
+    await create();
+    await world.advance(100);
+    expect((await resume(first!)).status).toBe(410);
+    expect((await resume('1')).status).toBe(400);
   });
 
   it('sends keep-alives and closes when the cluster is deleted', async () => {

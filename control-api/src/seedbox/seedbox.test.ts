@@ -4,6 +4,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -250,6 +251,42 @@ it.each(['v1', 'hybrid', 'v2'] as const)(
 
 const reaches = (box: Seedbox, hash: string, view: object) =>
   expect.poll(() => box.view(hash), slowly).toMatchObject(view);
+
+it('does not download a moved file again when another one is selected', { tags: ['slow'] }, async () => {
+  mkdirSync(at('set'));
+  for (const name of ['a', 'b', 'c']) writeFileSync(at(`set/${name}`), randomBytes(100_001));
+  const source = await resolveContent(host, at('set'));
+  await (await open('seed')).add(source);
+  const link = `${source.magnet}&x.pe=127.0.0.1:${ports.at(-1)}`;
+  const leech = await open('leech');
+  const folder = `${leech.settings.folder}/set`;
+  async function filesAfter(selection: string) {
+    await leech.add(await resolveSource(host, { kind: 'magnet', magnet: link + selection }));
+    await reaches(leech, source.infoHash, { state: 'seeding' });
+    return readdirSync(folder);
+  }
+  expect(await filesAfter('&so=0')).toEqual(['a']);
+  renameSync(`${folder}/a`, at('moved'));
+  expect(await filesAfter('&so=1')).toEqual(['b']);
+  expect(await filesAfter('&so=2')).toEqual(['b', 'c']);
+  expect(await filesAfter('&so=0')).toEqual(['a', 'b', 'c']);
+  expect(readFileSync(`${folder}/a`).equals(readFileSync(at('moved')))).toBe(true);
+});
+
+it('uses the files whose names differ from the torrent only in the form of their accents', async () => {
+  const leech = await open('leech');
+  const { folder } = leech.settings;
+  for (const path of [at('Café/été').normalize('NFD'), `${folder}/Café/été`.normalize('NFC')]) {
+    mkdirSync(join(path, '..'), { recursive: true });
+    writeFileSync(path, bytes);
+  }
+  const metainfo = await createMetainfo(host, at('Café').normalize('NFD'));
+  const { infoHash } = await leech.add({ ...describeTorrent(metainfo), metainfo });
+  await expect.poll(() => leech.view(infoHash).state, slowly).not.toBe('checking');
+  expect(leech.view(infoHash)).toMatchObject({ state: 'seeding', haveBytes: bytes.length });
+  expect(existsSync(leech.view(infoHash).path)).toBe(true);
+  expect(readdirSync(folder).filter((name) => name.startsWith('Caf'))).toHaveLength(1);
+});
 
 it('waits for the files of a finished download, until they return or the user asks for them', {
   tags: ['slow'],

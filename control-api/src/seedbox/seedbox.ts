@@ -17,8 +17,8 @@ import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { forEachLimit, KeyedQueue, sleep } from '@skep/host/timing';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
-import { fitToDisk, parseMagnet, type TorrentInfo } from '@skep/p2p-core/metainfo';
-import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
+import { fitToDisk, formatMagnet, parseMagnet, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { filterOf, rangesOf, selectFiles } from '@skep/p2p-core/torrent';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { copyContent, type StoredContent } from './content.ts';
 import { type Entry, SavedList } from './saved-list.ts';
@@ -208,7 +208,7 @@ export class Seedbox {
       const entry = known ?? this.#newEntry(source, folder);
       await this.#stop(entry);
       if (metainfo) await this.#saved.saveMetainfo(entry, metainfo);
-      entry.magnet = magnet;
+      entry.magnet = hasMoreFiles ? await this.#withoutMovedFiles(entry, magnet, source.magnet) : magnet;
       entry.contentRoot = contentRoot ?? entry.contentRoot;
       entry.isFinished = contentRoot !== undefined || (entry.isFinished && !hasMoreFiles);
       return this.#commit(entry);
@@ -464,6 +464,26 @@ export class Seedbox {
       hasTried = true;
     }
     if (hasTried) await this.#saved.saveSettings();
+  }
+
+  /** Unselects the finished files of a stopped torrent that are gone, unless the link `added` asks for them. */
+  async #withoutMovedFiles(entry: Entry, magnet: string, added: string): Promise<string> {
+    const isAsked = filterOf(parseMagnet(added).selection);
+    const saved = await this.#saved.metainfo(entry);
+    const before = await this.#infoOnDisk(entry).catch(() => undefined);
+    if (!isAsked || !saved || !before) return magnet;
+    const finished = entry.isFinished
+      ? before.files.filter((file) => !file.isPadding)
+      : views.filesOf(before, entry.last.pieces).filter((file) => file.haveBytes === file.lengthBytes);
+    const moved = new Set<string>();
+    for (const { path } of finished)
+      if (!(await this.#host.files.stat(`${entry.contentRoot}/${path}`))) moved.add(path);
+    if (moved.size === 0) return magnet;
+    const link = parseMagnet(magnet);
+    const isSelected = filterOf(link.selection)!;
+    const info = await fitToDisk(this.#host, entry.contentRoot, saved.info);
+    const selection = rangesOf(info, (path, index) => (moved.has(path) ? isAsked : isSelected)(path, index));
+    return selection.length === 0 ? added : formatMagnet({ ...link, selection });
   }
 
   /** The selected files, under their names on disk. Resolves with undefined while the metadata is unknown. */

@@ -128,9 +128,13 @@ function RunRow({ run }: { run: CommandRun }) {
   );
 }
 
-/** A report quotes the nodes, so it gets no rights. Its links lead to files, and `base` makes the sandbox block them. */
+/** A report's links lead to files, which a page cannot open. `base` makes the sandbox block them. */
+const WITHOUT_LINKS =
+  '<base target="_blank"><style>a:any-link{color:inherit;text-decoration:none;cursor:text}</style>';
+
+/** A report quotes the nodes, so it gets no rights. */
 const Report = ({ html }: { html: string }) => (
-  <iframe class="report" title="Report" sandbox="" srcdoc={`${html}<base target="_blank">`} />
+  <iframe class="report" title="Report" sandbox="" srcdoc={html + WITHOUT_LINKS} />
 );
 
 function RunReport({ run: { id } }: { run: CommandRun }) {

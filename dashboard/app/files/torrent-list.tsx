@@ -1,8 +1,10 @@
 /** The part of the Files view that a cluster and the seedbox have in common. */
+
 import type { FileList, TorrentSettings } from '@skep/contract';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { formatBytes, formatDuration, formatRate, formatShare } from '../model/format.ts';
+import { besidePage } from '../shell/client.ts';
 import { Dialog, Field, Problem, type Values } from '../shell/dialog.tsx';
 import { usePoll } from '../shell/hooks.ts';
 import { amend } from '../shell/route.ts';
@@ -150,7 +152,7 @@ export function SaveDialog({ name, load }: { name: string; load: () => Promise<F
   const files = value?.files ?? [];
   useEffect(() => {
     if (files.length === 1)
-      Object.assign(document.createElement('a'), { href: files[0]!.url, download: '' }).click();
+      Object.assign(document.createElement('a'), { href: besidePage(files[0]!.url), download: '' }).click();
   }, [files.length]);
   return (
     <Dialog title={`Save ${name}`}>
@@ -163,7 +165,7 @@ export function SaveDialog({ name, load }: { name: string; load: () => Promise<F
       <ul class="links">
         {files.map(({ path, lengthBytes, url }) => (
           <li key={url}>
-            <a href={url} download>
+            <a href={besidePage(url)} download>
               {path}
             </a>
             <small>{formatBytes(lengthBytes)}</small>

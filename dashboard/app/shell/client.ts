@@ -16,5 +16,8 @@ const routes = Object.fromEntries(
   Object.entries(SKEP_ROUTES).map(([name, route]) => [name, { response: json, ...route }]),
 ) as Record<keyof Endpoints, Route>;
 
+/** Makes a path of the API relative, because a reverse proxy may serve it under a prefix such as /skep/. */
+export const besidePage = (path: string): string => `.${path}`;
+
 export const clientOver = (fetch: Fetch): ApiClient =>
   createClient<Endpoints>(routes, problem, { baseUrl: '', fetch });

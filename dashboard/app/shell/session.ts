@@ -2,7 +2,7 @@
 import { computed, effect, signal } from '@preact/signals';
 import type { Fetch, Session } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
-import { clientOver } from './client.ts';
+import { besidePage, clientOver } from './client.ts';
 import { linkSecrets } from './route.ts';
 
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -29,8 +29,7 @@ function fetchWith(tokenOf: () => string | undefined): Fetch {
   return (url, { timeoutMs = REQUEST_TIMEOUT_MS, signal: given, headers, ...init }) => {
     const timeout = Number.isFinite(timeoutMs) ? AbortSignal.timeout(timeoutMs) : undefined;
     const signal = AbortSignal.any([given, timeout].filter((each) => each !== undefined));
-    // A relative URL also works under the path of a reverse proxy.
-    return fetch(`.${url}`, {
+    return fetch(besidePage(url), {
       ...init,
       signal,
       headers: { ...headers, authorization: `Bearer ${tokenOf() ?? ''}` },

@@ -12,5 +12,6 @@ run() {
 umask 0
 # In a pod, this script is process 1, which ignores signals that have no handler.
 trap 'exit 0' TERM
+until [ -p /.skep/jobs ]; do /.skep/busybox usleep 100000; done
 exec 3<>/.skep/jobs
 while read -r job <&3; do run "$@" 3<&- 2>/dev/null & done

@@ -2,6 +2,8 @@
 # Runs $SCRIPT in the user's image, and passes on its input, its output and its exit code. The image runs
 # companion.sh, which reads the name of each job from the pipe `jobs`.
 
+# The image cannot contain this pipe, because Docker 20.10 with BuildKit leaves pipes out.
+(umask 0 && mkfifo /.skep/jobs 2>/dev/null)
 job=/.skep/job-$$
 mkdir "$job" && cd "$job" && mkfifo in out err code && printf %s "$SCRIPT" >script || exit
 echo "$job" >/.skep/jobs

@@ -19,7 +19,11 @@ const info = {
 } as unknown as TorrentInfo;
 
 const fit = (rules: NameRules, given = info) =>
-  fitToDisk({ files: { nameRules: async () => rules } as unknown as Files }, '/data', given);
+  fitToDisk(
+    { files: { nameRules: async () => rules, list: async () => [] } as unknown as Files },
+    '/data',
+    given,
+  );
 
 test('changes nothing on Linux', async () => {
   expect(await fit('linux')).toBe(info);
@@ -51,4 +55,24 @@ test('on Windows, replaces reserved characters and drops links and executable bi
   ]);
   expect(fitted.links).toEqual([]);
   expect(fitted.warnings).toHaveLength(2);
+});
+
+// These are three ways to write Å.
+const [composed, decomposed, sign] = ['\u00c5', 'A\u030a', '\u212b'];
+
+test.each([
+  ['the only other form', [decomposed], [composed], [composed]],
+  ['the exact name first', [decomposed], [composed, decomposed], [decomposed]],
+  ['neither of two other forms', [decomposed], [composed, sign], [decomposed]],
+  ['no file for two names of the torrent', [decomposed, composed], [composed], [decomposed, composed]],
+])('on Linux, takes %s', async (_, inTorrent, onDisk, expected) => {
+  const files = { nameRules: async () => 'linux', list: async () => onDisk.map((name) => ({ name })) };
+  const given = {
+    ...info,
+    name: 'r',
+    links: [],
+    files: inTorrent.map((name) => ({ path: `r/${name}`, length: 1 })),
+  };
+  const fitted = await fitToDisk({ files: files as unknown as Files }, '/data', given);
+  expect(fitted.files.map(({ path }) => path.slice(2))).toEqual(expected);
 });

@@ -41,7 +41,7 @@ async function seed(context: Context, path: string, flags: SeedFlags): Promise<n
       `skep: This shares the .torrent file itself. To share its content: skep seed CONTENT --torrent ${printable(basename(path))}`,
     );
   const given = flags.torrent === undefined ? undefined : await readTorrentFile(host, flags.torrent);
-  if (given !== undefined && given.info.name !== basename(path)) {
+  if (given !== undefined && given.info.name.normalize() !== basename(path).normalize()) {
     throw new CliError(
       'wrong-name',
       exitCodes.usage,

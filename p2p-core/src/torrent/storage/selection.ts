@@ -19,6 +19,27 @@ export type FileFilter = (path: string, index: number | undefined) => boolean;
 export const filterOf = (ranges: Magnet['selection']): FileFilter | undefined =>
   ranges && ((_, index = -1) => ranges.some(([first, last]) => index >= first && index <= last));
 
+/** The `so` parameter for the files that `filter` chooses. */
+export function rangesOf(info: TorrentInfo, filter: FileFilter): [first: number, last: number][] {
+  const ranges: [number, number][] = [];
+  for (const [at, index] of indexesOf(info).entries()) {
+    if (!filter(info.files[at]!.path, index)) continue;
+    const last = ranges.at(-1);
+    if (last?.[1] === index - 1) last[1] = index;
+    else ranges.push([index, index]);
+  }
+  return ranges;
+}
+
+/** The index of each file in the torrent's own list, which also has the links. */
+function indexesOf({ files, linkIndexes }: TorrentInfo): number[] {
+  let linksBefore = 0;
+  return files.map((_, at) => {
+    while (linkIndexes[linksBefore] === at + linksBefore) linksBefore++;
+    return at + linksBefore;
+  });
+}
+
 /** The folder of the part files, relative to the content root. */
 export const partsFolderOf = ({ infoHash }: TorrentInfo): string => `.skep-parts-${toHex(infoHash)}`;
 
@@ -37,11 +58,10 @@ const padding = (length: number): TorrentFile => ({ path: '.pad', length, isPadd
 export function selectFiles(info: TorrentInfo, filter: FileFilter | undefined): Selection {
   const everything = { info, files: info.files, wanted: Bitfield.full(info.pieceCount) };
   if (filter === undefined) return everything;
-  let linksBefore = 0;
-  const files = info.files.map((file, at) => {
-    while (info.linkIndexes[linksBefore] === at + linksBefore) linksBefore++;
-    return file.isPadding || filter(file.path, at + linksBefore) ? file : padding(file.length);
-  });
+  const indexes = indexesOf(info);
+  const files = info.files.map((file, at) =>
+    file.isPadding || filter(file.path, indexes[at]) ? file : padding(file.length),
+  );
   const links = info.links.filter(({ path }) => filter(path, undefined));
   if (files.every((file, at) => file === info.files[at]) && links.length === info.links.length)
     return everything;
