@@ -50,7 +50,11 @@ function planFor(ending: Ending) {
   });
 }
 
-async function run(ending: Ending, broken?: string): Promise<RunRecord> {
+async function run(
+  ending: Ending,
+  broken?: string,
+  onAwsLog?: (slot: string, text: string) => void,
+): Promise<RunRecord> {
   const { host, until } = createVirtualHost();
   const { clock, compute } = host;
   const plan = planFor(ending);
@@ -104,6 +108,10 @@ async function run(ending: Ending, broken?: string): Promise<RunRecord> {
     createCluster: async () => operate('add 1', 'read 1'),
     getCluster: async () => ({ spec: plan.cluster, lease: {}, nodes: [node()] }),
     listEvents: async ({ query }: { query: { after: number } }) => journal.slice(query.after),
+    listNodes: async () => [node()],
+    listImages: async () => ({}),
+    // Docker sends a batch every five seconds, and CloudWatch needs some more time to show it.
+    nodeLogs: async () => new Response(clock.now() >= TROUBLE_MS + 7_000 ? 'first\nlast words\n' : 'first\n'),
     startTimeline: async () => undefined,
     runScript: script,
     getTests: script,
@@ -117,11 +125,11 @@ async function run(ending: Ending, broken?: string): Promise<RunRecord> {
   const keep = (result: RunRecord) => {
     record = result;
   };
-  const listener = { onEvent() {}, onSample() {}, onProgress() {}, onInterrupt: keep };
+  const listener = { onEvent() {}, onSample() {}, onProgress() {}, onInterrupt: keep, onLog: onAwsLog };
   const components = { api, clock, compute, listener, content: {} } as unknown as ExperimentComponents;
   const options = {
     seed: '1',
-    runner: 'process',
+    runner: onAwsLog ? 'aws' : 'process',
     version: '1',
     cluster: 'run',
     ephemeral: true,
@@ -153,5 +161,14 @@ it.each(['has a crash', 'has a failed action', 'has a problem of the platform', 
     const outcomes = outcomesOf(await run(ending));
     for (const check of ['store.lost', 'store.done', 'recovers', 'durable', 'linearizable'])
       expect(outcomes[check], check).toBe('not-judged');
+  },
+);
+
+it.each(Object.keys(endings) as Ending[])(
+  'a run on AWS that %s saves the delayed end of a log',
+  async (ending) => {
+    const texts: string[] = [];
+    await run(ending, 'store.lost', (_, text) => texts.push(text));
+    expect(texts.join('')).toMatch(/^.* first\n.* last words\n$/);
   },
 );

@@ -42,6 +42,8 @@ export interface Abilities {
   readonly placesMachines?: boolean;
   /** The default of a cluster's `orphanMs`, for a runner that needs minutes to replace its control API. */
   readonly orphanMs?: number;
+  /** Time to allow between a node's printing of a line and the reading of its log. */
+  readonly logDelayMs?: number;
   /** Whether a program can get a disk that loses its unsynced writes. */
   readonly cutsPower?: boolean;
   /** Whether the command line accepts --keep-data. */
@@ -122,6 +124,8 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     placesMachines: true,
     usesStack: true,
     orphanMs: 600_000,
+    // Docker's awslogs driver sends every five seconds, and CloudWatch does not show a line at once.
+    logDelayMs: 10_000,
     maxStrategyLength: 11_000,
   },
 };

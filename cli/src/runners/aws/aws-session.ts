@@ -5,8 +5,15 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ApiClient, type NodeView, peersAdded, type ScenarioPlan } from '@skep/contract';
+import {
+  type ApiClient,
+  type NodeView,
+  peersAdded,
+  runnerAbilities,
+  type ScenarioPlan,
+} from '@skep/contract';
 import { toHex } from '@skep/host/bytes';
+import { sleep } from '@skep/host/timing';
 import { saveClusterLogs } from '../../api/cluster-logs.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import type { Context } from '../../basics/context.ts';
@@ -162,7 +169,9 @@ export class AwsSession {
 
   async saveLogs(): Promise<string> {
     const directory = mkdtempSync(join(tmpdir(), `skep-${this.#options.cluster}-logs-`));
-    if (this.#remote !== undefined) await saveClusterLogs(this.#remote.api, this.#options.cluster, directory);
+    if (this.#remote === undefined) return directory;
+    await sleep(this.#context.host.clock, runnerAbilities.aws!.logDelayMs!);
+    await saveClusterLogs(this.#remote.api, this.#options.cluster, directory);
     return directory;
   }
 

@@ -8,6 +8,9 @@ export type FunctionErrorCode =
   /** The call failed or its response was invalid. The function may or may not have run. */
   | 'no-answer';
 
+/** The names that Lambda, CloudWatch and EC2 give to the error of a throttled call. */
+const throttlingErrors = ['TooManyRequestsException', 'ThrottlingException', 'RequestLimitExceeded'];
+
 export class FunctionError extends Error {
   override readonly name = 'FunctionError';
   readonly code: FunctionErrorCode;
@@ -15,10 +18,15 @@ export class FunctionError extends Error {
     super(message, options);
     this.code = code;
   }
+
+  /** Whether AWS has throttled this call, or a call that the function made. */
+  get isThrottled(): boolean {
+    return throttlingErrors.includes(Object(this.cause).name);
+  }
 }
 
 /** The response that Lambda returns when a function throws. */
-const Thrown = z.object({ errorMessage: z.string() });
+const Thrown = z.object({ errorMessage: z.string(), errorType: z.string().optional() });
 
 export class AwsFunctions {
   readonly #lambda: LambdaClient;
@@ -39,6 +47,7 @@ export class AwsFunctions {
       throw new FunctionError(
         'failed',
         `${name} failed: ${thrown?.errorMessage ?? 'see its log for the reason'}`,
+        { cause: { name: thrown?.errorType } },
       );
     }
     const read = answer.safeParse(payload);

@@ -330,3 +330,23 @@ describe('AwsLauncher', () => {
     expect(teardownCalls).toBe(4);
   });
 });
+
+describe('a call for a log', () => {
+  const byLambda = Object.assign(new Error('Rate Exceeded.'), { name: 'TooManyRequestsException' });
+  const byCloudWatch = { errorType: 'ThrottlingException', errorMessage: 'Rate exceeded' };
+
+  it.each([
+    ['is repeated if Lambda throttles it', byLambda, 3, 'the end'],
+    ['is repeated if CloudWatch throttles it', byCloudWatch, 3, 'the end'],
+    ['fails if the throttling goes on', byCloudWatch, Infinity, 'deploy failed: Rate exceeded'],
+    ['is not repeated after another error', { errorMessage: 'denied' }, 1, 'deploy failed: denied'],
+  ])('%s', async (_, failure, times, expected) => {
+    const { launcher, request, advance, calls } = world({
+      override: (): unknown => (calls.length <= times ? failure : { text: 'the end' }),
+    });
+    const text = launcher.logs(request('peer-1').machine, 100).catch((error) => error.message);
+    await advance(20_000);
+    expect(await text).toBe(expected);
+    launcher.close();
+  });
+});

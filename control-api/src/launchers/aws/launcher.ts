@@ -23,7 +23,7 @@ import {
   type TeardownRequest,
 } from '@skep/contract';
 import type { Clock, Timer } from '@skep/host';
-import { sleep } from '@skep/host/timing';
+import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import {
   LaunchError,
@@ -42,7 +42,7 @@ import { AwsAddresses } from './addresses.ts';
 import { Batcher } from './batcher.ts';
 import { InstanceEvents } from './events.ts';
 import { askFreezer } from './freezer.ts';
-import { AwsFunctions } from './functions.ts';
+import { AwsFunctions, type FunctionError } from './functions.ts';
 
 export interface AwsLauncherComponents {
   readonly clock: Clock;
@@ -90,6 +90,9 @@ const MAX_UNKNOWN_EXITS = 1_000;
 const MAX_LISTED = 200;
 /** EC2 keeps only this much console output. */
 const MAX_CONSOLE_BYTES = 65_536;
+/** A run reads all its logs at its end, which can exceed the quotas of Lambda and CloudWatch. */
+const logRetry: Backoff = { firstMs: 250, maxMs: 4_000 };
+const MAX_LOG_RETRIES = 6;
 
 export class AwsLauncher implements Launcher {
   /**
@@ -233,8 +236,14 @@ export class AwsLauncher implements Launcher {
   /** Returns the tail of the machine's log in CloudWatch, or else of its console output. */
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
     const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, MAX_CONSOLE_BYTES) } as const;
-    const { text } = await this.#deploy(asked, ConsoleAnswer);
-    return text;
+    for (let retries = 0; ; retries++) {
+      try {
+        return (await this.#deploy(asked, ConsoleAnswer)).text;
+      } catch (error) {
+        if (!(error as FunctionError).isThrottled || retries === MAX_LOG_RETRIES) throw error;
+        await sleep(this.#clock, backoffMs(logRetry, retries));
+      }
+    }
   }
 
   async forget(clusterUid: string): Promise<void> {
