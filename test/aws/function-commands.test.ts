@@ -40,6 +40,7 @@ describe('skep aws build, skep nodes test --stack (MiniStack, from test/aws/inst
     name: string,
     output: 'BuildFunction' | 'RunTestsFunction',
     program: string,
+    outputs: object = {},
   ): Promise<void> {
     const resources = {
       Role: { Type: 'AWS::IAM::Role', Properties: { AssumeRolePolicyDocument: {} } },
@@ -56,6 +57,7 @@ describe('skep aws build, skep nodes test --stack (MiniStack, from test/aws/inst
     await createOutputsStack(ministack, name, resources, {
       [output]: { Ref: 'Function' },
       SourceHash: 'abc',
+      ...outputs,
     });
   }
 
@@ -105,11 +107,11 @@ describe('skep aws build, skep nodes test --stack (MiniStack, from test/aws/inst
     });
 
     const throws = "exports.handler = async () => { throw new Error('table is gone') };";
-    await deployed('Throws', 'BuildFunction', throws);
+    await deployed('Throws', 'BuildFunction', throws, { LogGroup: '/skep/Own' });
     const threw = await run('aws', 'build', '--stack', 'Throws');
     expect(threw).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/failed: table is gone.*aws logs tail \/skep\/Throws`/),
+      stderr: expect.stringMatching(/failed: table is gone.*aws logs tail \/skep\/Own`/),
     });
 
     await deployed('Old', 'BuildFunction', builder({ status: 'SUCCEEDED' }));
@@ -128,14 +130,18 @@ describe('skep aws build, skep nodes test --stack (MiniStack, from test/aws/inst
       { slot: 'peer-1', generation: 1, outcome: 'missing', checks: [] },
     ];
     const program = `exports.handler = async (asked) => {
-      if (JSON.stringify(asked) !== '{"cluster":"bees","waitMs":120000}') throw new Error('unexpected request');
+      if (JSON.stringify(asked) !== '{"cluster":"lab","waitMs":120000}') throw new Error('unexpected request');
       return { ok: false, results: ${JSON.stringify(results)} };
     };`;
-    await deployed('Bees', 'RunTestsFunction', program);
+    await deployed('Bees', 'RunTestsFunction', program, { ClusterName: 'lab' });
     const tested = await run('nodes', 'test', '--stack', 'Bees');
     expect(tested.code).toBe(1);
-    expect(JSON.parse(tested.stdout)).toEqual({ cluster: 'bees', ok: false, results });
+    expect(JSON.parse(tested.stdout)).toEqual({ cluster: 'lab', ok: false, results });
     const other = await run('nodes', 'test', '--stack', 'Bees', '--cluster', 'wasps');
     expect(other).toMatchObject({ code: 1, stderr: expect.stringMatching(/unexpected request/) });
+
+    await deployed('Lab', 'RunTestsFunction', program);
+    const undeclared = await run('nodes', 'test', '--stack', 'Lab');
+    expect(undeclared).toMatchObject({ code: 2, stderr: expect.stringContaining('declares no cluster') });
   });
 });

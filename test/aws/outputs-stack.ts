@@ -28,10 +28,10 @@ export async function createOutputsStack(
   emulator: Emulator,
   name: string,
   resources: object,
-  outputs: Partial<Record<keyof StackOutputs, Value>>,
+  outputs: Partial<Record<keyof StackOutputs | 'LogGroup', Value>>,
 ): Promise<string> {
   const cloudFormation = new CloudFormationClient(clientOf(emulator));
-  const none: Record<keyof Omit<StackOutputs, 'Url' | 'LoadBalancerDnsName'>, Value> = {
+  const none: Record<keyof Omit<StackOutputs, 'ClusterName' | 'Url' | 'LoadBalancerDnsName'>, Value> = {
     DeployFunction: 'none',
     TeardownFunction: 'none',
     BuildFunction: 'none',

@@ -98,6 +98,12 @@ export class AwsAccount {
     return stackOutputs(stack, Object.fromEntries(outputs.map((each) => [each.OutputKey, each.OutputValue])));
   }
 
+  /** The name of a stack's log group, also after a failed deployment. */
+  async logGroup(stack: string): Promise<string> {
+    const outputs = (await this.#describe(stack))?.Outputs;
+    return outputs?.find(({ OutputKey }) => OutputKey === 'LogGroup')?.OutputValue ?? logGroupOf(stack);
+  }
+
   /** Invokes a Lambda function and validates its response. */
   async invoke<T>(
     functionName: string,
@@ -121,7 +127,7 @@ export class AwsAccount {
       throw new CliError(
         'function-failed',
         exitCodes.failed,
-        `The function ${functionName} failed: ${reason}. Read its log with \`aws logs tail ${logGroupOf(stack)}\`.`,
+        `The function ${functionName} failed: ${reason}. Read its log with \`aws logs tail ${await this.logGroup(stack)}\`.`,
       );
     }
     const checked = answer.safeParse(value);

@@ -11,7 +11,7 @@ import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
 import { changeStack, STACK_ID } from './stack-change.ts';
-import { logGroupOf, type StackOutputs, stackOutputs } from './stack-outputs.ts';
+import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
 export interface DeployOptions {
   readonly deployment: TargetDeployment;
@@ -66,22 +66,23 @@ export async function destroyStack(
   { deployment, account, ...more }: DestroyOptions,
 ): Promise<Leftovers> {
   const { stack } = deployment;
+  const logGroup = await deployment.account.logGroup(stack);
   await changeStack(context, {
     args: ['destroy', STACK_ID, '--force', '--progress', 'events'],
     deployment,
     account,
     context: { stack },
   });
-  await deleteLogs(deployment);
+  await deleteLogs(deployment, logGroup);
   const left = await waitForCleanup(context, deployment, more);
   if (left.machines.length + left.others.length === 0) forgetDeployment(stateDirectory(context.env), stack);
   return left;
 }
 
 /** A stack that has rolled back no longer contains its log group, so CloudFormation does not delete it. */
-async function deleteLogs({ account, stack }: TargetDeployment): Promise<void> {
+async function deleteLogs({ account }: TargetDeployment, logGroupName: string): Promise<void> {
   const { CloudWatchLogsClient, DeleteLogGroupCommand } = await import('@aws-sdk/client-cloudwatch-logs');
-  const request = new DeleteLogGroupCommand({ logGroupName: logGroupOf(stack) });
+  const request = new DeleteLogGroupCommand({ logGroupName });
   await account.ask((abortSignal) =>
     new CloudWatchLogsClient(account.settings).send(request, { abortSignal }).catch((error: Error) => {
       if (error.name !== 'ResourceNotFoundException') throw error;

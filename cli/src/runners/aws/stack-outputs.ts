@@ -6,6 +6,8 @@ import { CliError } from '../../basics/failure.ts';
 const text = z.string().min(1).max(2_048);
 
 export const StackOutputs = z.object({
+  /** The cluster that the stack declares, if any. */
+  ClusterName: text.optional(),
   /** Names of Lambda functions. */
   DeployFunction: text,
   TeardownFunction: text,
@@ -43,7 +45,7 @@ export function stackOutputs(stack: string, values: unknown): StackOutputs {
   );
 }
 
-/** The deployment's log group. It is not read from the outputs, because a failed deployment has none. */
+/** The log group that Skep's own app gives a stack. It is for a failed deployment, which has no outputs. */
 export function logGroupOf(stack: string): string {
   return `/skep/${stack}`;
 }
