@@ -2,8 +2,8 @@
  * The deployment's Lambda functions, each with its own role. At first a role may only write
  * logs; wiring.ts and the other constructs grant further permissions.
  */
-import { existsSync } from 'node:fs';
-import { join, parse } from 'node:path';
+import { existsSync, writeFileSync } from 'node:fs';
+import { basename, join, parse } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { AssetHashType, Duration } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -95,10 +95,12 @@ function bundle(source: string | undefined): lambda.Code {
   for (const { in: entry, out: name } of entryPoints)
     if (!existsSync(entry)) throw new Error(`The handler of the function ${name} is missing: ${entry}`);
   const tryBundle = (outdir: string) => {
-    buildSync({
+    const { outputFiles } = buildSync({
       absWorkingDir: join(dir, '../..'),
       entryPoints,
-      outdir,
+      // Source maps have paths relative to this folder. With the real one, the hash would depend on its place.
+      outdir: '.',
+      write: false,
       outExtension: { '.js': '.mjs' },
       bundle: true,
       splitting: true,
@@ -114,6 +116,7 @@ function bundle(source: string | undefined): lambda.Code {
         js: "import { createRequire } from 'node:module';const require = createRequire(import.meta.url);",
       },
     });
+    for (const { path, contents } of outputFiles) writeFileSync(join(outdir, basename(path)), contents);
     return true;
   };
   return lambda.Code.fromAsset(dir, {
