@@ -6,13 +6,12 @@ import { SkepStack } from '../lib/skep-stack.ts';
 
 const app = new App();
 try {
-  const { stackName, networkAttributes, props } = readDeployment(app.node.getAllContext(), (path) =>
+  const { props, ...deployment } = readDeployment(app.node.getAllContext(), (path) =>
     readFileSync(path, 'utf8'),
   );
   const stack = new SkepStack(app, 'Skep', {
     ...props,
-    stackName,
-    ...(networkAttributes === undefined ? {} : { networkAttributes }),
+    ...deployment,
     description: 'A Skep cluster: control API, Lambda functions and launch templates',
   });
   // Annotate the stack instead of throwing, so that `cdk destroy` still works.

@@ -19,6 +19,7 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
   stack: ['Other', 'Logs'],
   cluster: [false, 'UpdateCheck', 'Runningskep'],
   replace: ['old', 'UpdateCheck'],
+  unset: ['spec', 'UpdateCheck'],
   bootstrap: [5, 'Runningskep'],
   index: [1, 'Runningskep'],
   peers: [1, 'Runningskep'],
@@ -47,7 +48,10 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
 function synthesize(context: object) {
   const all = { spot: 'peer', alertEmail: 'ada@example.org', ...context };
   const { props, ...stack } = readDeployment(all, () => 'name: lab');
-  return resourcesOf(Template.fromStack(skepStack({ ...props, ...stack })));
+  // The list of given keys would change the update check for every key, and so hide one that it does not compare.
+  return resourcesOf(
+    Template.fromStack(skepStack({ ...props, ...stack, options: { ...stack.options, given: [] } })),
+  );
 }
 
 let deployed: ReturnType<typeof synthesize> | undefined;
@@ -68,6 +72,8 @@ it.each(Object.entries(changes))(
 it.each([
   [{ cluster: false, peers: 3 }, 'peers has no effect with cluster=false'],
   [{ network, cidr: '10.9.0.0/16' }, 'cidr and zones describe a new VPC'],
+  [{ unset: 'spot' }, 'spot is both set and listed in unset'],
+  [{ unset: 'expiry' }, 'context is invalid: unset'],
   [{ replace: 'skep' }, 'Cluster skep cannot replace itself'],
 ])('refuses a key that would be ignored: %#', (context, message) => {
   expect(() => synthesize(context)).toThrow(message);

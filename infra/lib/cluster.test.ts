@@ -114,7 +114,7 @@ describe('deploying again', () => {
     });
   });
 
-  it('checks the update before the network, the image or the control API change', () => {
+  it('checks the update before the network, the image, the control API or a function’s expiry change', () => {
     const check = Object.keys(before).find((id) => id.startsWith('ClusterUpdateCheck'))!;
     const unchecked = Object.keys(before).filter(
       (id) => id !== check && !before[id]!.DependsOn?.includes(check),
@@ -122,6 +122,7 @@ describe('deploying again', () => {
     expect(
       unchecked.filter((id) => /^Cluster(Network|Image|BuiltImage|Fleet|ControlPlane)/.test(id)),
     ).toEqual([]);
+    expect(unchecked.filter((id) => JSON.stringify(before[id]).includes('SKEP_EXPIRES_AT'))).toEqual([]);
   });
 
   it('after AWS has released a new AMI keeps the control API', () => {
@@ -139,8 +140,10 @@ describe('the logs', () => {
     template.resourcePropertiesCountIs(
       'AWS::Lambda::Function',
       { LoggingConfig: { LogGroup: '/skep/Bees' } },
-      7,
+      8,
     );
+    // Otherwise the CDK's function could create the group again after a destroy.
+    expect(JSON.stringify(resources)).toContain('"Effect":"Deny","Action":"logs:CreateLogGroup"');
     expect(JSON.stringify(resources)).toContain(
       'awslogs-group=/skep/Bees --log-opt awslogs-stream=control-api',
     );

@@ -17,7 +17,7 @@ import {
 } from './container-host.ts';
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
-import { createLogs, deploymentLogs, grantLogs } from './deployment-logs.ts';
+import { createLogs, deploymentLogs, grantLogs, redirectAutoDeleteLogs } from './deployment-logs.ts';
 import { Functions } from './functions.ts';
 import { ImageBuilder } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
@@ -32,6 +32,12 @@ import { connectFunctions, invokePolicy } from './wiring.ts';
 /** A cluster in the form of the REST API, such as `{ peers: 5, graceMs: 9000 }`. */
 export type ClusterSpec = Partial<z.input<typeof contract.ClusterSpec>>;
 
+/** The names of the options that the user has set, and of those that the user leaves out on purpose. */
+export interface OptionNames {
+  readonly given: readonly string[];
+  readonly unset: readonly string[];
+}
+
 export interface ClusterProps extends VolumeProps, AlertProps {
   /**
    * The cluster to start. Pass `false` to deploy only the infrastructure and create clusters later.
@@ -44,6 +50,12 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    * @default - no cluster may be deleted
    */
   readonly replace?: string;
+  /**
+   * For an app that takes its settings from the command line, where they are easy to forget. An update fails if an
+   * option of the last deployment is in neither list.
+   * @default - the app has no options
+   */
+  readonly options?: OptionNames;
   /**
    * Value of the `skep:cluster` tag on all resources. Must be unique within the account and region.
    * It has 2 to 39 letters, digits and dashes.
@@ -158,9 +170,10 @@ export class Cluster extends Construct {
     this.logGroup = logGroup;
     this.functions = new Functions(this, 'Functions', { logGroup });
     const lifecycle = this.functions.get('lifecycle');
+    const logsCreation = createLogs(this, logGroup, lifecycle, deploymentName);
     // The build and the control API's group and load balancer wait for these resources.
     const preparations = [
-      createLogs(this, logGroup, lifecycle, deploymentName),
+      logsCreation,
       createServiceLinkedRole(this, 'AutoScaling', lifecycle),
       ...(props.domain ? [createServiceLinkedRole(this, 'ElasticLoadBalancing', lifecycle)] : []),
     ];
@@ -202,6 +215,8 @@ export class Cluster extends Construct {
       ...(props.domain === undefined ? {} : { domain: props.domain }),
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
+    redirectAutoDeleteLogs(this, logGroup);
+    this.controlPlane.state.bundles.node.addDependency(logsCreation);
     this.fleet.allowControlFrom(this.controlPlane.securityGroup);
     this.controlPlane.group.node.addDependency(...preparations);
     this.controlPlane.door?.loadBalancer.node.addDependency(...preparations);
@@ -277,7 +292,7 @@ export class Cluster extends Construct {
 
   /** Adds the resource that compares an update with the deployed settings, before the other resources change. */
   #checkUpdates(
-    { network, cidr = DEFAULT_CIDR, replace }: ClusterProps,
+    { network, cidr = DEFAULT_CIDR, replace, options }: ClusterProps,
     clusterName: string | undefined,
   ): void {
     const { vpc, nodeSubnets, peerSubnets } = this.network;
@@ -287,19 +302,17 @@ export class Cluster extends Construct {
     const place = network
       ? { network: Fn.join(',', [vpc.vpcId, ...subnetIds]) }
       : { network: 'a new VPC', cidr, zones: Fn.join(',', vpc.availabilityZones) };
-    const others = this.node.children.filter((each) => each !== this.functions);
-    const check = lifecycleResource(
-      this,
-      'UpdateCheck',
-      'Custom::SkepUpdateCheck',
-      this.functions.get('lifecycle'),
-      {
-        Kind: 'update-check',
-        Cluster: clusterName,
-        Replace: replace,
-        Fixed: { deploymentName: this.deploymentName, ...place },
-      },
-    );
+    const lifecycle = this.functions.get('lifecycle');
+    const parts = [...this.node.children, ...this.functions.all];
+    const others = parts.filter((each) => each !== this.functions && each !== lifecycle);
+    const check = lifecycleResource(this, 'UpdateCheck', 'Custom::SkepUpdateCheck', lifecycle, {
+      Kind: 'update-check',
+      Cluster: clusterName,
+      Replace: replace,
+      Given: options?.given,
+      Unset: options?.unset,
+      Fixed: { deploymentName: this.deploymentName, ...place },
+    });
     for (const each of others) each.node.addDependency(check);
   }
 

@@ -13,6 +13,7 @@ describe('readDeployment', () => {
     expect(readDeployment({ 'aws:cdk:enable-path-metadata': true, '@aws-cdk/core:x': true }, noFile)).toEqual(
       {
         stackName: 'Skep',
+        options: { given: [], unset: [] },
         props: { cluster: {} },
       },
     );
@@ -47,6 +48,10 @@ describe('readDeployment', () => {
     };
     expect(readDeployment(context, noFile)).toEqual({
       stackName: 'Bees',
+      options: {
+        given: ['bootstrap', 'domain', 'expiresAt', 'instanceTypes', 'peers', 'spot', 'zones'],
+        unset: [],
+      },
       props: {
         cluster: {
           bootstrap: 5,

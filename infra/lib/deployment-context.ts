@@ -10,7 +10,7 @@ import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
-import { type ClusterProps, type ClusterSpec, DeploymentName } from './cluster.ts';
+import { type ClusterProps, type ClusterSpec, DeploymentName, type OptionNames } from './cluster.ts';
 import type { NetworkAttributes } from './network.ts';
 import { nodeRoles } from './node-fleet.ts';
 
@@ -35,15 +35,12 @@ const json = <T extends z.ZodType>(schema: T) =>
 
 const subnet = z.strictObject({ subnetId: z.string().startsWith('subnet-'), zone: z.string() });
 
-export const DeploymentContext = z.strictObject({
+/** The keys that each update must repeat, once a deployment has set them. */
+const Settings = z.strictObject({
   /** Path of a cluster spec in YAML or JSON. The keys below override its values. */
   spec: z.string().optional(),
-  /** The stack name, also used for the `skep:cluster` tag. */
-  stack: DeploymentName.default('Skep'),
   /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
-  /** The name of the deployed cluster, if this deployment may delete it. */
-  replace: ClusterName.optional(),
   bootstrap: count(0, 100),
   index: count(0, 100),
   peers: count(0, 10_000),
@@ -91,8 +88,21 @@ export const DeploymentContext = z.strictObject({
   ).optional(),
 });
 
+export const DeploymentContext = Settings.extend({
+  /** The stack name, also used for the `skep:cluster` tag. */
+  stack: DeploymentName.default('Skep'),
+  /** The name of the deployed cluster, if this deployment may delete it. */
+  replace: ClusterName.optional(),
+  /** Keys of the last deployment that return to their defaults. */
+  unset: list(Settings.keyof()).optional(),
+});
+
+/** With `cluster=false`, the user has already said that these keys are no longer wanted. */
+const clusterKeys = ['spec', 'bootstrap', 'index', 'peers'];
+
 export interface Deployment {
   readonly stackName: string;
+  readonly options: OptionNames;
   readonly networkAttributes?: NetworkAttributes;
   readonly props: Omit<ClusterProps, 'network'>;
 }
@@ -103,7 +113,10 @@ export function readDeployment(
   readFile: (path: string) => string,
 ): Deployment {
   const own = Object.fromEntries(Object.entries(context).filter(([key]) => isOwnKey(key)));
-  const { amiParameter, ...given } = checked(DeploymentContext, own, 'context');
+  const { amiParameter, unset = [], ...given } = checked(DeploymentContext, own, 'context');
+  const both = unset.find((key) => key in own);
+  if (both !== undefined) throw new Error(`${both} is both set and listed in unset. Remove one of the two.`);
+  const givenKeys = Object.keys(Settings.shape).filter((key) => key in own);
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
   const fromFile = spec === undefined ? {} : readSpec(spec, readFile(spec));
@@ -131,6 +144,7 @@ export function readDeployment(
   });
   return {
     stackName: stack,
+    options: { given: givenKeys.toSorted(), unset: cluster ? unset : [...unset, ...clusterKeys] },
     ...(network === undefined ? {} : { networkAttributes: network }),
     props: {
       ...defined(rest),

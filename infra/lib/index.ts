@@ -1,5 +1,5 @@
 /** Skep's CDK constructs. `Cluster` is a complete deployment; its parts can also be used separately. */
-export { Cluster, type ClusterProps, type ClusterSpec } from './cluster.ts';
+export { Cluster, type ClusterProps, type ClusterSpec, type OptionNames } from './cluster.ts';
 export type { Architecture, ContainerHostProps, VolumeProps } from './container-host.ts';
 export type { DomainProps } from './control-load-balancer.ts';
 export { ControlPlane, type ControlPlaneProps } from './control-plane.ts';

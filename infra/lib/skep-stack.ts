@@ -34,7 +34,7 @@ export class SkepStack extends Stack {
     if (props.expiresAt === undefined) {
       Annotations.of(this).addWarningV2(
         'skep:noExpiry',
-        'This deployment never expires. Set an expiry time, for example with -c expiresAt=2027-01-31T18:00:00Z.',
+        'This deployment never expires. Set a time a few hours ahead with -c expiresAt=YYYY-MM-DDThh:mm:ssZ.',
       );
     }
   }

@@ -16,11 +16,13 @@ afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 interface Run {
   readonly context: Record<string, unknown>;
   readonly cwd?: string;
+  /** A subfolder for the output. */
+  readonly below?: string;
   readonly environment?: Record<string, string>;
 }
 
-function synthesise({ context, cwd = tmpdir(), environment = {} }: Run) {
-  const directory = mkdtempSync(join(scratch, 'out-'));
+function synthesise({ context, cwd = tmpdir(), below = '', environment = {} }: Run) {
+  const directory = join(mkdtempSync(join(scratch, 'out-')), below);
   const { status, stderr } = spawnSync(process.execPath, [program], {
     cwd,
     encoding: 'utf8',
@@ -59,6 +61,7 @@ describe('the app', () => {
     const second = synthesise({
       context,
       cwd: import.meta.dirname,
+      below: 'deeper',
       environment: { TZ: 'America/New_York', LANG: 'de_DE.UTF-8', AWS_REGION: 'us-east-1' },
     });
     expect(second).toMatchObject({ status: 0 });
@@ -123,6 +126,12 @@ describe('the app', () => {
       { encoding: 'utf8' },
     );
     expect(status, error?.message ?? stdout + stderr).toBe(0);
+  });
+
+  it('tells the update check which context keys are set', () => {
+    const { Resources } = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
+    const check = Object.keys(Resources).find((id) => id.startsWith('ClusterUpdateCheck'))!;
+    expect(Resources[check].Properties.Given).toEqual(['expiresAt', 'peers', 'zones']);
   });
 
   it('defines the stack outputs that the CLI reads', () => {

@@ -124,7 +124,12 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
   });
 
   it('gets the declared cluster back with a new expiry time', async () => {
-    await deploy(spec('second'), 'expiresAt=2100-01-01T00:00:00Z');
+    await deploy(spec('second'), 'expiresAt=2100-01-01T00:00:00Z', 'unset=controlInstanceType');
+    await expectClusters('second', 'called', 'rest');
+  });
+
+  it('refuses a forgotten expiry time', async () => {
+    await expect(deploy(spec('second', 1))).rejects.toThrow('unset=expiresAt');
     await expectClusters('second', 'called', 'rest');
   });
 

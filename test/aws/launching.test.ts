@@ -197,6 +197,7 @@ describe('launching on moto', { timeout: 120_000 }, () => {
       }),
     );
     expect(await interfaces()).not.toEqual([]);
+    await expect(tearDown({ scope: 'cluster', cluster: 'unknown' })).rejects.toThrow('no cluster unknown');
     const request = { scope: 'cluster', clusterUid: one.machine.clusterUid, waitMs: 20_000 };
     expect(await tearDown(request)).toEqual({ state: 'gone', left: [], gone: [] });
     expect(await tearDown(request)).toEqual({ state: 'gone', left: [], gone: [] });

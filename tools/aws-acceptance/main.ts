@@ -222,11 +222,10 @@ async function exercise(
     if (running.length !== 3)
       throw new Error(`The function lists ${running.length} running nodes instead of 3.`);
   });
-  await step('Call the run-tests function', () => skep(['nodes', 'test', ...inStack, '--cluster', CLUSTER]));
+  await step('Call the run-tests function', () => skep(['nodes', 'test', ...inStack]));
   await step("Save the cluster's logs", saveClusterLogs);
   await step('Call the teardown function', async () => {
-    const { uid } = await until('the cluster', () => true);
-    const request = { scope: 'cluster', clusterUid: uid, waitMs: WAIT_MS };
+    const request = { scope: 'cluster', cluster: CLUSTER, waitMs: WAIT_MS };
     const { state, left } = await account().invoke(outputs.TeardownFunction, request, {
       stack,
       answer: TeardownAnswer,

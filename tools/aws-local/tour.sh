@@ -6,7 +6,7 @@ npx cdk deploy -c spec=tools/aws-local/cluster.yaml -c expiresAt="$(date -u -d '
 out() { node -p "require('$HOME/outputs.json').Skep.$1"; }
 invoke() {
   aws lambda invoke --function-name "$(out "$1")" --payload "$2" \
-    --cli-binary-format raw-in-base64-out --cli-read-timeout 900 /dev/stdout
+    --cli-binary-format raw-in-base64-out --cli-read-timeout 900 ~/answer.json >/dev/null && cat ~/answer.json && echo
 }
 invoke DeployFunction '{"action":"list"}'
 invoke RunTestsFunction '{"cluster":"lab"}'

@@ -162,14 +162,17 @@ export const ConsoleAnswer = z.object({ text: z.string() });
 
 export const TeardownRequest = z.discriminatedUnion('scope', [
   /**
-   * Deletes one cluster for good, or without `clusterUid` all that exist now. The function blocks their launches, and
-   * deletes their machines and network interfaces. The control API then frees their names.
+   * Deletes one cluster for good, by its name or its uid. With neither, it deletes all that exist now. The function
+   * blocks their launches, and deletes their machines and network interfaces. The control API then frees their names.
    */
-  z.strictObject({
-    scope: z.literal('cluster'),
-    clusterUid: ClusterUid.optional(),
-    waitMs: z.int().min(0).max(840_000).default(600_000),
-  }),
+  z
+    .strictObject({
+      scope: z.literal('cluster'),
+      cluster: ClusterName.optional(),
+      clusterUid: ClusterUid.optional(),
+      waitMs: z.int().min(0).max(840_000).default(600_000),
+    })
+    .refine(({ cluster, clusterUid }) => !(cluster && clusterUid), 'Use either cluster or clusterUid.'),
   /** Deletes all machines, and blocks all launches for good. This is a step of the stack's deletion. */
   z.strictObject({ scope: z.literal('deployment'), waitMs: z.int().min(0).max(840_000).default(600_000) }),
   /** Terminates machines in parallel. Cancels the launch of any that have not been launched yet. */
@@ -255,13 +258,17 @@ export const ReapAnswer = z.object({
  * dependency cycle: `lifecycle` would depend on the image that it builds.
  */
 export const LifecycleProperties = z.discriminatedUnion('Kind', [
-  /** Refuses an update that would delete a cluster by mistake, or that cannot work. The other resources wait for it. */
+  /** Refuses an update that loses a cluster or an option by mistake, or that cannot work. Other resources wait for it. */
   z.object({
     Kind: z.literal('update-check'),
     /** The name of the declared cluster. */
     Cluster: z.string().optional(),
     /** The name of the cluster that the user allows this update to delete. */
     Replace: z.string().optional(),
+    /** The names of the options that the user has set. */
+    Given: z.array(z.string()).optional(),
+    /** The names of the options that the user allows this update to leave out. */
+    Unset: z.array(z.string()).optional(),
     /** The settings that cannot change, by their names. */
     Fixed: z.record(z.string(), z.string()),
   }),

@@ -113,12 +113,20 @@ export class LaunchAgreements {
     await this.#store.commit([{ key, expectedVersion: 0, put: { closed: true } }]);
   }
 
+  /** The control API's clusters. A closed one stays in the list until the control API has deleted it. */
+  async clusters(): Promise<{ name: string; uid: string }[]> {
+    const rows = await this.#store.list(tableKeys.names);
+    return rows.map(({ key, value }) => ({
+      name: key.slice(tableKeys.names.length),
+      ...NameRow.parse(value),
+    }));
+  }
+
   /** The control API's clusters, without the closed ones. */
   async openClusters(): Promise<{ name: string; uid: string }[]> {
     const open = [];
-    for (const { key, value } of await this.#store.list(tableKeys.names)) {
-      const { uid } = NameRow.parse(value);
-      if (!(await this.isClosed(uid))) open.push({ name: key.slice(tableKeys.names.length), uid });
+    for (const cluster of await this.clusters()) {
+      if (!(await this.isClosed(cluster.uid))) open.push(cluster);
     }
     return open;
   }

@@ -304,6 +304,10 @@ describe('the check of an update', () => {
     [{}, { Cluster: undefined, Replace: 'bees' }, 'SUCCESS'],
     [{ Cluster: undefined }, {}, 'SUCCESS'],
     [{ Replace: 'ants' }, {}, 'SUCCESS'],
+    [{ Given: ['expiresAt', 'spec'] }, { Given: [] }, 'add --context unset=expiresAt,spec'],
+    [{ Given: ['expiresAt', 'spec'] }, { Unset: ['spec'] }, 'leaves out expiresAt,'],
+    [{ Given: ['expiresAt', 'spec'] }, { Given: ['spec'], Unset: ['expiresAt'] }, 'SUCCESS'],
+    [{ Given: ['spec'] }, { Given: ['expiresAt', 'spec'] }, 'SUCCESS'],
   ])('answers a change from %j to %j with "%s", and allows its rollback', async (before, after, expected) => {
     const change = async (from: object, to: object, isRollingBack: boolean) => {
       const event = {
@@ -362,7 +366,7 @@ describe('the response to CloudFormation', () => {
     const { answer, tookMs } = await serve({}, () => new Promise(() => undefined), { withinMs: 100_000 });
     expect(answer).toMatchObject({
       Status: 'FAILED',
-      Reason: 'timed out after 100 s; run the operation again to continue',
+      Reason: 'timed out after 100 s; run the operation again',
     });
     expect(tookMs).toBeLessThan(120_000);
   });

@@ -63,6 +63,9 @@ const CALL_MARGIN_MS = 15_000;
 const CLEAN_UP_MS = 30_000;
 /** The id of a resource whose creation has failed. CloudFormation asks us to delete such a resource too. */
 const NOT_CREATED = 'skep-not-created';
+const AFTER_SLOW_BUILD =
+  'Deploy again. The rollback of a first deployment deletes the image, so its build starts from the beginning. ' +
+  'With `cdk deploy --no-rollback`, the build goes on after this error, and the next deployment uses its image.';
 
 /**
  * Handles an event within `withinMs` and sends the result to CloudFormation. Rejects only if sending fails.
@@ -196,7 +199,7 @@ async function build(
     if (state === 'built' && image !== undefined) return { Image: image };
     if (state === 'failed') throw new Error(message ?? 'the build failed; see its log');
     if (components.clock.now() >= deadlineMs)
-      throw new Error(`the image was not built in time: ${message}; deploy again to continue`);
+      throw new Error(`the image was not built in time: ${message}. ${AFTER_SLOW_BUILD}`);
   }
 }
 
@@ -348,7 +351,7 @@ async function withTimeout<T>(clock: Clock, withinMs: number, work: Promise<T>):
   const seconds = Math.round(withinMs / 1_000);
   const lateMs = withinMs + CALL_MARGIN_MS;
   const timer = clock.setTimer(lateMs, () =>
-    reject(new Error(`timed out after ${seconds} s; run the operation again to continue`)),
+    reject(new Error(`timed out after ${seconds} s; run the operation again`)),
   );
   try {
     return await Promise.race([work, late]);

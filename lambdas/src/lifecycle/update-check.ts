@@ -3,7 +3,7 @@ import type { LifecycleProperties } from '@skep/contract';
 
 type Settings = LifecycleProperties & { Kind: 'update-check' };
 
-/** Throws if the update would delete a cluster that the user has not named, or would change a fixed setting. */
+/** Throws if the update would lose a cluster or an option that the user has not named, or change a fixed setting. */
 export function checkUpdate(before: Settings, after: Settings): void {
   const old = before.Cluster;
   if (old !== undefined && old !== after.Cluster && old !== after.Replace) {
@@ -20,4 +20,11 @@ export function checkUpdate(before: Settings, after: Settings): void {
       `A deployed stack cannot change ${name} from ${deployed} to ${value}. Keep the old value, or destroy the stack first.`,
     );
   }
+  const missing = (before.Given ?? []).filter((name) => !after.Given?.includes(name));
+  const forgotten = missing.filter((name) => !after.Unset?.includes(name));
+  if (forgotten.length === 0) return;
+  throw new Error(
+    `This update leaves out ${forgotten.join(', ')}, which the last deployment has set. Repeat the options of that ` +
+      `deployment. To use the defaults instead, add --context unset=${missing.join(',')}.`,
+  );
 }

@@ -30,6 +30,17 @@ export class ClusterTeardown {
     return this.#endAll(clusterUid === undefined ? await this.#allUids() : [clusterUid], waitMs);
   }
 
+  /** Like `end` for the cluster with this name. Rejects if there is none. */
+  async endNamed(name: string, waitMs: number): Promise<TeardownAnswer> {
+    const clusters = await this.#components.agreements.clusters();
+    const found = clusters.find((each) => each.name === name);
+    if (found !== undefined) return this.end(found.uid, waitMs);
+    const names = clusters.map((each) => each.name).join(', ') || 'none';
+    throw new Error(
+      `There is no cluster ${name}, so this call deleted nothing. Existing clusters: ${names}.`,
+    );
+  }
+
   /** Like `end` for all clusters, but no machine can ever be launched again. */
   endDeployment(waitMs: number): Promise<TeardownAnswer> {
     return this.#endAll([undefined], waitMs);

@@ -32,6 +32,7 @@ export async function handler(event: unknown, context: LambdaContext): Promise<T
     case 'machines':
       return machines.end(request.machines, waitMs, request.crash);
     case 'cluster':
+      if (request.cluster !== undefined) return cluster.endNamed(request.cluster, waitMs);
       return cluster.end(request.clusterUid, waitMs);
     case 'deployment':
       return cluster.endDeployment(waitMs);

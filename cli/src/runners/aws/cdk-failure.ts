@@ -54,7 +54,7 @@ export function cdkError(failure: CdkFailure): CliError {
 
 function nextSteps({ failures, stack, region, logFile }: CdkFailure): string {
   if (failures.length === 0) return `The CDK's output is in ${logFile}.`;
-  return `CloudFormation rolls back its changes, but keeps the logs: \`aws logs tail ${logGroupOf(stack)} --since 1h --region ${region}\`. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
+  return `CloudFormation rolls back its changes, but keeps the logs: \`aws logs tail ${logGroupOf(stack)} --since 1h --region ${region}\`. The rollback of a first deployment deletes its built image. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
 /** Returns the last line that is not part of a stack trace. */
