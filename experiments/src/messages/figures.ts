@@ -1,5 +1,11 @@
 /** Computes the figures of a run's messages. A missing delivery has an infinite delay, so it never improves a figure. */
-import type { MessageMetricName, MessageSummary, MessageTable, RunRecord } from '@skep/contract';
+import {
+  formatMetric,
+  type MessageMetricName,
+  type MessageSummary,
+  type MessageTable,
+  type RunRecord,
+} from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { toCsv } from '../statistics/table.ts';
 import type { Message } from './ledger.ts';
@@ -26,6 +32,18 @@ export const isMeasured = ({ status }: Message): boolean => status === 'measured
 /** The nodes of the message's audience that it did not reach in time. */
 export const missedBy = ({ delays }: Message): string[] =>
   [...delays.keys()].filter((slot) => delays.get(slot) === Infinity);
+
+/** Says how many of the missing deliveries came after their time. Undefined if none did. */
+export function describeLate(all: readonly Message[]): string | undefined {
+  const missing = all
+    .filter(isMeasured)
+    .flatMap((message) =>
+      missedBy(message).map((slot) => (message.arrivals.get(slot)?.atMs ?? Infinity) - message.sentMs),
+    );
+  const late = sorted(missing.filter(Number.isFinite));
+  if (late.length === 0) return undefined;
+  return `${late.length} of the ${missing.length} missing deliveries came late, after up to ${formatMetric(late.at(-1)!, 'ms')}. To count them, increase messages.within.`;
+}
 
 function spreadOf(delays: Float64Array) {
   return {

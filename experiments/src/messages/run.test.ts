@@ -139,6 +139,17 @@ describe('figures', () => {
     expect(curve.at(-1)).toEqual({ delayMs: 300, share: 0.75 });
   });
 
+  it('cannot pass if no node prints what it receives', () => {
+    expect(play({ lines: message('a', 1, []) }).run.outcomes()).toMatchObject([{ outcome: 'not-judged' }]);
+  });
+
+  it('tells late deliveries from lost ones', () => {
+    const { run } = play({ lines: message('a', 1, [0.1, 3, 4, null]) });
+    expect(run.warnings()).toEqual([
+      expect.stringMatching(/^2 of the 3 missing deliveries came late, after up to 4/),
+    ]);
+  });
+
   it('cannot pass without a measured message', () => {
     expect(play({ lines: [] }).run.outcomes()).toMatchObject([{ outcome: 'not-judged' }]);
   });

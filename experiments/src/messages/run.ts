@@ -15,7 +15,7 @@ import type { Collector, Observer } from '../observe/observer.ts';
 import type { RunCheck } from '../observe/run-checks.ts';
 import { InconclusiveRun } from '../subject.ts';
 import { stillUndecided } from '../verdicts/checks.ts';
-import { isMeasured, messageMetricsOf, summaryOf, tablesOf } from './figures.ts';
+import { describeLate, isMeasured, messageMetricsOf, summaryOf, tablesOf } from './figures.ts';
 import { Ledger, type Message, READ_LAG_MS } from './ledger.ts';
 import { judgeReach, WANTED_MESSAGES } from './reach.ts';
 
@@ -115,12 +115,17 @@ export class MessageRun implements RunCheck {
         judgeReach({ reach, withinMs, fromMs: this.#fromMs, judged, haveSendersFinished, lastReceivedMs }),
       ];
     }
-    if (this.#all.some(isMeasured)) return [];
-    const detail =
-      this.#all.length === 0
-        ? 'no program printed a line such as {"sent": "ID"}'
-        : 'all messages were left out: send them after the file $SKEP_START appears, and increase for';
-    return [{ expectation: 'messages', outcome: 'not-judged', detail }];
+    const detail = this.#missingEvidence();
+    return detail === undefined ? [] : [{ expectation: 'messages', outcome: 'not-judged', detail }];
+  }
+
+  #missingEvidence(): string | undefined {
+    if (this.#all.length === 0) return 'no program printed a line such as {"sent": "ID"}';
+    if (!this.#all.some(isMeasured))
+      return 'all messages were left out: send them after the file $SKEP_START appears, and increase for';
+    if (this.#ledger.lastReceivedMs.size === 0)
+      return 'no program printed a line such as {"received": "ID"} for a message of another node';
+    return undefined;
   }
 
   outcomesSoFar(): ExpectationOutcome[] {
@@ -141,8 +146,10 @@ export class MessageRun implements RunCheck {
     const early = this.#all.filter(({ sentMs, arrivals }) =>
       arrivals.values().some(({ atMs }) => atMs < sentMs - slackMs),
     );
-    const tooShort = `Skep read the \`sent\` line of ${countOf(early.length, 'message')} after a \`received\` line, so some delays are too short. Print it before sending, and add timeMs.`;
-    return [...(unsent === undefined ? [] : [unsent]), ...(early.length === 0 ? [] : [tooShort])];
+    const tooShort = `Skep read the \`sent\` line of ${countOf(early.length, 'message')} after a \`received\` line, so some delays are too short. Print it before sending, and add timeMs to both lines.`;
+    return [unsent, early.length === 0 ? undefined : tooShort, describeLate(this.#all)].filter(
+      (text) => text !== undefined,
+    );
   }
 
   metrics(): RunRecord['metrics'] {

@@ -24,7 +24,7 @@ export interface Check {
   outcomes(observations: Observations): ExpectationOutcome[];
   /** Its outcomes for any other run. Only a violation that nothing later could have undone is a failure. */
   outcomesSoFar(observations: Observations): ExpectationOutcome[];
-  /** A reason why the run is inconclusive, whatever its outcomes are. `isComplete` is false if a failure ended it. */
+  /** A reason why the run is inconclusive, regardless of its outcomes. `isComplete` is false if a failure ended it. */
   problem?(isComplete: boolean): string | undefined;
   /** A reason why a failure would be inconclusive. It does not prevent a pass. */
   excuse?(): string | undefined;

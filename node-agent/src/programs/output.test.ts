@@ -10,6 +10,7 @@ function open(now = () => 0) {
     onMetrics: () => undefined,
     onTags: (tags) => ('wrong' in tags ? 'Print other tags' : undefined),
     onObservation: () => true,
+    onMessage: () => undefined,
     onLine: (line) => seen.lines.push(line),
     onEvent: (message) => seen.events.push(message),
     onProblem: (problem) => seen.problems.push(problem),
@@ -38,6 +39,14 @@ it('tells metrics and events from the log, even across chunks', () => {
     problems: [],
     metrics: { a: 1 },
   });
+});
+
+it('reports a message that landed inside a log line, but not a log line that quotes one', () => {
+  expect(read('user-event: a/1{"received":"b/4"}\n').problems).toEqual([
+    expect.stringContaining('Send the log to stderr'),
+  ]);
+  const quoting = ['+ echo {"sent":"a"}', 'body={"sent":"a"}', '{"level":1,"body":{"sent":"a"}}'];
+  expect(read(quoting.join('\n'))).toMatchObject({ lines: quoting, problems: [] });
 });
 
 it.each(

@@ -89,7 +89,7 @@ async function bringUp(
   try {
     const clusters = await api.listClusters({});
     const fields = Object.entries(wanted).filter(([, value]) => value !== undefined);
-    // Like other commands, a plain `skep up` means the only cluster, whatever its name.
+    // Like other commands, a plain `skep up` means the only cluster, even if it has another name.
     const known =
       fields.length === 0 && clusters.length === 1
         ? clusters[0]
