@@ -187,10 +187,12 @@ function requesterOf(name: string): string {
   return name === 'watchdog' ? 'The control API' : name === 'operator' ? 'An operator' : 'A fault';
 }
 
+const MAX_LISTED_NODES = 16;
+
 function faultLine(fault: FaultSpan, forMs: number): Words {
   const { slots, hitLeader } = fault;
-  const subject =
-    slots.length > 1 ? `${slots.join(', ')} were` : `${slots[0]}${hitLeader ? ', the leader,' : ''} was`;
+  const names = slots.length > MAX_LISTED_NODES ? countOf(slots.length, 'node') : slots.join(', ');
+  const subject = slots.length > 1 ? `${names} were` : `${slots[0]}${hitLeader ? ', the leader,' : ''} was`;
   const duration = forMs > 0 ? ` for ${formatDuration(forMs)}` : '';
   return [forMs > 0 ? 'cut' : 'dead', `${subject} ${faultWords(fault)}${duration}.`];
 }

@@ -64,7 +64,7 @@ function variantTable({ variants, keyMetrics, overview }: StudySummary, notes: F
     );
     return formatWideTable(headings!, rows, 2);
   }
-  const columns = keyMetrics.slice(0, 2).flatMap((metric, index) => {
+  const columns = keyMetrics.flatMap((metric, index) => {
     const { label, ...quantity } = metricNamed(metric);
     const all = variants.map(({ metrics }) => metrics[metric]);
     const medians = { label, cells: all.map((one) => notes.format(one?.median, quantity)) };

@@ -31,7 +31,9 @@ import { linksAt, outagesAt, programsOf, rowsOf, wordsOf } from './model.ts';
 import './styles.css';
 
 const MAX_LIVE_SPAN_MS = 600_000;
-const MAX_NAMED_NODES = 40;
+/** More labels would overlap. A larger cluster labels only its few nodes with an outage, and the selected one. */
+const MAX_NAMED_NODES = 24;
+const MAX_NAMED_OUTAGES = 6;
 const [LOG_TAIL_BYTES, SHOWN_LINES] = [262_144, 200];
 
 const groupsOf = ({ recording }: Player) => [...new Set(recording.slots.filter(runsProgram).map(prefixOf))];
@@ -111,7 +113,9 @@ function Overlay({ player }: { player: Player }) {
                 points={cornersOf(look, radius)}
                 style={{ stroke: colour, fill: outage ? undefined : colour }}
               />
-              {(nodes.length <= MAX_NAMED_NODES || outage || node.slot === slot) && (
+              {(nodes.length <= MAX_NAMED_NODES ||
+                (outage && outages.size <= MAX_NAMED_OUTAGES) ||
+                node.slot === slot) && (
                 <text
                   aria-hidden="true"
                   transform={
