@@ -244,7 +244,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         /listening/,
         /node-serving/,
         /No redep/,
-        /clock of peer-1/,
+        /peer-1 given a wrong clock/,
       ];
       expect(read.map(({ code, stdout }) => ({ code, stdout }))).toEqual(
         shown.map((what) => ({ code: 0, stdout: expect.stringMatching(what) })),
