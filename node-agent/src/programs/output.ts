@@ -25,7 +25,7 @@ const MAX_OBSERVATION = Math.floor(Number.MAX_SAFE_INTEGER / OBSERVATION_SCALE);
 const SCRAPE_PART_LENGTH = 2 ** 17;
 const fields = ['metrics', 'observe', 'event', 'tags'];
 /** A message that directly follows other text. A log that quotes one has a space, `=` or `:` before it. */
-const MESSAGE_INSIDE_LOG = /[^\s=:]\{\s*"(sent|received)"\s*:\s*"[^{}]*\}$/;
+const messageInsideLog = /[^\s=:]\{\s*"(sent|received)"\s*:\s*"[^{}]*\}$/;
 const logEnd = { lines: 15, characters: 1_400 };
 
 /** Takes the JSON lines that both a program and a script can print. */
@@ -131,7 +131,7 @@ export class ProgramOutput {
   /** Returns the line's problem, if it has one. */
   #interpret(line: string): string | undefined {
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
-    if (this.#listener.onMessage !== undefined && MESSAGE_INSIDE_LOG.test(line))
+    if (this.#listener.onMessage !== undefined && messageInsideLog.test(line))
       return junk(
         'Two writers have mixed their lines, so a message would be lost. Send the log to stderr, and the JSON lines to stdout',
       );
