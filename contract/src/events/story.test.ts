@@ -58,3 +58,14 @@ it('times each machine that a long fault silences from its own birth', () => {
   ]);
   expect(redeploymentsOf(story).map(({ atMs }) => atMs)).toEqual([1_000, 8_000]);
 });
+
+it('finds the nodes of a fault in groups whose names have digits', () => {
+  const data = {
+    fault: '1',
+    kind: 'partition',
+    nodes: 'libp2p-1, v2-10, control-api',
+    forMs: 1_000,
+  } as const;
+  const { faults } = storyOf([{ atMs: 0, kind: 'fault-injected', data }]);
+  expect(faults[0]!.slots).toEqual(['libp2p-1', 'v2-10', 'control-api']);
+});

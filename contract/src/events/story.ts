@@ -153,8 +153,8 @@ export function machineOf(name: string): { slot: string; generation: number } {
   return { slot, generation: Number(generation) };
 }
 
-/** The nodes that a fault event names. It names only the first few of a long list. */
-const faultNodesOf = (nodes: string): string[] => nodes.match(/[a-z]+-(\d+|api)/g) ?? [];
+/** The nodes that a fault event names. Commas or spaces separate them. */
+const faultNodesOf = (nodes: string): string[] => nodes.match(/[^, ]+/g) ?? [];
 
 class Teller {
   readonly story: Story = {

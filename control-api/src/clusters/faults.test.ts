@@ -1,4 +1,5 @@
 import type { Fault } from '@skep/contract';
+import { storyOf } from '@skep/contract/events/story';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type * as z from 'zod';
 import { StoreError } from '../ports/store.ts';
@@ -39,6 +40,14 @@ describe('faults', () => {
     await createServing();
     const { fault } = await inject({ ...partition, nodes: 'peer-1', from: 'peer-2' });
     expect(fault).toEqual(partition);
+  });
+
+  it('name all their nodes in the journal, from which the dashboard and the report draw them', async () => {
+    await createServing({ peers: 60 });
+    const nodes = Array.from({ length: 50 }, (_, at) => `peer-${at + 3}`);
+    await inject({ ...partition, nodes });
+    const events = await world.client(VIEWER_TOKEN).listEvents({ params });
+    expect(storyOf(events).faults[0]!.slots).toEqual(nodes);
   });
 
   it('can be injected and cancelled by admins, and appear in the fault list and the journal', async () => {

@@ -52,8 +52,6 @@ const MAX_PRUNED = 8;
 const MAX_TARGETS = 2_000;
 /** Max nodes in a move. Their rows must fit in one commit. */
 const MAX_MOVED = 50;
-/** Max node names in a journal event. */
-const NAMED_NODES = 20;
 
 export function decideInjectFault(state: ClusterState, input: FaultInput, now: number): Decision<FaultRow> {
   const { about } = state;
@@ -88,7 +86,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
     answer: row,
     changes: batch.changes,
     events: [
-      { kind: 'fault-injected', data: { fault: id, kind: fault.kind, nodes: listed(fault.nodes), forMs } },
+      { kind: 'fault-injected', data: { fault: id, kind: fault.kind, nodes: fault.nodes.join(', '), forMs } },
       ...batch.events,
     ],
   };
@@ -244,9 +242,4 @@ function pruneFaults(state: ClusterState): Change[] {
 
 function keyOf({ slot, generation, attempt }: Attempt): string {
   return `${machineKey(slot, generation)}.${attempt}`;
-}
-
-function listed(nodes: readonly FaultNode[]): string {
-  const more = nodes.length > NAMED_NODES ? ` and ${nodes.length - NAMED_NODES} more` : '';
-  return nodes.slice(0, NAMED_NODES).join(', ') + more;
 }

@@ -214,7 +214,7 @@ export class Observer {
 
   /** The steps of each replacement since the cluster became ready. */
   redeployments(): RedeploymentRecord[] {
-    // The run's own record replaces the journal's, which names only the first few nodes of a fault.
+    // The run's own record replaces the journal's, so that the steps count from the fault's time in run.json.
     const faults = this.faults.all.map(({ atMs, fault: { kind, nodes }, forMs }): StoryEvent => {
       const data = { fault: '', kind, nodes: nodes.join(', '), forMs };
       return { atMs: Math.floor(atMs), kind: 'fault-injected', data };
