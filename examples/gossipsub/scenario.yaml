@@ -1,33 +1,34 @@
 name: gossipsub
-question: How do loss and churn change the delay of a message among 23 nodes?
-measure: [gossip.delayMs.p50, gossip.delayMs.p90, gossip.delayMs.p99]
-repeats: 5
+question: What do mesh degree and churn do to reach, delay and duplicates?
+description: |
+  200 go-libp2p nodes in eight regions have eight neighbours on average. Gossipsub forwards each message to about D of them.
+  With churn, a node crashes about once per second, and returns after about ten seconds.
+setup: CGO_ENABLED=0 go build -o bin/node .
 
 cluster:
   groups:
-    publisher:
-      after: [gossip]
-      files: [gossip.js, package.json, node_modules]
-      command: [node, gossip.js]
-      ready: { tcp: 4001, within: 2m }
-    gossip:
-      count: 22
-      files: [gossip.js, package.json, node_modules]
-      command: [node, gossip.js]
-      ready: { tcp: 4001, within: 2m }
+    node:
+      count: 200
+      files: [bin]
+      command: [bin/node]
+      # Skep collects the last reports after the churn. Messages sent in that calm time would hide its effect.
+      env: { D: 3, PUBLISHERS: 8, PUBLISH_SECONDS: 41, GOMAXPROCS: 1 }
+      ready: { log: p2p }
 network:
-  latency: 20ms
+  topology: { random: 8 }
+  latency:
+    regions: [us-east-1, us-west-2, eu-west-1, eu-central-1, ap-south-1, ap-northeast-1, ap-southeast-2, sa-east-1]
+
+# The nodes connect during the first 16 s.
+messages: { nodes: node, within: 3s, warmUp: 18s }
+for: 45s
+recovery: 1s
 
 vary:
-  - { name: calm }
-  - { name: loss, set: { network.lossRate: 5% } }
-  - name: churn
-    set:
-      timeline: [{ every: 5s, until: 30s, fault: { kind: restart, disk: lose, nodes: { some: 1, of: gossip } } }]
-
-for: 40s
-limit: 2m
-expect:
-  metrics:
-    # This also fails if a node has not received any message.
-    - { metric: gossip.delayMs.p50, atMost: 1s }
+  cluster.groups.node.env.D: [3, 6]
+  churn:
+    none: {}
+    crashes:
+      timeline: [{ at: 14s, churn: { group: node, for: 30s, stay: 200s, returnAfter: 10s, leaveBy: crash } }]
+measure: [delayMedian, delayP99, reach, duplicates]
+repeats: 5

@@ -1,9 +1,18 @@
 /**
- * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing and curl. npm installs
- * libp2p and WebTorrent, and pip installs PySyncObj.
+ * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing, Go and curl. npm installs
+ * WebTorrent, and pip installs PySyncObj.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -67,11 +76,21 @@ it('finds every file on every node of Syncthing', { timeout: 240_000 }, async ()
   expect(metrics.acknowledged).toBeGreaterThan(0);
 });
 
-it('delays the messages of gossipsub', { timeout: 240_000 }, async () => {
+it('measures gossipsub in agreement with theory, and would notice an impossible delay', {
+  timeout: 600_000,
+}, async () => {
   const { scenario, runWith } = await copyExample('gossipsub');
-  scenario.cluster.groups.gossip.count = 3;
-  const arrival = { metric: 'gossip.delayMs.p50', atLeast: '20ms', within: '90s' };
-  await runWith({ for: '1s', expect: { metrics: [arrival] } });
+  scenario.cluster.groups.node.count = 16;
+  const { folder } = await runWith({
+    vary: { 'cluster.groups.node.env.D': [3, 6] },
+    expect: { metrics: [{ metric: 'reach', atLeast: '100%' }] },
+  });
+  const check = () => promisify(execFile)('python3', [join(examples, 'gossipsub/check.py'), folder]);
+  expect((await check()).stdout).toContain('2 of 2 runs agree');
+
+  const [deliveries] = globSync(join(folder, 'runs/*/deliveries.csv'));
+  appendFileSync(deliveries!, 'forged,node-1,20000,node-2,1,1,1\n');
+  await expect(check()).rejects.toMatchObject({ stdout: expect.stringContaining('1 of 2 runs agree') });
 });
 
 it.each(['sim', 'process'])(

@@ -3,7 +3,7 @@
  * times are those of the whole computer. Mininet's hosts have no agents, delay or metrics.
  *
  * `--round-trip` names a scenario that measures round trips beside busy nodes. `--against` names the `skep` command of
- * another commit, which then also runs the tutorial.
+ * another commit. Both commands then run the tutorial.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -105,13 +105,15 @@ for (const nodes of values.nodes.split(',').map(Number)) {
 }
 printRows(rows, values.json);
 
-const tutorials = [skepProgram, ...(values.against ? [resolve(values.against)] : [])].map((program) => {
-  skep(program, '--version');
-  const busyBefore = busySeconds();
-  skep(program, 'run', 'replicas.yaml');
-  return { 'tutorial with': program, 'processor time (s)': busySeconds() - busyBefore };
-});
-printRows(tutorials, values.json);
+if (values.against !== undefined) {
+  const tutorials = [skepProgram, resolve(values.against)].map((program) => {
+    skep(program, '--version');
+    const busyBefore = busySeconds();
+    skep(program, 'run', 'replicas.yaml');
+    return { 'tutorial with': program, 'processor time (s)': busySeconds() - busyBefore };
+  });
+  printRows(tutorials, values.json);
+}
 
 if (values['round-trip'] !== undefined) {
   const format = values.json ? ['--json'] : [];

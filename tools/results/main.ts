@@ -21,7 +21,7 @@ that have passed at this commit, so you can interrupt it and start it again. The
   --repeats N   Try the scenarios with another number of repeats. Do not commit such data.
 
 Only the class "simulated" can run beside other work. The others need an idle computer and root, Docker, the
-tools of test/kubernetes, etcd, etcdctl, Chromium, aria2, qBittorrent and libtorrent.
+tools of test/kubernetes, etcd, etcdctl, Go, Mininet, Chromium, aria2, qBittorrent and libtorrent.
 
 ${classes.map((name) => `${name}: ${namesIn(name).join(', ')}`).join('\n\n')}`;
 

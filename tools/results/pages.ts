@@ -11,7 +11,7 @@ import {
   type StudySummary,
 } from '@skep/experiments';
 import { type Findings, pagesFolder, readRecord, readTable, root, type StudyRecord } from './data.ts';
-import { type ScenarioStudy, studies, topics } from './studies.ts';
+import { type Benchmark, type ScenarioStudy, studies, topics } from './studies.ts';
 
 const NOTICE = '<!-- Written by npm run results. Do not edit. -->';
 const places = {
@@ -62,7 +62,8 @@ function tableOf(results: StudyResults, { variants, keyMetrics, overview }: Stud
 function writeFigures(name: string, results: StudyResults, summary: StudySummary): string[] {
   const figures = renderFigures(results, summary);
   const metric = summary.keyMetrics[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  const main = ['overview.svg', `${metric}.svg`, ...figures.keys()].find((file) => figures.has(file));
+  const { figure = 'overview' } = studies[name] as ScenarioStudy;
+  const main = [`${figure}.svg`, `${metric}.svg`, ...figures.keys()].find((file) => figures.has(file));
   return [...figures]
     .filter(([file]) => file === main || file.startsWith('group-'))
     .map(([file, svg]) => {
@@ -140,12 +141,22 @@ function sectionOf(name: string, { scenario, runner }: ScenarioStudy): (string |
   ];
 }
 
+function benchmarkSection(name: string, study: Benchmark, heading = name): (string | undefined)[] {
+  const record = readRecord(name);
+  const text = wrap(study.text.replace(/\s+/g, ' '));
+  if (record === undefined)
+    return [`## ${heading}`, text, `Run \`npm run results -- ${name}\` to measure it.`];
+  const unmet = unmetGoalsOf(record).map((sentence) => wrap(`**${sentence}**`));
+  return [`## ${heading}`, ...unmet, text, ...originOf(record, study.class === 'simulated'), record.output];
+}
+
 /** Writes a page for each topic, and their index. */
 export function writeTopicPages(): void {
   for (const [topic, title] of Object.entries(topics)) {
-    const sections = Object.entries(studies).flatMap(([name, study]) =>
-      'topic' in study && study.topic === topic ? sectionOf(name, study) : [],
-    );
+    const sections = Object.entries(studies).flatMap(([name, study]) => {
+      if ('topic' in study) return study.topic === topic ? sectionOf(name, study) : [];
+      return study.section?.topic === topic ? benchmarkSection(name, study, study.section.heading) : [];
+    });
     writePage(join(pagesFolder, `${topic}.md`), [`# ${title}`, ...sections]);
   }
   // `npm run conformance` writes the last page.
@@ -164,15 +175,9 @@ export function writeTopicPages(): void {
 }
 
 export function writeBenchmarkPage(): void {
-  const sections = Object.entries(studies).flatMap(([name, study]) => {
-    if (!('args' in study)) return [];
-    const record = readRecord(name);
-    const text = wrap(study.text.replace(/\s+/g, ' '));
-    if (record === undefined)
-      return [`## ${name}`, text, `Run \`npm run results -- ${name}\` to measure it.`];
-    const unmet = unmetGoalsOf(record).map((sentence) => wrap(`**${sentence}**`));
-    return [`## ${name}`, ...unmet, text, ...originOf(record, study.class === 'simulated'), record.output];
-  });
+  const sections = Object.entries(studies).flatMap(([name, study]) =>
+    'args' in study ? benchmarkSection(name, study) : [],
+  );
   writePage(join(root, 'tools/bench/RESULTS.md'), [
     '# Benchmark results',
     wrap(

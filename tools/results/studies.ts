@@ -29,6 +29,8 @@ export interface ScenarioStudy {
   readonly example?: string;
   /** The data keep the time of each download, for a figure of the report. */
   readonly keepsDownloads?: true;
+  /** The id of the main figure of the page. By default, it is the overview or the plot of the first metric. */
+  readonly figure?: string;
 }
 
 export interface Benchmark {
@@ -37,6 +39,8 @@ export interface Benchmark {
   readonly args: readonly string[];
   /** Explains the figures on the benchmark page. It must not contain a measurement. */
   readonly text: string;
+  /** Also shows the benchmark among the studies of a topic. */
+  readonly section?: { readonly topic: Topic; readonly heading: string };
 }
 
 export type Study = ScenarioStudy | Benchmark;
@@ -72,6 +76,15 @@ export const studies: Readonly<Record<string, Study>> = {
       are download times divided by it, as medians of three runs. \`goal\` is the goal for \`slowest\`: a larger value
       misses it. \`unfinished\` counts the runs in which a leech did not finish. \`seederCopies\` is the seeder's
       upload divided by the size of the file.`,
+  },
+  gossipsub: real('programs', 'examples/gossipsub/scenario.yaml', 'process', { figure: 'messages' }),
+  nodes: {
+    class: 'benchmarks',
+    section: { topic: 'programs', heading: 'What a node costs' },
+    args: ['--json'],
+    text: `Skep's process runner and Mininet each start nodes that only sleep, once per size and as root. The memory is the
+      proportional set size of the tool's processes, without the kernel's own memory. Skep's nodes have agents, traffic
+      counters and delayed links. Mininet's hosts share one Linux bridge, and have none of these.`,
   },
   clients: real('programs', 'scenarios/clients.yaml', 'docker', { keepsDownloads: true }),
   transfer: {
