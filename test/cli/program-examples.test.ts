@@ -119,3 +119,14 @@ it('lets WebTorrent finish its download after a partition', {
   expect(faults).toMatchObject([{ kind: 'partition', nodes: [expect.any(String)] }]);
   expect(metrics.webtorrentDownload).toBeGreaterThan(0);
 });
+
+it('makes the origin send every copy to IPFS nodes behind NAT', { timeout: 300_000 }, async () => {
+  const { stdout: kubo } = await promisify(execFile)(join(import.meta.dirname, 'install-kubo'));
+  const { scenario, runWith } = await copyExample('ipfs');
+  const { origin, home } = scenario.cluster.groups;
+  for (const group of [origin, home]) group.env = { PATH: `${kubo.trim()}/bin:$PATH` };
+  home.count = 2;
+  const { metrics } = await runWith({});
+  expect(metrics).toHaveProperty(['home.getMs.p50']);
+  expect(metrics['origin.sentBytes.sum']).toBeGreaterThan(2 * 4 * 2 ** 20);
+});
