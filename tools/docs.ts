@@ -56,6 +56,8 @@ const OPTION = /^ {2}(-\S+(?: \S+)*) {2,}(.*(?:\n {6,}.*)*)\n/gm;
 const MIN_COMMON = 4;
 /** The list of subcommands in a help text. The page omits it, because each subcommand has its own section. */
 const SUBCOMMANDS = /^Commands:\n(?: .*\n)+\n*/m;
+/** The usage of a command without arguments. The page omits it, because it only repeats the heading. */
+const PLAIN_USAGE = /^Usage: [a-z -]+ \[options\](?: \[command\])?\n/;
 const CONSECUTIVE_OPTIONS = new RegExp(`(?:${OPTION.source})+`, 'gm');
 const MIN_REPEATED = 3;
 
@@ -94,28 +96,43 @@ function commandSections(program: Command): string {
     const names: string[] = [];
     const own = help.replace(OPTION, (option, flags: string, description: string) => {
       if (!common.has(itemOf(flags, description))) return option;
-      if (!flags.includes('--help')) names.push(code(/--\S+/.exec(flags)));
+      if (!/--help|--json/.test(flags)) names.push(code(/--\S+/.exec(flags)));
       return '';
     });
-    const short = referToEarlier(name, own, describedBy).replace(SUBCOMMANDS, '');
+    const short = referToEarlier(name, own, describedBy).replace(SUBCOMMANDS, '').replace(PLAIN_USAGE, '');
     const text = `### ${name}\n\n${codeBlock(short.replace(/\nOptions:\n(?! )/, ''))}`;
     return names.length === 0 ? text : `${text}\n\n[Common options](#common-options): ${names.join(', ')}`;
   });
-  return ['### Common options', [...common].map((item) => wrap(item, '- ')).join('\n'), ...sections].join(
-    '\n\n',
+  const withoutJson = commands.filter(({ help }) => !/^ {2}--json|^Commands:/m.test(help));
+  const exceptions = withoutJson.map(({ name }) => code(name)).join(', ');
+  const introduction = wrap(
+    `All commands take \`--json\`, except ${exceptions}. Each lists its other common options.`,
   );
+  const list = [...common].map((item) => wrap(item, '- ')).join('\n');
+  return ['### Common options', introduction, list, ...sections].join('\n\n');
 }
 
 function endpointItem(name: EndpointName): string {
   const { method, path, access, summary, query, body, status }: Endpoint = endpoints[name];
-  const facts = [`Access: ${access}.`];
+  const usualAccess = method === 'GET' ? 'viewer' : 'admin';
+  const facts = access === usualAccess ? [] : [`Access: ${access}.`];
   if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
   const bodyName = typeof body === 'string' ? body : body?.meta()?.id;
   if (bodyName) facts.push(`Body: ${code(bodyName)}.`);
   if (status !== 200) facts.push(`Status: ${status}.`);
-  const errors = ownProblems[name].map((problem) => `${code(problem)} (${problemType(problem).status})`);
+  const errors = ownProblems[name].map(code);
   if (errors.length > 0) facts.push(`Errors: ${errors.toSorted().join(', ')}.`);
-  return `- **${code(`${method} ${path}`)}**\\\n${wrap(summary, '  ')}\\\n${wrap(facts.join(' '), '  ')}`;
+  const lines = [`- **${code(`${method} ${path}`)}**`, wrap(summary, '  ')];
+  if (facts.length > 0) lines.push(wrap(facts.join(' '), '  '));
+  return lines.join('\\\n');
+}
+
+function errorCodes(): string {
+  const byStatus = Map.groupBy(ProblemCode.options, (problem) => problemType(problem).status);
+  const items = [...byStatus].map(([status, codes]) =>
+    wrap(`${status}: ${codes.map(code).join(', ')}`, '- '),
+  );
+  return items.toSorted().join('\n');
 }
 
 function metricList(metrics: Readonly<Record<string, Metric>>): string {
@@ -282,7 +299,7 @@ export async function renderReference(): Promise<Map<string, string>> {
     commands: commandSections(program),
     'exit-status': codeBlock(EXIT_CODE_HELP),
     endpoints: tags.map(endpointSection).join('\n\n'),
-    'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
+    'error-codes': errorCodes(),
     'sampled-metrics': metricList(sampledMetrics),
     'run-metrics': metricList(runMetrics),
     runners: runnerTable(),
