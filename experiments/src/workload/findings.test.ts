@@ -249,3 +249,11 @@ it('finds the adds that only some nodes lack, also those without an acknowledgem
   const { finals } = finalReads(history, ['store-1', 'store-2']);
   expect(missingAdds(history, finals)).toEqual([history[1], history[2]]);
 });
+
+it.each([
+  [['1 9 read 1', '2 9 read 1 2', '3 9 read 1'], 'store-1, store-3 lack it at the end, but store-2 has it.'],
+  [['1 9 read', '2 9 read 2', '3 9 read 1'], 'store-1 lacks them at the end, but each is on another node.'],
+])('says which nodes lack and have the missing values in %j', (reads, words) => {
+  const evidence = evidenceOf(['durable'], [...adds, ...stops, '3 8 stop', ...reads]);
+  expect(detailOf({ ...evidence, running: ['store-1', 'store-2', 'store-3'] }, 'durable')).toContain(words);
+});

@@ -110,6 +110,18 @@ function describePowerCut([first]: readonly Add[], { faults }: Evidence): string
   return ` ${named(nodes)} ${nodes.length > 1 ? 'were' : 'was'} ${faultWords(cut.fault)} at ${time(atMs)}.`;
 }
 
+/** For example "store-1, store-2 lack them at the end, but store-3 has them." */
+function describePlaces(adds: readonly Add[], { finals, lost }: Pick<Finals, 'finals' | 'lost'>): string {
+  const wanted = new Set(adds.map(({ value }) => value));
+  const lacking = finals.filter(({ values }) => values.isDisjointFrom(wanted)).map(({ read }) => read.slot);
+  const having = finals.filter(({ values }) => values.isSupersetOf(wanted)).map(({ read }) => read.slot);
+  const them = adds.length === 1 ? 'it' : 'them';
+  const lack = `${named(lacking)} ${lacking.length === 1 ? 'lacks' : 'lack'} ${them} at the end`;
+  if (having.length > 0)
+    return `${lack}, but ${named(having)} ${having.length === 1 ? 'has' : 'have'} ${them}.`;
+  return lost.length === 0 ? `${lack}, but each is on another node.` : `${lack}.`;
+}
+
 /** Says so if a node lacked more of the `wanted` values in its first final read than in its last one. */
 function describeCatchingUp(
   last: Read,
@@ -120,7 +132,7 @@ function describeCatchingUp(
   const first = replay(history).find(({ read }) => read.slot === last.slot && read.beganMs > stoppedAtMs)!;
   const lackedBefore = wanted.difference(first.values).size;
   if (lackedBefore <= wanted.difference(valuesOf(history, last)).size) return '';
-  return ` It lacked ${lackedBefore} at ${time(first.read.beganMs)}, so it may still be catching up. Try a longer \`recovery\`.`;
+  return ` ${last.slot} lacked ${lackedBefore} at ${time(first.read.beganMs)}, so it may still be catching up. Try a longer \`recovery\`.`;
 }
 
 const isEmptyRead = (operation: Add | Read | undefined, history: History) =>
@@ -263,15 +275,13 @@ const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => 
   for (const { read, values } of finals) {
     const missing = acknowledged.filter(({ value }) => !values.has(value));
     if (missing.length === 0) continue;
-    const them = missing.length === 1 ? 'it' : 'them';
-    const elsewhere = lost.length === 0 ? `, but other nodes have ${them}` : '';
     const progress = describeCatchingUp(
       read,
       new Set(acknowledged.map(({ value }) => value)),
       evidence,
       stoppedAtMs,
     );
-    const sentence = `${describeAdds(missing, evidence)}. ${read.slot} lacks ${them} at the end${elsewhere}.${progress}`;
+    const sentence = `${describeAdds(missing, evidence)}. ${describePlaces(missing, { finals, lost })}${progress}`;
     const { beganMs: atMs, slot } = read;
     return {
       problem: 'missing',
