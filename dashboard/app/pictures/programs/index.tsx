@@ -34,6 +34,8 @@ const MAX_LIVE_SPAN_MS = 600_000;
 /** More labels would overlap. A larger cluster labels only its few nodes with an outage, and the selected one. */
 const MAX_NAMED_NODES = 24;
 const MAX_NAMED_OUTAGES = 6;
+/** With more links than this, each gets thinner and paler. Otherwise they would merge into one area. */
+const MAX_BOLD_LINKS = 20;
 const [LOG_TAIL_BYTES, SHOWN_LINES] = [262_144, 200];
 
 const groupsOf = ({ recording }: Player) => [...new Set(recording.slots.filter(runsProgram).map(prefixOf))];
@@ -75,6 +77,7 @@ function Overlay({ player }: { player: Player }) {
   );
   const links = linksAt(moment, player.recording).filter(({ ends }) => ends.every((end) => places.has(end)));
   const drawn = links.filter(({ bytesPerSecond }, place) => place < MAX_LINKS || bytesPerSecond === 0);
+  const boldness = Math.min(1, Math.sqrt(MAX_BOLD_LINKS / drawn.length));
   return (
     <div ref={ref} class="overlay">
       <svg width={width} height={height} role="group" aria-label="The nodes and the traffic between them">
@@ -83,17 +86,19 @@ function Overlay({ player }: { player: Player }) {
           const weight = Math.sqrt(bytesPerSecond / (links[0]!.bytesPerSecond || 1));
           // The curve bends to the centre, so that a link between neighbours does not hide behind them.
           const bend = `${(a.x + b.x) * 0.4 + width * 0.1} ${(a.y + b.y) * 0.4 + height * 0.1}`;
-          const look = weight > 0 && {
-            'stroke-width': 0.5 + 3.5 * weight,
-            opacity: (0.15 + 0.65 * weight) * (slot === undefined || ends.includes(slot) ? 1 : 0.3),
-          };
+          const isSelected = slot !== undefined && ends.includes(slot);
+          const scale = isSelected ? 1 : boldness;
+          const dimming = slot === undefined || isSelected ? 1 : 0.3;
+          const look =
+            weight > 0
+              ? {
+                  class: 'link',
+                  'stroke-width': (0.5 + 3.5 * weight) * scale,
+                  opacity: (0.15 + 0.65 * weight * scale) * dimming,
+                }
+              : { class: 'link cut', opacity: Math.sqrt(scale) };
           return (
-            <path
-              key={ends.join()}
-              class={look ? 'link' : 'link cut'}
-              d={`M${a.x} ${a.y}Q${bend} ${b.x} ${b.y}`}
-              {...look}
-            >
+            <path key={ends.join()} d={`M${a.x} ${a.y}Q${bend} ${b.x} ${b.y}`} {...look}>
               <title>{`${ends.join(' and ')}: ${formatRate(bytesPerSecond)}`}</title>
             </path>
           );
