@@ -60,6 +60,8 @@ it.concurrent('shrinks and confirms a failure in the simulator, and keeps only f
     (path) => JSON.parse(readFileSync(path, 'utf8')).verdict,
   );
   expect(new Set(verdicts)).toEqual(new Set(['failed']));
+  await startCli(['study', 'report', finding.bundle, '--out', at('again.html')], at('state')).finished;
+  expect(read('again.html')).toContain('(1 of 1 rerun)');
 
   const again = await skep('run', finding.file, '--json', '--junit', at('run.xml'));
   const { verdict, durationMs, expectations } = JSON.parse(again.stdout);

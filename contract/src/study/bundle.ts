@@ -233,6 +233,8 @@ export const RunRecord = z
     verdict: Verdict,
     /** The reason for an `inconclusive` verdict. */
     problem: z.string().optional(),
+    /** If a hunt chose this run for a finding: the finding's sentence, with its count of reruns. */
+    finding: z.string().optional(),
     /** Set if the run was stopped before its end. A study repeats such a run, and its statistics ignore it. */
     interrupted: z.boolean().optional(),
     /** Whether its command or its control API had other runs beside it. Absent in the simulator, where that has no effect. */

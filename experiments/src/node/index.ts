@@ -4,6 +4,6 @@ export { LineFile, numbered } from './files.ts';
 export { ParallelRuns } from './parallel-runs.ts';
 export { performRun, type RunListener, runOnCluster } from './perform-run.ts';
 export { type SimRequest, type SimUpdate, SimWorker } from './sim-worker.ts';
-export { readBundle, readResults, StudyFolder } from './study-folder.ts';
+export { readBundle, readResults, recordFinding, StudyFolder } from './study-folder.ts';
 export { StudyService } from './study-service.ts';
 export { type Archive, readPage } from './study-store.ts';

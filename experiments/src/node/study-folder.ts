@@ -207,6 +207,12 @@ export function readBundle(path: string): { scenario: string; record: RunRecord 
   return { scenario: readFileSync(join(path, bundleFiles.scenario), 'utf8'), record };
 }
 
+/** Saves the sentence of a hunt's finding in a bundle, so that this and every later report lead with it. */
+export function recordFinding(path: string, finding: string): void {
+  replaceFile(join(path, bundleFiles.run), jsonText({ ...readBundle(path).record, finding }));
+  replaceFile(join(path, studyFiles.report), renderReport(readResults(path)));
+}
+
 function unreadable(path: string, file: string): ResultsError {
   return existsSync(join(path, file))
     ? new ResultsError('damaged', `${join(path, file)} is damaged, or another version of Skep wrote it.`)

@@ -73,11 +73,12 @@ export function describeFault(fault: FaultRecord): string {
   return `${faultTitle(fault)} at ${time(fault.atMs)}${length}`;
 }
 
-/** The same for the first failed run of a study. */
+/** The same for the first failed run of a study. The finding of a hunt has its own sentence. */
 export function describeStudyFailure({ variants, repeats }: StudyResults): string {
   for (const { name, runs } of variants) {
     const run = runs.find(describeFirstFailure);
     if (run === undefined) continue;
+    if (run.finding !== undefined) return run.finding;
     if (variants.length > 1)
       return `In ${formatName(name)} with seed ${run.seed}, ${describeFirstFailure(run)}`;
     return `${repeats > 1 ? `With seed ${run.seed}, ` : ''}${describeFirstFailure(run)}`;

@@ -1724,6 +1724,7 @@ class RunRecord(TypedDict):
     versions: RunRecordVersions
     verdict: Literal['passed', 'failed', 'inconclusive']
     problem: NotRequired[str]
+    finding: NotRequired[str]
     interrupted: NotRequired[bool]
     wasShared: NotRequired[bool]
     cause: NotRequired[str]

@@ -10,7 +10,7 @@ import {
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { analyse, renderReport, runWarnings, shellCommand } from '@skep/experiments';
+import { runWarnings, shellCommand } from '@skep/experiments';
 import {
   crashKey,
   type Finding,
@@ -28,7 +28,7 @@ import {
   type TrialResult,
   type UsualLines,
 } from '@skep/experiments/hunt';
-import { readResults } from '@skep/experiments/node';
+import { recordFinding } from '@skep/experiments/node';
 import { problemOf, type TestCase, writeJunit } from '../../basics/junit.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
@@ -101,10 +101,8 @@ export class HuntReport {
     const command = this.#command(basename(path));
     const header = `# ${this.#sentence(finding)}\n# ${command}\n`;
     const bugReport = join(run.bundle!, BUG_REPORT);
-    const results = readResults(run.bundle!);
-    const summary = { ...analyse(results), failure: this.#sentence(finding) };
     saving(() => {
-      writeFileSync(join(run.bundle!, studyFiles.report), renderReport(results, summary));
+      recordFinding(run.bundle!, this.#sentence(finding));
       writeFileSync(path, header + scenarioWith(text, targets.plan, run));
       writeFileSync(
         bugReport,
