@@ -4,6 +4,13 @@ import { numbersIn } from './metrics.ts';
 /** A value holds until the next point. It is undefined while the node has none. */
 export type Reading = readonly [atMs: number, value: number | undefined];
 
+/** The data of the event stream's `metric` message. JSON turns a missing value into null. */
+export interface MetricLine {
+  readonly name: string;
+  readonly slot: string;
+  readonly points: readonly (readonly [atMs: number, value: number | null | undefined])[];
+}
+
 /** Keeps the memory small, however long a cluster runs. */
 const MAX_POINTS = 200_000;
 const MAX_METRICS = 500;
@@ -44,6 +51,18 @@ export class Readings {
           each,
           points.filter((_, place) => (points.length - place) % 2 === 1),
         );
+  }
+
+  /** Adds the points that are newer than the known points of their line. */
+  extend({ name, slot, points }: MetricLine): void {
+    const bySlot = this.lines.get(name) ?? new Map<string, Reading[]>();
+    const known = bySlot.get(slot) ?? [];
+    const knownUntilMs = known.at(-1)?.[0] ?? -Infinity;
+    const newer = points.filter(([atMs]) => atMs > knownUntilMs);
+    for (const [atMs, value] of newer) known.push([atMs, value ?? undefined]);
+    bySlot.set(slot, known);
+    this.lines.set(name, bySlot);
+    this.#pointCount += newer.length;
   }
 
   at(name: string, slot: string, timeMs: number): number | undefined {

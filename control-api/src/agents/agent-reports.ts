@@ -5,6 +5,7 @@ import {
   type Command,
   isLargeCluster,
   type MachineId,
+  memberOf,
   type Report,
   type ReportAnswer,
   runsProgram,
@@ -116,7 +117,8 @@ export class AgentReports {
     // Check again: the machine may have been replaced during the commits above.
     this.#machine(record, report);
     const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
-    liveness.record(record.uid, { ...report, torrents }, clusters.now());
+    const group = memberOf(record.about.spec, report.machine.slot)?.group;
+    liveness.record(record.uid, { ...report, torrents }, clusters.now(), group);
     clusters.mergeLamport(record, report.lamport);
     wakeups.wake(viewTopic(record.uid));
     const topic = machineTopic(record.uid, report.machine);

@@ -1,13 +1,15 @@
 /**
  * Keeps the latest report from the newest generation of each slot. Reports are not persisted, because they
- * would be outdated after a restart. Also keeps the history of the reported counters.
+ * would be outdated after a restart. Also keeps the history of the reported counters and metrics.
  */
 import { formatMachineId, type Report } from '@skep/contract';
+import { MetricHistory } from './metric-history.ts';
 import { SampleHistory } from './sample-history.ts';
 
 interface Cluster {
   readonly slots: Map<string, LatestReport>;
   readonly history: SampleHistory;
+  readonly metrics: MetricHistory;
   newestMs: number;
 }
 
@@ -28,9 +30,14 @@ export class Liveness {
   }
 
   /** `atMs` must come from `Clusters.now`. */
-  record(clusterUid: string, report: Report, atMs: number): void {
+  record(clusterUid: string, report: Report, atMs: number, group?: string): void {
     const known = this.#clusters.get(clusterUid);
-    const cluster: Cluster = known ?? { slots: new Map(), history: new SampleHistory(), newestMs: atMs };
+    const cluster: Cluster = known ?? {
+      slots: new Map(),
+      history: new SampleHistory(),
+      metrics: new MetricHistory(),
+      newestMs: atMs,
+    };
     if (known === undefined) this.#clusters.set(clusterUid, cluster);
     cluster.newestMs = Math.max(cluster.newestMs, atMs);
     const { slots } = cluster;
@@ -44,6 +51,7 @@ export class Liveness {
       const suspicions = suspects && new Map(suspects.map((name) => [name, before?.get(name) ?? atMs]));
       slots.set(slot, { atMs, report: { ...rest, events: [] }, suspicions });
       cluster.history.record(report, atMs);
+      cluster.metrics.record(report, atMs, group);
     }
   }
 
@@ -55,6 +63,10 @@ export class Liveness {
 
   history(clusterUid: string): SampleHistory | undefined {
     return this.#clusters.get(clusterUid)?.history;
+  }
+
+  metrics(clusterUid: string): MetricHistory | undefined {
+    return this.#clusters.get(clusterUid)?.metrics;
   }
 
   /** Time of the latest report from any machine of the cluster, or 0. */

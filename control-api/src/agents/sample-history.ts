@@ -5,7 +5,7 @@ import { compactSamples, type Report, type Sample, type TorrentHolding, thinSamp
 const KEPT_SAMPLES = 50_000;
 const MIN_COMPACTION_GAP = 10_000;
 /** A node that reports more often than this gets no extra samples, so it cannot push out the others' history. */
-const MIN_STEP_MS = 200;
+export const MIN_STEP_MS = 200;
 const counterNames = ['haveBytes', 'downloadedBytes', 'uploadedBytes'] as const;
 
 export class SampleHistory {

@@ -82,7 +82,7 @@ export function parseEventId(id: string): { uid: string; after: number } {
 
 /**
  * Sends the events after sequence number `after`, and the changes to the nodes and the lease. With `samplesAfterMs`,
- * it also sends the samples after that time.
+ * it also sends the samples after that time, and the past metrics before the first nodes.
  */
 export function eventStream(
   components: EventStreamComponents,
@@ -107,6 +107,7 @@ export function eventStream(
   let shownAtMs = Number.NEGATIVE_INFINITY;
   let sentAtMs = clock.now();
   let hasMoreSamples = false;
+  let needsPastMetrics = samplesAfterMs !== undefined;
 
   function nodeChanges(): string {
     const nodes = nodeViews(record, liveness, now());
@@ -129,9 +130,17 @@ export function eventStream(
     return samples.length === 0 ? '' : format('samples', JSON.stringify(samples));
   }
 
+  function pastMetrics(): string {
+    if (!needsPastMetrics) return '';
+    needsPastMetrics = false;
+    const serving = nodeViews(record, liveness, now()).filter(({ state }) => state === 'serving');
+    const lines = liveness.metrics(record.uid)?.lines(new Set(serving.map(({ slot }) => slot))) ?? [];
+    return lines.map((line) => format('metric', JSON.stringify(line))).join('');
+  }
+
   function changes(isDue: boolean): string {
     if (!isDue) return hasMoreSamples ? newSamples() : '';
-    const text = nodeChanges() + newSamples();
+    const text = pastMetrics() + nodeChanges() + newSamples();
     if (text !== '') shownAtMs = clock.now();
     return text;
   }

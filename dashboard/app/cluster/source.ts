@@ -122,6 +122,7 @@ export class LiveSource implements Source {
         for (const { type, data } of parser.push(chunk.value)) {
           if (type === 'event') this.#onEvent(JSON.parse(data));
           if (type === 'samples') this.#onSamples(JSON.parse(data));
+          if (type === 'metric') this.recording.readings.extend(JSON.parse(data));
           if (type !== 'nodes') continue;
           this.#onNodes(JSON.parse(data), isFirst);
           isFirst = false;
