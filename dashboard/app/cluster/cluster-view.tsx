@@ -52,9 +52,11 @@ function Headline({ player, view }: { player: Player; view: View }) {
   const announcer = useRef<HTMLParagraphElement>(null);
   // Screen readers get only the main sentence, and not too often.
   useEffect(() => {
+    // The timer can fire once more after Preact has cleared the ref.
+    const element = announcer.current!;
     const timer = setInterval(() => {
       const [text] = wordsOf(player, view);
-      if (announcer.current!.textContent !== text) announcer.current!.textContent = text;
+      if (element.textContent !== text) element.textContent = text;
     }, ANNOUNCE_EVERY_MS);
     return () => clearInterval(timer);
   }, [player, view]);
