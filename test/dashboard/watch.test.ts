@@ -32,12 +32,12 @@ beforeAll(async () => {
 afterAll(() => browser.close());
 
 /** Starts the command in a terminal, and opens its link. */
-async function follow(args: string, changes = {}) {
-  const { root, at, file, read, skep } = studyBench();
+async function follow(args: string, changes = {}, { bench = studyBench(), target = 'study.yaml' } = {}) {
+  const { root, at, file, read, skep } = bench;
   writeFileSync(file, JSON.stringify({ ...scenario, ...changes }));
   writeFileSync(at('app.sh'), PROGRAM);
-  mkdirSync(at('tmp'));
-  const command = `echo $$ >pid; exec '${process.execPath}' '${shim}' ${args} study.yaml --runner process`;
+  mkdirSync(at('tmp'), { recursive: true });
+  const command = `echo $$ >pid; exec '${process.execPath}' '${shim}' ${args} ${target} --runner process`;
   const env = { ...process.env, SKEP_STATE: at('state'), TMPDIR: at('tmp') };
   const terminal = spawn('script', ['-qec', command, '/dev/null'], { cwd: root, env });
   const closed = once(terminal, 'close');
@@ -49,6 +49,7 @@ async function follow(args: string, changes = {}) {
   onTestFinished(() => tab.page.close());
   return {
     tab,
+    bench,
     closed,
     skep,
     said: () => said,
@@ -116,6 +117,31 @@ describe('the link', { timeout: 240_000 }, () => {
     expect(tab.problems).toEqual([]);
   });
 
+  it('needs only its token', async () => {
+    const { tab, said, interrupt, closed } = await follow('run');
+    await tab.page.goto('about:blank');
+    await tab.page.goto(linkIn(said()).split('&')[0]!);
+    await tab.sees('h1', 'All 2 programs run.');
+    interrupt();
+    await closed;
+  });
+
+  it('lists the runs that a study reuses', async () => {
+    const changes = { vary: { 'cluster.groups.app.env.RUN': ['r1', 'r2'] }, repeats: 1 };
+    const first = await follow('run --jobs 1', changes);
+    first.fail(1);
+    await first.tab.sees('tr', /seed 1 failed/);
+    first.interrupt();
+    await first.closed;
+    const [, target] = /at a time, in (\S+)/.exec(first.said())!;
+    const { tab, fail, closed } = await follow('run', changes, { bench: first.bench, target });
+    await tab.sees('.verdict', /1\srun has ended, 1 running/);
+    await tab.click('Report');
+    expect(await reportIn(tab)).toContain('app.lost');
+    fail(2);
+    await closed;
+  });
+
   it('shows the faults and the finding of a hunt', async () => {
     const hunt = { nodes: 'app', faults: ['pause'], recovery: '1s', longest: '3s' };
     const { tab, closed, fail, interrupt } = await follow('hunt --jobs 1', {
@@ -132,7 +158,7 @@ describe('the link', { timeout: 240_000 }, () => {
     expect(await reportIn(tab)).toContain('app.lost');
   });
 
-  it('shows the verdict and the past faults of a kept cluster', async () => {
+  it('shows the verdict, the past faults and the past metrics of a kept cluster', async () => {
     const { tab, closed, fail, said, skep } = await follow('run --keep');
     onTestFinished(async () => void (await skep('down')));
     const fault = await tab.sees('.side li:has(time)', 'app-2 was paused');
@@ -142,6 +168,10 @@ describe('the link', { timeout: 240_000 }, () => {
     await tab.page.goto(linkIn(said().split('is still running')[1]!));
     await tab.sees('h1', 'The run failed.');
     await tab.sees('.side li:has(time)', fault);
+    await tab.page.evaluate(() => {
+      location.hash += '&metric=lost&t=1.9';
+    });
+    await tab.sees('.overlay text', /app-1\s*lost 0/);
   });
 
   it.each([

@@ -1,8 +1,12 @@
 /** The data that `skep run` and `skep hunt` send to their page. Both come from one build, so it needs no schema. */
+import type { Session } from '../api/watch-endpoints.ts';
 import type { Verdict } from './bundle.ts';
 
 /** `state` is a stream of server-sent events, each with a whole `CommandState`. `report` belongs to its outcome. */
 export const commandPaths = { state: '/v1/command', report: '/v1/command/report' } as const;
+
+/** Tells the page that a command serves it, instead of a control API. */
+export type CommandSession = Session & { readonly isCommand: true };
 
 export interface CommandRun {
   /** The run's name in `/v1/clusters/` while it runs, and in `/v1/runs/` when it has a bundle. */

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { Action, copy } from './dialog.tsx';
-import { linkTo, type Route, route } from './route.ts';
-import { session } from './session.ts';
+import { linkTo, type Route } from './route.ts';
+import { isCommand, session } from './session.ts';
 import { hexagon } from './sign.tsx';
 import { RoleButton } from './sign-in.tsx';
 import { toggleTheme } from './theme.ts';
@@ -22,7 +22,7 @@ export function Bar({ children, linked }: { children?: ComponentChildren; linked
       </div>
       {children}
       <div class="end">
-        {isSignedIn && (route.peek().from === 'run' ? <small>Read-only</small> : <RoleButton />)}
+        {isSignedIn && (isCommand.value ? <small>Read-only</small> : <RoleButton />)}
         {linked && <Action onClick={() => copy(linkTo(linked()), 'the link')}>Copy link</Action>}
         <button
           type="button"

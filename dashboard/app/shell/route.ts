@@ -7,8 +7,6 @@ export interface Route {
   /** A finished run to replay instead of the cluster. */
   readonly run?: string;
   readonly study?: string;
-  /** `run` marks a page that `skep run` or `skep hunt` serves, instead of a control API. */
-  readonly from?: string;
   /** A second study to show beside `study`. */
   readonly compare?: string;
   /** The playhead, in seconds since the start. Without it, a cluster is live. `story` replays it first. */

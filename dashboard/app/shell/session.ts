@@ -13,6 +13,8 @@ export const session = signal<Session | 'loading' | 'unreachable' | 'refused' | 
 export const isAdmin = computed(() =>
   typeof session.value === 'object' ? session.value.role === 'admin' : session.value === 'simulated',
 );
+/** Whether a command such as `skep run` serves the page. See `CommandSession`. */
+export const isCommand = computed(() => typeof session.value === 'object' && 'isCommand' in session.value);
 /** Whether the page is a playground. There, polling a node would change the run. */
 export const isSimulated = () => session.peek() === 'simulated';
 /** Why the last link did not sign in as the admin. */

@@ -51,6 +51,11 @@ export async function performStudy(
     output.note(`The report leaves out the later repeats. --repeats ${repeatsBefore} brings them back.`);
   }
 
+  for (const run of new Set(runs).difference(new Set(todo))) {
+    watch?.start(run, runLabel(run));
+    watch?.finish(run, { record: folder.recordOf(run)!, path: folder.bundleOf(run) });
+  }
+
   const now = () => host.clock.now();
   const terminal = createBoard({ sink: output.progress, colour: output.colour, now });
   const board = new StudyBoard({

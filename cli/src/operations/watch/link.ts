@@ -26,9 +26,7 @@ export async function withLink<T>(
   const routes = watchRoutes(host, watch, token);
   const handler = (request: Request) => pages.get(new URL(request.url).pathname)?.() ?? routes(request);
   const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, handler);
-  output.note(
-    `Watch the ${watch.state.kind}: http://${formatAddress(server.local)}/#token=${token}&from=run`,
-  );
+  output.note(`Watch the ${watch.state.kind}: http://${formatAddress(server.local)}/#token=${token}`);
   try {
     return await work();
   } finally {

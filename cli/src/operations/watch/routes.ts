@@ -1,15 +1,15 @@
 /** Answers the requests of a command's page, with a part of what a control API offers to its viewers. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { bundleFiles, bundleLog, PageQuery, type RunRecord, type Session, studyFiles } from '@skep/contract';
-import { commandPaths } from '@skep/contract/study/command-state';
+import { bundleFiles, bundleLog, PageQuery, type RunRecord, studyFiles } from '@skep/contract';
+import { type CommandSession, commandPaths } from '@skep/contract/study/command-state';
 import { equalSecrets } from '@skep/control-api/credentials';
 import { readPage } from '@skep/experiments/node';
 import type { Host } from '@skep/host';
 import type { LiveCluster } from '../../runners/interface/run-options.ts';
 import type { Watch } from './watch.ts';
 
-const session: Session = { role: 'viewer', hasStudies: false, hasSeedbox: false };
+const session: CommandSession = { role: 'viewer', hasStudies: false, hasSeedbox: false, isCommand: true };
 const refusal = (status: number, detail: string) => Response.json({ status, detail }, { status });
 const missing = () => refusal(404, 'The command has no such data.');
 const textFile = async (folder: string, name: string) =>
