@@ -68,6 +68,7 @@ and so does Skep.
 
 *Testing distributed systems.* Testground runs test plans for peer-to-peer software on processes, containers and
 clusters @testground. Jepsen injects faults into real databases and checks their histories @jepsen. Both run in real
-time, so a run cannot be repeated exactly. Shadow runs unmodified Linux programs on a simulated network @shadow.
+time, so a run cannot be repeated exactly. Mininet emulates hosts and switches with Linux network namespaces @mininet.
+Shadow runs unmodified Linux programs on a simulated network @shadow.
 FoundationDB was written for deterministic simulation: one random seed decides every event, so a failure can be
 replayed @foundationdb. Antithesis does the same for any program, with a hypervisor @antithesis. Skep follows FoundationDB, and adds Testground's idea of one experiment for several runners.

@@ -24,3 +24,8 @@ it("the README's hunt is the whole example that it runs", () => {
   const shown = /```yaml\n(name: redis.+?)```/s.exec(readme)![1]!;
   expect(parse(shown)).toEqual(parse(read('examples/redis-sentinel/hunt.yaml')));
 });
+
+it("the README's swarm is a part of the example that it runs", () => {
+  const shown = /```yaml\n(name: gossipsub.+?)```/s.exec(readme)![1]!;
+  expect(parse(read('examples/gossipsub/scenario.yaml'))).toMatchObject(parse(shown));
+});
