@@ -50,6 +50,15 @@ const deceptive =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match control characters
   /[\u0000-\u001f\u007f-\u009f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 
+/** The data of an event on one line, as in `kind=crash forMs=0`. Values longer than `maxLength` end in an ellipsis. */
+export function formatFields(data: object, maxLength = Infinity): string {
+  const fields = Object.entries(data).map(([key, value]) => {
+    const text = String(value).trim().replace(/\s+/g, ' ');
+    return `${key}=${text.slice(0, maxLength)}${text.length > maxLength ? '…' : ''}`;
+  });
+  return fields.join(' ');
+}
+
 /** Pads each column to its widest cell, except for the last column. */
 export function formatTable(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const all = [header, ...rows];

@@ -11,7 +11,7 @@ import { type Command, Option } from 'commander';
 import { eventsAfter, followEvents } from '../../api/event-stream.ts';
 import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { printable } from '../../basics/terminal/format.ts';
+import { formatFields, printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
@@ -134,6 +134,5 @@ function machineOf({ slot, generation }: ClusterEvent): string {
 }
 
 function what({ kind, data }: ClusterEvent): string {
-  const facts = Object.entries(data).map(([key, value]) => `${key}=${value}`);
-  return facts.length === 0 ? kind : `${kind}  ${facts.join(' ')}`;
+  return `${kind}  ${formatFields(data)}`.trimEnd();
 }

@@ -2,7 +2,7 @@
 import type { RunEvent } from '@skep/contract';
 import type { ExperimentProgress } from '@skep/experiments';
 import type { Board, BoardRow } from '../../basics/terminal/board.ts';
-import { formatDuration, printable } from '../../basics/terminal/format.ts';
+import { formatDuration, formatFields, printable } from '../../basics/terminal/format.ts';
 
 /** The kinds of cluster events to print. */
 const printedKinds: ReadonlySet<RunEvent['kind']> = new Set([
@@ -62,10 +62,10 @@ export class RunBoard {
   }
 }
 
-function describeRunEvent({ atMs, slot, generation, kind, data }: RunEvent): string {
+/** One line for the terminal. Long values are cut short. */
+export function describeRunEvent({ atMs, slot, generation, kind, data }: RunEvent): string {
   const machine = slot === undefined ? '' : `  ${slot}@${generation}`;
-  const facts = Object.entries(data).map(([key, value]) => `${key}=${String(value).slice(0, 60)}`);
   return printable(
-    `  ${`${(atMs / 1_000).toFixed(1)}s`.padStart(8)}${machine}  ${kind}  ${facts.join(' ')}`.trimEnd(),
+    `  ${`${(atMs / 1_000).toFixed(1)}s`.padStart(8)}${machine}  ${kind}  ${formatFields(data, 60)}`.trimEnd(),
   );
 }
