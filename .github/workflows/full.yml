@@ -18,6 +18,8 @@ jobs:
       options: --privileged --init --volume /var/lib/docker --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: { go-version-file: examples/gossipsub/go.mod, cache: false }
       - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none }
       - run: .ci/run full

@@ -1,6 +1,6 @@
 /**
- * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing, Go and curl. npm installs
- * WebTorrent, and pip installs PySyncObj.
+ * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing, Go, jq and curl. npm installs
+ * WebTorrent, micromamba installs Kubo, and pip installs PySyncObj.
  */
 import { execFile } from 'node:child_process';
 import {
