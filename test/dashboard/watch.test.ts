@@ -74,6 +74,8 @@ describe('the link', { timeout: 240_000 }, () => {
     await tab.sees('h1', 'The run apps failed.');
     await tab.sees('.verdict', /app.lost.* 3 /);
     expect(await reportIn(tab)).toContain('app.lost');
+    // A click on a link to a file would replace the report with the browser's error page.
+    expect(await reportIn(tab)).not.toMatch(/<a [^>]*href/);
     await tab.click('Replay');
     // The replay has the times of the bundle, and so those of the terminal and the report.
     await tab.sees('.side li:has(time)', liveFault);

@@ -56,14 +56,17 @@ export const messageMetrics = {
   delayP90: messageTime('Delay, p90', 'Time in which 90 % of the expected deliveries came.'),
   delayP99: messageTime('Delay, p99', 'Time in which 99 % of the expected deliveries came.'),
   timeToHalf: messageTime(
-    'Time to reach half',
+    'Median time to reach half',
     'Median time until a message had reached half of its audience.',
   ),
   timeTo90: messageTime(
-    'Time to reach 90 %',
+    'Median time to reach 90 %',
     'Median time until a message had reached 90 % of its audience.',
   ),
-  timeToAll: messageTime('Time to reach all', 'Median time until a message had reached its whole audience.'),
+  timeToAll: messageTime(
+    'Median time to reach all',
+    'Median time until a message had reached its whole audience.',
+  ),
   duplicates: metric(
     'Duplicates per delivery',
     'count',

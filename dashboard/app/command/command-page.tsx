@@ -128,13 +128,12 @@ function RunRow({ run }: { run: CommandRun }) {
   );
 }
 
-/** A report's links lead to files, which a page cannot open. `base` makes the sandbox block them. */
-const WITHOUT_LINKS =
-  '<base target="_blank"><style>a:any-link{color:inherit;text-decoration:none;cursor:text}</style>';
+/** A report's links lead to files, which a page cannot open. A click would replace the report with an error. */
+const withoutLinks = (html: string) => html.replace(/<a href="[^"]*"/g, '<a');
 
 /** A report quotes the nodes, so it gets no rights. */
 const Report = ({ html }: { html: string }) => (
-  <iframe class="report" title="Report" sandbox="" srcdoc={html + WITHOUT_LINKS} />
+  <iframe class="report" title="Report" sandbox="" srcdoc={withoutLinks(html)} />
 );
 
 function RunReport({ run: { id } }: { run: CommandRun }) {

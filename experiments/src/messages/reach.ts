@@ -38,8 +38,10 @@ export function judgeReach(evidence: ReachEvidence): ExpectationOutcome {
       violation,
     };
   }
-  if (judged.length >= (haveSendersFinished ? 1 : WANTED_MESSAGES))
-    return { expectation: 'messages', outcome: 'passed', detail: `${messages} each reached ${goal}` };
+  if (judged.length >= (haveSendersFinished ? 1 : WANTED_MESSAGES)) {
+    const scope = since && ' (the check begins after the warm-up, the faults and their recovery)';
+    return { expectation: 'messages', outcome: 'passed', detail: `${messages} each reached ${goal}${scope}` };
+  }
   if (haveSendersFinished) {
     const detail = `the senders have finished, and no message${since} could be judged: let them send for longer`;
     return { expectation: 'messages', outcome: 'not-judged', detail };

@@ -156,7 +156,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
         h(
           'p',
           null,
-          'The commands start in the folder of the scenario file, so copy that file beside your program.',
+          'This uses the saved copy of your scenario. Put it beside your program first, because its paths are relative.',
         ),
       h('pre', null, command),
     ),

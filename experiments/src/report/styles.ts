@@ -89,7 +89,7 @@ section, .tiles { margin-top: 28px }
 pre { padding: 10px 12px; border-radius: 8px; background: var(--sunk); white-space: pre-wrap;
   font: 12px/1.6 ui-monospace,monospace; user-select: all }
 .evidence { margin-top: 6px; user-select: text }
-a text { text-decoration: underline }
+a[href] text { text-decoration: underline }
 .operations path:hover { stroke: var(--ink) }
 pre span { display: inline-block }
 .tiles { display: grid; grid-template-columns: repeat(auto-fit, minmax(150px, 1fr)); gap: 12px }
