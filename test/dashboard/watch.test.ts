@@ -11,6 +11,8 @@ import { linkIn, startBrowser, Tab } from './browser.ts';
 
 const SECRET = 'the-password-in-env';
 const CTRL_C = '\x03';
+/** Until the browser has drawn this line, its text has no space after the time. */
+const FAULT_LINE = /\d app-2 was paused/;
 /** A run fails when the test creates the file `lose-RUN`, so the page has all the time that it needs. */
 const PROGRAM = `while sleep 0.2; do
   lost=0; [ -e "lose-$RUN" ] && lost=3
@@ -68,7 +70,7 @@ async function reportIn({ page }: Tab): Promise<string> {
 describe('the link', { timeout: 240_000 }, () => {
   it('follows a failing run to its verdict, and keeps the report and the replay', async () => {
     const { tab, closed, fail } = await follow('run');
-    const liveFault = await tab.sees('.side li:has(time)', 'app-2 was paused');
+    const liveFault = await tab.sees('.side li:has(time)', FAULT_LINE);
     fail(1);
     expect(await closed).toEqual([1, null]);
     await tab.sees('h1', 'The run apps failed.');
@@ -163,7 +165,7 @@ describe('the link', { timeout: 240_000 }, () => {
   it('shows the verdict, the past faults and the past metrics of a kept cluster', async () => {
     const { tab, closed, fail, said, skep } = await follow('run --keep');
     onTestFinished(async () => void (await skep('down')));
-    const fault = await tab.sees('.side li:has(time)', 'app-2 was paused');
+    const fault = await tab.sees('.side li:has(time)', FAULT_LINE);
     fail(1);
     await closed;
     await tab.sees('h1', 'The run apps failed.');
