@@ -2,7 +2,7 @@ name: gossipsub
 question: What do mesh degree and churn do to reach, delay and duplicates?
 description: |
   200 go-libp2p nodes in eight regions have eight neighbours on average. Gossipsub forwards each message to about D of them.
-  With churn, a node crashes about once per second, and returns after about ten seconds.
+  With churn, about 20 nodes crash within 30 s, and each returns after about 10 s.
 setup: CGO_ENABLED=0 go build -o bin/node .
 
 cluster:
@@ -23,12 +23,13 @@ network:
 messages: { nodes: node, within: 3s, warmUp: 18s }
 for: 45s
 recovery: 1s
+sampleInterval: 2s
 
 vary:
   cluster.groups.node.env.D: [3, 6]
   churn:
     none: {}
     crashes:
-      timeline: [{ at: 14s, churn: { group: node, for: 30s, stay: 200s, returnAfter: 10s, leaveBy: crash } }]
+      timeline: [{ at: 14s, churn: { group: node, for: 30s, stay: 5m, returnAfter: 10s, leaveBy: crash } }]
 measure: [delayMedian, delayP99, reach, duplicates]
 repeats: 5
