@@ -1,7 +1,7 @@
 /** Runs a study or a benchmark. */
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { bundleFiles, type RunEvent, type RunSample, studyFiles } from '@skep/contract';
 import { analyse, type StudyResults, toCsv } from '@skep/experiments';
 import { readResults } from '@skep/experiments/node';
@@ -39,8 +39,11 @@ function outputOf(program: string, args: readonly string[]): { stdout: string; p
 
 /** Continues the study if `out` has some of its runs. */
 export function runScenario(study: ScenarioStudy, out: string, more: readonly string[]): Measurement {
-  const args = ['run', ...argumentsOf(study), ...more, '--out', out, '--json'];
-  if (study.runner === 'docker') args.push('--image', productImage('clients'));
+  const image = study.runner === 'docker' ? ['--image', productImage('clients')] : [];
+  // Only its folder continues a study of programs. The scenario file would start it again.
+  const [begun] = study.runner === 'process' && more.length === 0 ? globSync(join(out, '*/study.json')) : [];
+  const inputs = begun ? [dirname(begun)] : [...argumentsOf(study), ...more, ...image, '--out', out];
+  const args = ['run', ...inputs, '--json'];
   const { stdout } =
     study.runner === 'kubernetes'
       ? outputOf('test/kubernetes/with-cluster', [process.execPath, 'test/kubernetes/skep.ts', ...args])
