@@ -7,9 +7,9 @@ cluster:
       count: 8
       files: [bin]
       command: [bin/node]
-      env: { D: 3, PUBLISHERS: 8, PUBLISH_SECONDS: 3600 }
+      env: { D: 3, PUBLISHERS: 8, MESSAGES: 10000 }
       ready: { log: p2p }
 network: { topology: { random: 4 }, latency: 20ms }
-messages: { nodes: node, within: 3s, warmUp: 18s, reach: 100% }
-# A node redials within 16 s, but libp2p first waits after a failed dial.
+messages: { nodes: node, within: 3s, warmUp: 23s, reach: 100% }
+# A node redials every 5 s, but libp2p first waits after a failed dial.
 recovery: 30s

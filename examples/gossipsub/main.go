@@ -21,7 +21,10 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 )
 
-const interval = 1500 * time.Millisecond
+const (
+	dialPeriod = 20 * time.Second // The nodes connect during this time, and then publish.
+	interval   = 1500 * time.Millisecond
+)
 
 var ctx = context.Background()
 
@@ -45,11 +48,12 @@ func main() {
 	for !exists(os.Getenv("SKEP_START")) {
 		time.Sleep(time.Second)
 	}
+	start := must(os.Stat(os.Getenv("SKEP_START"))).ModTime()
 	for _, neighbour := range neighbours() {
-		go stayConnected(node, neighbour)
+		go stayConnected(node, neighbour, start)
 	}
 	if number("SKEP_INDEX") < number("PUBLISHERS") {
-		go publish(topic)
+		go publish(topic, start.Add(dialPeriod))
 	}
 	for {
 		must(subscription.Next(ctx))
@@ -78,14 +82,14 @@ func join(node host.Host, degree int) *pubsub.Topic {
 }
 
 // publish takes turns with the other publishers, so that the swarm gets one message per interval.
-func publish(topic *pubsub.Topic) {
-	start := must(os.Stat(os.Getenv("SKEP_START"))).ModTime()
-	time.Sleep(time.Duration(number("SKEP_INDEX")) * interval)
-	for now := range time.Tick(time.Duration(number("PUBLISHERS")) * interval) {
-		if int(now.Sub(start).Seconds()) >= number("PUBLISH_SECONDS") {
-			return
+func publish(topic *pubsub.Topic, start time.Time) {
+	for turn := number("SKEP_INDEX"); turn < number("MESSAGES"); turn += number("PUBLISHERS") {
+		wait := time.Until(start.Add(time.Duration(turn) * interval))
+		if wait < 0 {
+			continue // This turn came before the node restarted.
 		}
-		id := fmt.Sprintf("%s/%d", os.Getenv("SKEP_SLOT"), now.UnixMilli())
+		time.Sleep(wait)
+		id := strconv.Itoa(turn)
 		report("sent", id)
 		if err := topic.Publish(ctx, []byte(id)); err != nil {
 			panic(err)
@@ -114,11 +118,16 @@ func neighbours() (found []peer.AddrInfo) {
 	return found
 }
 
-// stayConnected dials at random times, so that the handshakes of the swarm do not all come at once.
-func stayConnected(node host.Host, neighbour peer.AddrInfo) {
+// stayConnected lets the node with the lower id dial first, at a random time. All handshakes at once would stall the computer.
+func stayConnected(node host.Host, neighbour peer.AddrInfo, start time.Time) {
+	first := dialPeriod
+	if node.ID() < neighbour.ID {
+		first = time.Duration(rand.Int63n(int64(dialPeriod)))
+	}
+	time.Sleep(time.Until(start.Add(first)))
 	for {
-		time.Sleep(time.Duration(rand.Intn(16_000)) * time.Millisecond)
 		node.Connect(ctx, neighbour) // This does nothing while a connection exists.
+		time.Sleep(5 * time.Second)
 	}
 }
 
