@@ -31,7 +31,7 @@
   #client("skep") for a file that takes four other clients #client(others.first()) to #client(others.last()), but it is
   fastest only in a swarm of its own. Reputation makes free riders #riders("free-ride") times slower than honest peers,
   against #riders("free-ride-none") times without it, but may miss three goals. Textbook BitTorrent shows the clustering
-  that Legout and others measured in real swarms. Other programs work too: a search over faults finds known bugs in NATS and
+  that Legout and others measured in real swarms. Skep also measures 160 real gossipsub nodes, and finds known bugs in NATS and
   etcd. All measurements come from one computer, and none from a real cloud.
 ]
 
@@ -52,7 +52,7 @@
 `npm run results -- NAME` runs a study again. Its table of runs is in `docs/results/data/`, and its page is in
 `docs/results/` or `tools/bench/RESULTS.md`. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
 Those exclude the goals that this report calls missed or not shown.
-The data are from the commits #distinct("commit").map(raw).join(", ", last: " and "), on #distinct("machine").join(" and ").
+The data are from the commits #distinct("commit").map(raw).join(", ", last: " and "), on #distinct("machine").map(each => each.split(" with ").first()).dedup().join(" and ").
 
 #let entry(name) = {
   let (runs, command, ..) = studies.at(name)

@@ -351,6 +351,39 @@ cut ends. #claim(studies.etcd.passed)[No run lost an acknowledged write, or had 
   caption: [The log entries that each member of etcd has applied, during the first run (#source("etcd")).],
 ) <writes>
 
+== A swarm of real programs <gossip>
+
+#let mesh(degree, churn, metric) = ("gossipsub", "D=" + str(degree) + ",churn=" + churn, metric)
+#let meshes = (3, 6).map(degree => ((degree, "none"), (degree, "crashes"))).join()
+#let of-gossip = given.with("examples/gossipsub/scenario.yaml")
+Gossipsub forwards each message to about $D$ neighbours, its _mesh_, and announces it to some others. We run
+#of-gossip("160", found: "count: 160") nodes of go-libp2p as processes, with the latencies of eight AWS regions and
+#of-gossip("eight", found: "random: 8") neighbours on average (@meshes). With churn, #of-gossip("about 15 nodes") crash and return.
+_Reach_ is the share of the running nodes that get a message within #of-gossip("3 s", found: "within: 3s").
+
+#figure(
+  sheet(
+    size: 8pt, 5, ([$D$], [Churn], [Median delay], [Reach], [Duplicates per delivery]),
+    ..meshes.map(((degree, churn)) => (
+      [#degree], churn, ..("delayMedian", "reach", "duplicates").map(metric => cell(..mesh(degree, churn, metric))),
+    )),
+  ),
+  caption: [Gossipsub by mesh degree and churn (#source("gossipsub")).],
+) <meshes>
+
+#let sparse-over-dense(metric) = median(..mesh(3, "none", metric)) / median(..mesh(6, "none", metric))
+#claim(clearly-below(mesh(6, "none", "delayMedian"), mesh(3, "none", "delayMedian")))[The denser mesh is faster], by a factor of
+#factor(sparse-over-dense("delayMedian")), and has #factor(1 / sparse-over-dense("duplicates")) times the duplicates.
+#claim(meshes.all(((degree, churn)) => most(..mesh(degree, churn, "duplicates")) < degree))[In every run, the duplicates stay below $D$], as
+theory predicts. #claim(meshes.all(key => median(..mesh(..key, "reach")) == 1))[This much churn costs no reach.]
+All nodes share two cores, so the delays include some waiting for a core.
+
+#let (ours, mininet) = ("Skep", "Mininet").map(tool => studies.nodes.rows.filter(row => row.tool == tool).last())
+#let cost-of(row) = [#seconds(1000 * row.at("start (s)")) and #calc.round(row.at("memory (MiB)"))~MiB]
+Skep itself has a cost. To start #ours.nodes idle nodes, it needs #marked("nodes", cost-of(ours)), and it then uses
+#percent(ours.at("idle (cores)")) of a core. #claim(mininet.at("start (s)") < ours.at("start (s)"))[Mininet needs only]
+#cost-of(mininet), but its hosts measure nothing.
+
 == Faults that Skep finds by itself <hunt>
 
 So far, we chose the faults. A _hunt_ needs only the programs, and a workload or other rules that must hold. It tries each kind of fault on one
