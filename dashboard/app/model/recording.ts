@@ -231,7 +231,10 @@ export class Recording {
         prefixOf(a).localeCompare(prefixOf(b)) ||
         numberOf(a) - numberOf(b),
     );
-    const shown = this.showsRing ? this.#events : this.#events.filter((event) => !isAboutLeader(event));
+    // A `fault` event only adds fields to the journal's `fault-injected`, which has the line.
+    const shown = this.#events.filter(
+      (event) => event.kind !== 'fault' && (this.showsRing || !isAboutLeader(event)),
+    );
     this.#derived = { story, slots, lines: linesOf(shown, story, nameOf) };
     return this.#derived;
   }
