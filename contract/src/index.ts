@@ -71,6 +71,7 @@ export * from './scenario/workload.ts';
 export * from './scenario/workload-plan.ts';
 export * from './study/bundle.ts';
 export * from './study/messages.ts';
+export * from './study/metric-format.ts';
 export * from './study/metrics.ts';
 export type { Reason, ValueRange } from './study/outcome-reason.ts';
 export * from './study/run-state.ts';

@@ -1,6 +1,7 @@
 /** Builds the dashboard as one HTML file, and one script per picture. Only the build step and tests run this. */
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { endpoints } from '@skep/contract/api/endpoints';
 import * as esbuild from 'esbuild';
 
@@ -22,6 +23,16 @@ const options = {
 } as const;
 const textOf = (files: esbuild.OutputFile[], extension: string) =>
   files.find(({ path }) => path.endsWith(extension))?.text ?? '';
+
+/** Building the catalogue of metrics looks like a side effect, so esbuild would keep it in a page without studies. */
+const optionalCatalogue: esbuild.Plugin = {
+  name: 'optional-catalogue',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^@skep\/contract\/study\/metrics$/ }, ({ path }) => ({
+      path: fileURLToPath(import.meta.resolve(path)),
+      sideEffects: false,
+    })),
+};
 
 /** Rejects if the sources have an error. */
 export function buildDashboard(): Promise<Site> {
@@ -53,6 +64,7 @@ export async function bundlePage(script: string, styles: string, constants: obje
     stdin: { contents: entry.join('\n'), resolveDir: app },
     define: Object.fromEntries(globals.map(([name, value]) => [name, JSON.stringify(value)])),
     format: 'iife',
+    plugins: [optionalCatalogue],
   });
   const html = readFileSync(join(app, 'index.html'), 'utf8')
     .replace('<!-- styles -->', () => `<style>${textOf(outputFiles, '.css')}</style>`)

@@ -16,13 +16,8 @@ import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';
 import { graphJoinRefusal } from '../faults/topology.ts';
-import {
-  isOwnMetric,
-  messageMetrics,
-  metricNamed,
-  parseGroupMetric,
-  workloadMetrics,
-} from '../study/metrics.ts';
+import { isOwnMetric } from '../study/metric-format.ts';
+import { messageMetrics, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import { growthProblems, samplingProblems, waitProblems, windowProblems } from './expectation-checks.ts';

@@ -5,13 +5,11 @@ import {
   type GroupMetricName,
   groupMetricPattern,
   isOwnMetric,
-  isRunMetric,
   type MetricUnit,
   type OwnMetric,
   ownMetricPattern,
-  runMetricNames,
-  sampledMetricNames,
-} from '../study/metrics.ts';
+} from '../study/metric-format.ts';
+import { isRunMetric, runMetricNames, sampledMetricNames } from '../study/metrics.ts';
 import { Duration, Rate, Share, Size } from './quantities.ts';
 import { NodeSelector } from './selectors.ts';
 

@@ -1,5 +1,6 @@
 /** Refuses the expectations that Skep could not judge as docs/reference/verdicts.md promises. */
-import { isOwnMetric, isRunMetric, parseOwnMetric } from '../study/metrics.ts';
+import { isOwnMetric, parseOwnMetric } from '../study/metric-format.ts';
+import { isRunMetric } from '../study/metrics.ts';
 import { type MetricExpectation, windowFields } from './conditions.ts';
 import { broken, type Contradiction } from './contradiction.ts';
 import { fileField } from './file-form.ts';

@@ -1,21 +1,12 @@
 /** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
-
-/** A `share` ranges from 0 to 1. A `ratio` is a multiple of another quantity. */
-export type MetricUnit = 'ms' | 'bytes' | 'bytesPerSecond' | 'share' | 'ratio' | 'count';
-
-export interface Metric {
-  /** A short name for tables and axes. */
-  readonly label: string;
-  readonly unit: MetricUnit;
-  readonly better: 'lower' | 'higher' | 'neither';
-  readonly description: string;
-  /** The words for an infinite value, if "unfinished" does not fit. */
-  readonly whenInfinite?: string;
-}
-
-function metric(label: string, unit: MetricUnit, better: Metric['better'], description: string): Metric {
-  return { label, unit, better, description };
-}
+import {
+  type GroupMetricName,
+  groupFigure,
+  groupMetricPattern,
+  isOwnMetric,
+  type Metric,
+  metric,
+} from './metric-format.ts';
 
 /** The figures of a run that has a workload. */
 export const workloadMetrics = {
@@ -301,26 +292,6 @@ export const runMetrics = {
   ...messageMetrics,
 } as const;
 
-/** `GROUP.NAME` for a metric that the group's program or strategy records. `.max` and the like may follow. */
-export type OwnMetric = `${string}.${string}`;
-export type GroupMetricName = `${string}${'Download' | 'Upload' | 'Clustering'}` | OwnMetric;
-const GROUP = '([a-z][a-zA-Z0-9]{0,29})';
-const combinations = ['min', 'max', 'mean', 'median', 'sum', 'distinct', 'p50', 'p90', 'p95', 'p99'] as const;
-const OWN = `\\.[a-z]\\w{0,39}(?:\\.(?:${combinations.join('|')}))?`;
-export const ownMetricPattern = new RegExp(`^${GROUP}${OWN}$`);
-export const groupMetricPattern = new RegExp(`^${GROUP}(Download|Upload|Clustering|${OWN})$`);
-export const GROUP_METRIC_HINT = `a metric of a group, such as othersDownload or store.delayMs. One of .${combinations.join(', .')} may follow the latter`;
-
-export const isOwnMetric = (name: string): name is OwnMetric => ownMetricPattern.test(name);
-
-/** `combination` says how to combine the values of the group's nodes. A percentile combines their observations. */
-export function parseOwnMetric(metric: OwnMetric) {
-  const [group, name, last] = metric.split('.');
-  const combination = combinations.find((each) => each === last);
-  const percent = combination?.startsWith('p') ? Number(combination.slice(1)) : undefined;
-  return { group: group!, name: name!, combination, percent };
-}
-
 export type RunMetricName = keyof typeof runMetrics | GroupMetricName;
 export type MetricName = SampledMetricName | RunMetricName;
 const catalogue: Readonly<Record<string, Metric>> = { ...sampledMetrics, ...runMetrics };
@@ -339,39 +310,6 @@ export function parseGroupMetric(name: string): { group: string; figure: string 
   return match ? { group: match[1]!, figure: match[2]! } : undefined;
 }
 
-/** The end of its name gives a unit to the metric of a program or a strategy. */
-const unitsByEnding = { Ms: 'ms', Bytes: 'bytes', BytesPerSecond: 'bytesPerSecond', Share: 'share' } as const;
-
-/** Describes a figure that each group can have. See `parseGroupMetric`. */
-export function groupFigure(figure: string): Metric {
-  if (figure === 'Download')
-    return metric('Download time', 'ms', 'lower', 'Median download time of the group’s leeches.');
-  if (figure === 'Upload')
-    return metric(
-      'Upload per leech',
-      'bytes',
-      'neither',
-      'Mean upload of the group’s leeches until the run ended.',
-    );
-  if (figure === 'Clustering')
-    return metric(
-      'Clustering',
-      'share',
-      'neither',
-      'Share of the regular (not optimistic) unchokes of the group’s leeches that went to its own peers.',
-    );
-  const { name, combination = 'median', percent } = parseOwnMetric(figure as OwnMetric);
-  const label = figure.slice(1) + (figure === `.${name}` ? ' (median of nodes)' : '');
-  if (combination === 'distinct')
-    return metric(label, 'count', 'neither', 'The number of different values among the nodes at the end.');
-  const camelCase = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-  const unit = Object.entries(unitsByEnding).find(([ending]) => camelCase.endsWith(ending))?.[1] ?? 'count';
-  const description = percent
-    ? `The value that ${percent} % of the observations of all nodes do not exceed.`
-    : `The ${combination} of the nodes’ values at the end.`;
-  return metric(label, unit, 'neither', description);
-}
-
 /** The label, unit and description of any metric. */
 export function metricNamed(name: MetricName): Metric {
   const ofGroup = parseGroupMetric(name);
@@ -381,32 +319,4 @@ export function metricNamed(name: MetricName): Metric {
     ...figure,
     label: isOwnMetric(name) ? `${ofGroup.group}.${figure.label}` : `${figure.label} of ${ofGroup.group}`,
   };
-}
-
-/** Formats a value for people, with its unit: `12.3 s`, `4.5 MiB`, `90 %`. */
-export function formatMetric(value: number, unit: MetricUnit): string {
-  const short = (number: number) =>
-    String(Math.abs(number) < 1_000 ? Number(number.toPrecision(3)) : Math.round(number));
-  switch (unit) {
-    case 'ms':
-      return Math.abs(value) < 1_000 ? `${short(value)} ms` : `${short(value / 1_000)} s`;
-    case 'bytes': {
-      const power = [1, 2, 3, 4].findLast((each) => Math.abs(value) >= 1_024 ** each) ?? 0;
-      return `${short(value / 1_024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
-    }
-    case 'bytesPerSecond':
-      return `${formatMetric(value, 'bytes')}/s`;
-    case 'share':
-      // A share that lacks something must not look complete.
-      return `${short(value < 1 - 1e-9 ? Math.min(99.9, value * 100) : value * 100)} %`;
-    case 'ratio':
-      return `${short(value)}×`;
-    case 'count':
-      return short(value);
-  }
-}
-
-/** The values of a node that are numbers. Only those can be plotted or exported. */
-export function numbersIn(values: Readonly<Record<string, number | string>> = {}): [string, number][] {
-  return Object.entries(values).filter((entry): entry is [string, number] => typeof entry[1] === 'number');
 }

@@ -1,5 +1,5 @@
 /** The metrics that programs and strategies record, over time. */
-import { numbersIn } from './metrics.ts';
+import { numbersIn } from './metric-format.ts';
 
 /** A value holds until the next point. It is undefined while the node has none. */
 export type Reading = readonly [atMs: number, value: number | undefined];

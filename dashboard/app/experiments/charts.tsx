@@ -1,7 +1,8 @@
 /** The charts of a study: completion curves with bands, and one dot per run. */
 
 import type { RunMetricName, StudyAnswer } from '@skep/contract';
-import { formatMetric, metricNamed } from '@skep/contract/study/metrics';
+import { formatMetric } from '@skep/contract/study/metric-format';
+import { metricNamed } from '@skep/contract/study/metrics';
 import { roundStep } from '@skep/contract/study/readings';
 import { formatDuration } from '../model/format.ts';
 import { useSize } from '../shell/hooks.ts';

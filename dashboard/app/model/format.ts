@@ -1,5 +1,5 @@
 /** Formats numbers for people. A no-break space keeps each number with its unit. */
-import { formatMetric, groupFigure } from '@skep/contract/study/metrics';
+import { formatMetric, groupFigure } from '@skep/contract/study/metric-format';
 
 const unbroken = (text: string) => text.replaceAll(' ', '\u00a0');
 
