@@ -25,7 +25,7 @@ COPY server/package.json server/
 # TypeScript, source maps and docs (three quarters of the size), and code for other runtimes and for bundlers.
 RUN npm ci --omit=dev --omit=optional --workspace server \
   && mkdir /skep && mv node_modules /skep && cd /skep/node_modules \
-  && rm -r @skep hono modern-tar preact* swagger-ui-dist ws yaml zod @aws-sdk/client-*/dist-es \
+  && rm -r @skep hdr-histogram-js hono modern-tar pako preact* swagger-ui-dist ws yaml zod @aws-sdk/client-*/dist-es \
   && find . -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete
 RUN npm ci --omit=dev --workspace server --workspace node-agent --workspace dashboard
 COPY . .
