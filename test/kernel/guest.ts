@@ -44,7 +44,19 @@ export function runWithSkep(script: string, files: readonly string[]): string {
     export PATH=/usr/bin HOME=/tmp SKEP_OFFLINE=1
     skep() { /usr/bin/setpriv --reuid 1000 --regid 1000 --clear-groups node /skep/skep.mjs "$@" </dev/null; }`;
   return runInGuest(`${setup}\n${script}`, 1_190, (root) => {
-    const tools = ['sh', 'python3', 'ip', 'tc', 'nft', 'iptables-restore', 'unshare', 'nsenter', 'setpriv'];
+    // BusyBox's env cannot ignore signals.
+    const tools = [
+      'sh',
+      'env',
+      'python3',
+      'ip',
+      'tc',
+      'nft',
+      'iptables-restore',
+      'unshare',
+      'nsenter',
+      'setpriv',
+    ];
     for (const name of [process.execPath, ...tools]) addProgram(root, name, 'usr/bin');
     shell(
       `tar -ch --exclude 'config-3*' --exclude test etc/protocols usr/lib/*/xtables usr/lib/python3.* | tar -xC ${root}`,
