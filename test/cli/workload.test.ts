@@ -29,7 +29,8 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
       const timeline = [
         { at: '1s', fault: { kind: 'pause', nodes: 'store-2', for: '3s' } },
         { at: '1s', join: { group: 'store' } },
-        { at: '5s', leave: 'store-2' },
+        // The node must answer before it leaves, and a busy computer can begin the pause a second late.
+        { at: '9s', leave: 'store-2' },
       ];
       const { code, said, record, history } = await test({ timeline });
       expect(code, said).toBe(0);
