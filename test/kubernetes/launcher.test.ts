@@ -129,6 +129,8 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
       namespace.kubectl('exec', name, '-c', container, '--', 'sh', '-c', script);
     const secrets = 'find /data /secret /var/run/secrets -type f -path "*agent*" -o -name token 2>&-; true';
     await inside('agent', 'touch /data/slot/agent/token /data/slot/shared');
+    // The first job creates the pipe between the two containers.
+    await inside('agent', 'SCRIPT=true /.skep/busybox sh /.skep/proxy.sh');
     expect(await inside('program', `test -p /.skep/jobs && ls /data/slot/shared; ${secrets}`)).toBe(
       '/data/slot/shared',
     );
