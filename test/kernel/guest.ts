@@ -20,6 +20,8 @@ const MODULES = [
   'veth ifb sch_htb sch_tbf sch_netem sch_ingress cls_u32 act_mirred',
   'nfnetlink_queue x_tables nft_compat xt_mark xt_NFQUEUE nf_defrag_ipv4 nf_defrag_ipv6 nf_conntrack nft_ct',
 ].join(' ');
+/** BusyBox lacks these programs, or some of the options that Skep gives them. */
+const TOOLS = 'sh env grep mount chrt setsid python3 ip tc nft iptables-restore unshare nsenter setpriv';
 
 const shell = (script: string, cwd?: string) =>
   execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
@@ -28,6 +30,11 @@ const shell = (script: string, cwd?: string) =>
 function addProgram(root: string, name: string, folder: string): void {
   const path = shell(`PATH=/usr/sbin:/usr/bin:/sbin:$PATH; command -v ${name}`).trim();
   cpSync(realpathSync(path), join(root, folder, basename(name)));
+  addLibraries(root, path);
+}
+
+/** Copies the libraries that a file needs. `path` may be a pattern for the shell that matches one file. */
+function addLibraries(root: string, path: string): void {
   for (const library of shell(`ldd ${path} 2>&1 || true`).match(/\/\S+/g) ?? [])
     cpSync(realpathSync(library), join(root, library));
 }
@@ -44,20 +51,8 @@ export function runWithSkep(script: string, files: readonly string[]): string {
     export PATH=/usr/bin HOME=/tmp SKEP_OFFLINE=1
     skep() { /usr/bin/setpriv --reuid 1000 --regid 1000 --clear-groups node /skep/skep.mjs "$@" </dev/null; }`;
   return runInGuest(`${setup}\n${script}`, 1_190, (root) => {
-    // BusyBox's env cannot ignore signals.
-    const tools = [
-      'sh',
-      'env',
-      'python3',
-      'ip',
-      'tc',
-      'nft',
-      'iptables-restore',
-      'unshare',
-      'nsenter',
-      'setpriv',
-    ];
-    for (const name of [process.execPath, ...tools]) addProgram(root, name, 'usr/bin');
+    for (const name of [process.execPath, ...TOOLS.split(' ')]) addProgram(root, name, 'usr/bin');
+    addLibraries(root, '/usr/lib/python3.*/lib-dynload/_ctypes.*');
     shell(
       `tar -ch --exclude 'config-3*' --exclude test etc/protocols usr/lib/*/xtables usr/lib/python3.* | tar -xC ${root}`,
       '/',
