@@ -32,7 +32,7 @@
   fastest only in a swarm of its own. Reputation makes free riders #riders("free-ride") times slower than honest peers,
   against #riders("free-ride-none") times without it, but may miss three goals. Textbook BitTorrent shows the clustering
   that Legout and others measured in real swarms. Skep also measures 160 real gossipsub nodes, and finds known bugs in NATS and
-  etcd. All measurements come from one computer, and none from a real cloud.
+  etcd. Each study ran on a single computer, and none in a real cloud.
 ]
 
 #include "background.typ"
