@@ -14,6 +14,7 @@ RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends tini bu
 WORKDIR /source
 COPY package.json package-lock.json ./
 COPY host/package.json host/
+COPY linux/package.json linux/
 COPY p2p-core/package.json p2p-core/
 COPY contract/package.json contract/
 COPY node-agent/package.json node-agent/
@@ -25,13 +26,13 @@ COPY server/package.json server/
 # TypeScript, source maps and docs (three quarters of the size), and code for other runtimes and for bundlers.
 RUN npm ci --omit=dev --omit=optional --workspace server \
   && mkdir /skep && mv node_modules /skep && cd /skep/node_modules \
-  && rm -r @skep hdr-histogram-js hono modern-tar pako preact* swagger-ui-dist ws yaml zod @aws-sdk/client-*/dist-es \
+  && rm -r @skep dns-packet @leichtgewicht hdr-histogram-js hono modern-tar pako preact* swagger-ui-dist ws yaml zod @aws-sdk/client-*/dist-es \
   && find . -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete
 RUN npm ci --omit=dev --workspace server --workspace node-agent --workspace dashboard
 COPY . .
 RUN node tools/build.ts /skep
-# A group's own image gets this folder as a volume. See node-agent/src/programs/image-programs.ts.
-RUN mkdir -p /tools/.skep && cd /tools/.skep && cp /bin/busybox /source/node-agent/src/programs/*.sh . \
+# A group's own image gets this folder as a volume. See linux/src/programs/image-programs.ts.
+RUN mkdir -p /tools/.skep && cd /tools/.skep && cp /bin/busybox /source/linux/src/programs/*.sh . \
   && chmod 755 * && chown 10001 .
 # Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
 # the programs as user 10001. They exit immediately because they have no configuration.

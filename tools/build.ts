@@ -114,11 +114,11 @@ async function build(folder: string, programs: Record<string, string>, options =
   writeFileSync(join(folder, 'pictures.json'), JSON.stringify(dashboard.pictures));
   const { resolve } = createRequire(pathOf('@skep/server/main'));
   const swaggerUi = Object.keys(swaggerUiFiles).map((name) => resolve(`swagger-ui-dist/${name}`));
-  const scripts = globSync('{node-agent,control-api}/src/**/*.{sh,py}', { cwd: root }).map((path) =>
+  const scripts = globSync('linux/src/*/{*.sh,*.py,skep-network-helper}', { cwd: root }).map((path) =>
     join(root, path),
   );
   for (const path of [pathOf('@skep/control-api/page/docs.html'), ...swaggerUi, ...scripts])
-    cpSync(path, join(folder, basename(path)));
+    cpSync(path, join(folder, basename(path)), { recursive: true });
   const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const licenses = licensesOf([...inputs, ...swaggerUi.map((path) => relative(root, path))]);
   writeFileSync(join(folder, 'licenses.txt'), licenses);

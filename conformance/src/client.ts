@@ -1,7 +1,7 @@
 /** One run of the client under test. A crash, or too much memory, fails the case. */
 
 import type { Clock } from '@skep/host';
-import type { Program, ProgramExit } from '@skep/node-agent/programs';
+import type { Program, ProgramExit } from '@skep/linux';
 import type { Exchange } from './exchange.ts';
 import { interrupt, memoryOf } from './process-group.ts';
 

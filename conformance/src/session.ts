@@ -3,8 +3,8 @@
 import type { Address, Host, TcpConnection, TcpHandler } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
+import { nodePrograms } from '@skep/linux/programs';
 import { customVariables } from '@skep/node-agent/custom-client';
-import { nodePrograms } from '@skep/node-agent/node-programs';
 import { Client } from './client.ts';
 import { Exchange } from './exchange.ts';
 import { contains, filesIn, wrongFile } from './files.ts';

@@ -3,7 +3,7 @@
 import type { Host } from '@skep/host';
 import { concatBytes } from '@skep/host/bytes';
 import { Semaphore } from '@skep/host/timing';
-import { nodePrograms } from '@skep/node-agent/node-programs';
+import { nodePrograms } from '@skep/linux/programs';
 import type { Case, Job, Outcome } from './case.ts';
 import { cases } from './cases/index.ts';
 import type { Settings } from './session.ts';

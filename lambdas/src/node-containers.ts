@@ -5,7 +5,7 @@
 import { gzipSync } from 'node:zlib';
 import type { MachineOrder } from '@skep/contract';
 import { FREEZER_PORT, freezerRequest } from '@skep/contract/aws/instance';
-import { networkHelperCommand } from '@skep/control-api/network-helper';
+import { networkHelperCommand } from '@skep/linux';
 import * as boot from './instance-boot.ts';
 
 type Config = MachineOrder['config'];

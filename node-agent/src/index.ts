@@ -1,5 +1,5 @@
 export { createEigenTrust } from '@skep/p2p-core/reputation';
-export type { Agent, AgentComponents } from './agent.ts';
-export { startAttackingNode } from './attacking-node.ts';
-export { createLog } from './log.ts';
-export { startAgent } from './preloaded.ts';
+export type { Agent, AgentComponents } from './agent/agent.ts';
+export { startAttackingNode } from './agent/attacking-node.ts';
+export { startAgent } from './agent/preloaded.ts';
+export { createLog } from './basics/log.ts';

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * Runs an agent as a process. With `--shared=SOCKET --router=PID --dns=ADDRESS`, it runs many instead: see shared/agents.ts.
+ * Runs an agent as a process. With `--holders`, it runs many instead: see machine/many-agents.ts.
  *
  * Environment:
  * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
@@ -14,15 +14,15 @@
  * - 17: another process has claimed this launch, or the launch was cancelled.
  */
 import { flushCompileCache } from 'node:module';
-import { parseArgs } from 'node:util';
+import type { AgentConfig } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { identifyProcess } from '@skep/host/process-identity';
-import { isFailure, startAgent } from './agent.ts';
-import { awaitConfig } from './await-config.ts';
-import { clusterAddressGroups } from './cluster-network.ts';
-import { createLog, stackOf } from './log.ts';
-import { claim, hostFor, programParts, readConfig } from './machine-setup.ts';
-import { removeEphemeralData } from './orphan.ts';
+import { isFailure, startAgent } from './agent/agent.ts';
+import { createLog, stackOf } from './basics/log.ts';
+import { awaitConfig } from './machine/await-config.ts';
+import { clusterAddressGroups } from './machine/cluster-network.ts';
+import { removeEphemeralData } from './machine/orphan.ts';
+import { brokenNetwork, claim, hostFor, natOf, programParts, readConfig } from './machine/setup.ts';
 
 const ALREADY_CLAIMED_EXIT_CODE = 17;
 
@@ -42,6 +42,13 @@ async function waitForConfig(configPath: string): Promise<void> {
   await host.close();
 }
 
+async function openNetwork(config: AgentConfig) {
+  const { connectKernel } = await import('@skep/linux/network');
+  // The agent shapes its link to the control API itself.
+  const exemptHost = new URL(config.apiUrl).hostname;
+  return connectKernel({ address: config.listen.host, exemptHost, nat: natOf(config) }).catch(brokenNetwork);
+}
+
 async function main(): Promise<void> {
   const configPath = process.env.SKEP_CONFIG;
   if (configPath === undefined) {
@@ -51,17 +58,19 @@ async function main(): Promise<void> {
   const config = readConfig(configPath);
   const host = hostFor(config, (error) => fail('uncaught error in a Host callback', error));
   // This comes first, because the helper ends with the agent only once they are connected.
-  const kernel = config.shapesInKernel && (await (await import('./kernel/connect.ts')).connectKernel(config));
+  const kernel = config.shapesInKernel && (await openNetwork(config));
   if (!(await claim(host.files, configPath, identifyProcess(process.pid)!))) {
     log.warn('this launch was cancelled or claimed by another process');
     process.exit(ALREADY_CLAIMED_EXIT_CODE);
   }
-  const attacks = config.attack && (await import('./attacking-node.ts'));
+  const attacks = config.attack && (await import('./agent/attacking-node.ts'));
   const startStrategy =
     (config.strategy ?? config.baseStrategy) && (await import('./strategy/index.ts')).strategyStarter();
   const parts = { ...(await programParts(config)), kernel };
   const device = process.env.SKEP_INSTANCE_DEVICE;
-  const instance = device ? await (await import('./instance-counters.ts')).watchInstance(device) : undefined;
+  const instance = device
+    ? await (await import('./machine/instance-counters.ts')).watchInstance(device)
+    : undefined;
   const addressGroupOf = clusterAddressGroups(config.listen.host);
   const agent = await startAgent(
     { host, log, parts, instance, addressGroupOf, ...attacks, startStrategy },
@@ -78,12 +87,11 @@ async function main(): Promise<void> {
   process.exit(isFailure(end) ? 1 : 0);
 }
 
-const text = { type: 'string' } as const;
-const { shared, router, dns } = parseArgs({ options: { shared: text, router: text, dns: text } }).values;
-if (shared === undefined) {
+const [mode, ...args] = process.argv.slice(2);
+if (mode === '--holders') {
+  void import('./machine/many-agents.ts').then(({ runManyAgents }) => runManyAgents(args));
+} else {
   process.on('uncaughtException', (error) => fail('uncaught exception', error));
   process.on('unhandledRejection', (error) => fail('unhandled rejection', error));
   main().catch((error) => fail('the agent could not run', error));
-} else {
-  void import('./shared/agents.ts').then(({ serveHolders }) => serveHolders(shared, Number(router), dns!));
 }

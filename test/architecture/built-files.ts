@@ -12,7 +12,7 @@ export const builtFiles = [
   'skep-disk.py',
   'skep-exec.py',
   'skep-guard.sh',
-  'skep-network-helper.py',
+  'skep-network-helper',
   'start.sh',
   'swagger-ui-bundle.js',
   'swagger-ui.css',

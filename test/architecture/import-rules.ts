@@ -4,21 +4,23 @@ import type { IConfiguration, IForbiddenRuleType } from 'dependency-cruiser';
 /** The workspaces that each workspace may import. */
 export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   host: [],
+  linux: ['host'],
   'p2p-core': ['host'],
   contract: ['host', 'p2p-core'],
-  'node-agent': ['host', 'p2p-core', 'contract'],
-  'control-api': ['host', 'p2p-core', 'contract'],
+  'node-agent': ['host', 'linux', 'p2p-core', 'contract'],
+  'control-api': ['host', 'linux', 'p2p-core', 'contract'],
   experiments: ['host', 'p2p-core', 'contract'],
   dashboard: ['contract'],
   server: ['host', 'contract', 'control-api', 'experiments'],
   // The simulator must create nodes through the agent, as production does, so it may not import p2p-core.
   sim: ['host', 'contract', 'node-agent', 'control-api', 'experiments'],
   playground: ['contract', 'dashboard', 'sim'],
-  lambdas: ['host', 'contract', 'control-api'],
+  lambdas: ['host', 'linux', 'contract', 'control-api'],
   infra: ['contract', 'lambdas'],
-  conformance: ['host', 'p2p-core', 'contract', 'node-agent'],
+  conformance: ['host', 'linux', 'p2p-core', 'contract', 'node-agent'],
   cli: [
     'host',
+    'linux',
     'p2p-core',
     'contract',
     'node-agent',
@@ -36,8 +38,9 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
   '^host/src/(node|sqlite)/',
-  '^node-agent/src/(main|machine-setup|shared/[a-z-]+|orphan|health-check|programs/(node|image)-programs|strategy/sandbox)\\.ts$',
-  '^node-agent/src/(kernel/connect|instance-counters|programs/(unpack|python-scripts))\\.ts$',
+  '^linux/src/(computer|files|namespaces)/',
+  '^linux/src/(network/helper|programs/(environments|image-programs|local-programs|tree))\\.ts$',
+  '^node-agent/src/(main\\.ts|health-check\\.ts|machine/|strategy/sandbox\\.ts)',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
@@ -82,6 +85,18 @@ const controlApiLayers = [
   ['ports', 'basics'],
 ];
 
+const linuxLayers = [['namespaces'], ['network', 'files'], ['programs'], ['computer']];
+
+const agentLayers = [
+  ['machine'],
+  ['agent'],
+  ['services'],
+  ['clients'],
+  ['programs', 'strategy'],
+  ['ports'],
+  ['basics'],
+];
+
 const cliLayers = [
   ['commands'],
   ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
@@ -119,6 +134,8 @@ const forbidden: IForbiddenRuleType[] = [
     from: { ...product, path: inAnyOf([name]) },
     to: { path: inAnyOf([...workspaces, 'test', 'tools']), pathNot: inAnyOf([name, ...allowed]) },
   })),
+  ...layerRules('linux', linuxLayers),
+  ...layerRules('node-agent', agentLayers),
   ...layerRules('control-api', controlApiLayers),
   ...cliRules,
   { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
@@ -135,7 +152,7 @@ const forbidden: IForbiddenRuleType[] = [
   },
   {
     name: 'programs-need-no-protocols',
-    from: { ...product, path: '^(node-agent/src/(programs|kernel)|experiments/src/(hunt|workload))/' },
+    from: { ...product, path: '^(node-agent/src/programs|experiments/src/(hunt|workload))/' },
     to: { path: '^p2p-core/' },
   },
   {

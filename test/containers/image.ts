@@ -56,6 +56,7 @@ const unneededPaths = [
 const sources = ['package.json', 'package-lock.json', '.dockerignore', 'Dockerfile', 'tools/build.ts'];
 const workspaces = [
   'host',
+  'linux',
   'p2p-core',
   'contract',
   'node-agent',

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { containerSecurityOptions } from '@skep/control-api/remedies';
+import { containerSecurityOptions } from '@skep/linux/computer';
 import { shim } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { currentBuild, root } from '../../tools/current-build.ts';

@@ -5,10 +5,10 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeHost } from '@skep/host/node';
+import { nodePrograms } from '@skep/linux/programs';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { chooseApi } from '../../node-agent/src/clients/daemon.ts';
 import { adapters } from '../../node-agent/src/clients/index.ts';
-import { nodePrograms } from '../../node-agent/src/programs/node-programs.ts';
 
 it.each(['transmission', 'qbittorrent', 'aria2', 'libtorrent'] as const)(
   '%s needs its password, gets no secret in its arguments, and is missed when it dies',

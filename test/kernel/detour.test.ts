@@ -1,7 +1,7 @@
 /** The guest's kernel is older than many others, and permits more. So this computer's kernel tries the rules too. */
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { vethDetour } from '../../node-agent/src/kernel/rules.ts';
+import { vethDetour } from '../../linux/src/network/rules.ts';
 
 it('sets up the detour for download limits in a user namespace', () => {
   const { ip, tc, nft } = vethDetour('eth0', '02:00:00:00:00:01');

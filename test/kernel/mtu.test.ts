@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 
-const AGENT = `import { connectKernel } from './node-agent/src/kernel/connect.ts';
-  await connectKernel({ apiUrl: 'http://127.0.0.1', listen: { host: '10.0.0.1' } });
+const AGENT = `import { connectKernel } from '@skep/linux/network';
+  await connectKernel({ address: '10.0.0.1', exemptHost: '127.0.0.1' });
   process.exit();`;
 
 it.each([
@@ -15,7 +15,7 @@ it.each([
     ip link add ens5 mtu ${before} up type veth peer name far
     ip link set far up
     ip address add 10.0.0.1/24 dev ens5
-    python3 control-api/src/launchers/process/skep-network-helper.py &
+    python3 -B linux/src/network/skep-network-helper &
     "$0" --input-type=module -e "$1"
     ip -json link show ens5`;
   const command = ['--map-root-user', '--net', 'sh', '-ec', script, process.execPath, AGENT];

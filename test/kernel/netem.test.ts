@@ -4,7 +4,7 @@
  */
 import type { Conditions } from '@skep/contract';
 import { beforeAll, expect, it } from 'vitest';
-import { openKernelNetwork } from '../../node-agent/src/kernel/kernel-network.ts';
+import { openKernelNetwork } from '../../linux/src/network/kernel-network.ts';
 import { runInGuest } from './guest.ts';
 
 const [ONE, OTHER, API] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
@@ -32,7 +32,7 @@ const openNode = (node: string) =>
         return { sent: {}, received: {}, output: `mtu 1500 link/ether ${HARDWARE_ADDRESS}` };
       },
     },
-    { system: { release: '', congestionControl: '' }, address: '', device: 'eth0', apiHosts: [API] },
+    { system: { release: '', congestionControl: '' }, address: '', device: 'eth0', exemptHosts: [API] },
   );
 
 const ping = (count: number, intervalS: number, host = OTHER) =>

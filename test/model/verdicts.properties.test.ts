@@ -12,7 +12,7 @@ import { NodeValues } from '../../experiments/src/observe/node-values.ts';
 import { type Sources, sampleOf } from '../../experiments/src/observe/sampled-metrics.ts';
 import { watchesOf } from '../../experiments/src/verdicts/crossings.ts';
 import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/verdicts/expectations.ts';
-import { watchMetrics } from '../../node-agent/src/metric-watch.ts';
+import { watchMetrics } from '../../node-agent/src/basics/metric-watch.ts';
 
 const END_MS = 20_000;
 /** Samples are at whole seconds. Steps are at the other multiples of this time. */

@@ -1,6 +1,6 @@
 /** `skep doctor` checks the requirements of each runner and of the other BitTorrent clients. */
 import { clientPrograms } from '@skep/contract';
-import { installing } from '@skep/control-api/remedies';
+import { installing } from '@skep/linux/computer';
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../basics/arguments.ts';
 import type { Perform } from '../basics/context.ts';

@@ -5,7 +5,7 @@ import { Address } from './identity.ts';
 /** Keeps the reports and the samples of a large cluster small. */
 export const MAX_SENDERS = 32;
 const Bytes = z.number().min(0);
-/** The last step stands for more than a day. skep-network-helper.py has the same number. */
+/** The last step stands for more than a day. The network helper in linux/ has the same number. */
 const LATENESS_STEPS = 108;
 
 /** How late the packets at this index of `NodeTraffic.lateness` were. */

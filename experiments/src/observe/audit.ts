@@ -66,6 +66,10 @@ export function shortageIn({ kind, data, slot }: JournalEvent): Shortage | undef
   return { reason: `${slot} cannot start. ${data.reason}`, isFinal: data.isRefused === true };
 }
 
+/** Says why a node could not apply its network conditions. */
+export const shapingProblem = ({ slot, data }: Extract<JournalEvent, { kind: 'shaping-failed' }>): string =>
+  `${slot} could not shape its network. Run \`skep doctor\`. ${data.message}`;
+
 export class Audit {
   /** The latest shortage after the start. If it is not final, the run may still pass, but a failure says nothing. */
   shortage: Shortage | undefined;
@@ -119,8 +123,7 @@ export class Audit {
       this.ignoredOutput.set(data.message, slot);
     // A peer can leave or die before a poll shows the failure.
     if (kind === 'strategy-failed') this.flag(`A strategy failed on ${slot}. ${data.message}`);
-    if (kind === 'shaping-failed')
-      this.flag(`${slot} could not shape its network. Run \`skep doctor\`. ${data.message}`);
+    if (kind === 'shaping-failed') this.flag(shapingProblem(event));
     if (kind === 'node-dead' && data.isEvicted)
       this.flagCause(`${slot} was taken away: ${data.evidence}. Repeat the run.`);
     if (kind === 'fault-delayed') this.flagCause(`A fault was late: ${data.reason}. Repeat the run.`);

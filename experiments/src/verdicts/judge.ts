@@ -21,7 +21,7 @@ import { doubt, type Judgement, undecided } from './reasons.ts';
 const MAX_UNSEEN_MS = 3_000;
 /** An agent reports a skipped crossing within this time. */
 const SKIP_MS = 2_000;
-/** An agent skips no crossing before it has reported this many. See node-agent/src/metric-watch.ts. */
+/** An agent skips no crossing before it has reported this many. See node-agent/src/basics/metric-watch.ts. */
 const MIN_CROSSINGS_TO_SKIP = 40;
 /** A fault shows in the reports within this time. */
 const FAULT_DELAY_MS = 2_000;

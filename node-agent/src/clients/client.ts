@@ -1,9 +1,9 @@
 /** The interface between the agent and a BitTorrent client. `index.ts` lists the adapters. */
 import type { RunClient, TorrentHolding } from '@skep/contract';
 import type { Host } from '@skep/host';
+import type { Programs } from '@skep/linux';
 import type { NodeOptions } from '@skep/p2p-core';
 import type { Metainfo } from '@skep/p2p-core/metainfo';
-import type { Programs } from '../programs/programs.ts';
 
 /**
  * Starts a client and resolves when it can take torrents. All clients must play by the same rules: plain TCP,

@@ -3,7 +3,7 @@
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
-import type { Program } from '../programs/programs.ts';
+import type { Program } from '@skep/linux';
 import type { ClientSetup } from './client.ts';
 import { isOwnPort } from './port-owner.ts';
 

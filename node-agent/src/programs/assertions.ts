@@ -6,7 +6,7 @@ import type { NodeEvent } from '@skep/contract';
 import { jsonOf, messageOf } from '@skep/contract/unknown-values';
 import { Semaphore, sleep } from '@skep/host/timing';
 import * as z from 'zod';
-import type { MachineContext } from '../services/service.ts';
+import type { MachineContext } from '../ports/service.ts';
 
 const POLL_MS = 250;
 

@@ -3,7 +3,7 @@
  * It uses Cristian's algorithm: the control API read its clock at some time between our request and its answer.
  */
 import { sleep } from '@skep/host/timing';
-import type { MachineContext } from '../services/service.ts';
+import type { MachineContext } from '../ports/service.ts';
 
 const CHECK_MS = 5_000;
 const firstChecks = { count: 5, everyMs: 500 };

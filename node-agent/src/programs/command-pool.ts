@@ -2,7 +2,7 @@
  * Runs many short shell commands beside a program. Starting a program takes a guard, and in an image a proxy too, which
  * would cost more than most commands. So each command runs in a shell that stays, and that runs one at a time.
  */
-import type { Program, ProgramSpec, Programs } from './programs.ts';
+import type { Program, ProgramSpec, Programs } from '@skep/linux';
 
 export interface CommandResult {
   /** Null if the command was killed. */

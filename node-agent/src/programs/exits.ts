@@ -1,6 +1,7 @@
 /** Judges how a program ended. */
+
+import type { ProgramExit } from '@skep/linux';
 import type { LifeOutput } from './life-step.ts';
-import type { ProgramExit } from './programs.ts';
 
 /** A shell reports a signal as the exit code 128 plus its number, and so does a program in an image. */
 const crashCodes = { SIGILL: 132, SIGABRT: 134, SIGBUS: 135, SIGSEGV: 139 };

@@ -2,7 +2,7 @@
 import type { RunProgram } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
-import type { MachineContext } from '../services/service.ts';
+import type { MachineContext } from '../ports/service.ts';
 
 type Command = Pick<RunProgram, 'packs' | 'directory'>;
 

@@ -1,6 +1,6 @@
 /** The inputs and outputs of `ProgramLife.step` in life.ts. */
 import type { NodeEvent, RunProgram } from '@skep/contract';
-import type { ProgramExit } from './programs.ts';
+import type { ProgramExit } from '@skep/linux';
 
 /** The part of the control API's command that decides when the program runs. */
 export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'restartsOnFailure'> &

@@ -20,9 +20,9 @@ import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { faultKinds } from '@skep/contract/faults/kinds';
 import { type Backoff, backoffMs } from '@skep/host/timing';
+import type { ProgramExit } from '@skep/linux';
 import { endingOf, endOfStop } from './exits.ts';
 import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
-import type { ProgramExit } from './programs.ts';
 
 const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 /** A program without `ready` is ready when it has run for this long. */

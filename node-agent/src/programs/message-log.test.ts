@@ -1,7 +1,7 @@
 import type { ProgramState } from '@skep/contract';
 import { parseMessageEntries } from '@skep/contract/study/message-log';
 import { expect, it } from 'vitest';
-import type { MachineContext } from '../services/service.ts';
+import type { MachineContext } from '../ports/service.ts';
 import { MessageLog } from './message-log.ts';
 
 const NOW_MS = 1_800_000_000_000;

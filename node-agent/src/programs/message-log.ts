@@ -5,7 +5,7 @@ import {
   MAX_MESSAGE_ID_LENGTH,
   type MessageEntry,
 } from '@skep/contract/study/message-log';
-import type { MachineContext } from '../services/service.ts';
+import type { MachineContext } from '../ports/service.ts';
 import { ClockOffset } from './clock-offset.ts';
 
 /** The longest text that an event can have. */

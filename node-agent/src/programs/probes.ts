@@ -2,10 +2,10 @@
 import type { RunProgram } from '@skep/contract';
 import { readAtMost } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
-import type { MachineContext } from '../services/service.ts';
-import { tryWithin } from '../services/trial.ts';
+import type { ProgramSpec } from '@skep/linux';
+import { tryWithin } from '../basics/trial.ts';
+import type { MachineContext } from '../ports/service.ts';
 import { sumOfSeries } from './output.ts';
-import type { ProgramSpec } from './programs.ts';
 
 const HTTP_TIMEOUT_MS = 2_000;
 const COMMAND_TIMEOUT_MS = 10_000;

@@ -1,5 +1,5 @@
 /** Reads the JSON lines that a script prints, with the parser for programs. */
-import type { MachineContext } from '../services/service.ts';
+import type { MachineContext } from '../ports/service.ts';
 import { ProgramOutput, type RecordListener } from './output.ts';
 
 export class ScriptOutput {

@@ -1,5 +1,5 @@
 /** Adds up the processor time and the memory of a program from repeated lists of its processes. */
-import type { ProcessUsage } from './programs.ts';
+import type { ProcessUsage } from '@skep/linux';
 
 /** Larger clusters measure less often, because their nodes may share one computer. */
 export const usageIntervalMs = (nodes: number) => Math.min(2_000, Math.max(250, 40 * nodes));

@@ -7,10 +7,10 @@ import { differenceOf, makeValue, type NodeEntry, valuesInText } from '@skep/con
 import { messageOf } from '@skep/contract/unknown-values';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
-import type { MachineContext } from '../services/service.ts';
+import type { ProgramSpec } from '@skep/linux';
+import type { MachineContext } from '../ports/service.ts';
 import { ClockOffset } from './clock-offset.ts';
 import { CommandPool, type CommandResult } from './command-pool.ts';
-import type { ProgramSpec } from './programs.ts';
 
 type Kind = 'add' | 'read';
 

@@ -1,6 +1,6 @@
 /** Announces the torrents that a peer seeds to the cluster's index nodes. */
 import type { Announcer } from '@skep/p2p-core/search';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 
 export function createAnnouncerService({ host, node, loadSearch }: ServiceContext): Service {
   let announcer: Announcer | undefined;

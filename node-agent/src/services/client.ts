@@ -7,8 +7,8 @@ import { ClientTorrent } from '../clients/client-torrent.ts';
 import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';
 import { announceUrl, serveRelay } from '../clients/tracker.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 import { fetchFiles, startFolder } from '../programs/group-files.ts';
-import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 
 export class ClientService implements Service {

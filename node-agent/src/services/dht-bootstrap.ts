@@ -1,7 +1,7 @@
 /** Joins the DHT through the bootstrap nodes that the control API names. */
 import type { Command } from '@skep/contract';
 import type { Address, Timer } from '@skep/host';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 
 /** How long a node waits for its first neighbour. It then serves anyway, because all others may be dead. */
 const NEIGHBOUR_TIMEOUT_MS = 1_500;

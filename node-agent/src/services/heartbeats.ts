@@ -4,7 +4,7 @@
  */
 import type { Command } from '@skep/contract';
 import type { Address, Timer, UdpSocket } from '@skep/host';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 import { heartbeatOf, PING_INTERVAL_MS } from './silence-probe.ts';
 
 /** Heartbeats start when a response is this late. The control API waits at least 6 s before it tells the ring. */

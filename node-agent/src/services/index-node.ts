@@ -1,7 +1,7 @@
 /** Runs a replica of the search index on an index node. */
 import { fromHex } from '@skep/host/bytes';
 import type { IndexNode } from '@skep/p2p-core/search';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 
 export function createIndexNodeService({ config, host, loadSearch }: ServiceContext): Service | undefined {
   if (config.role !== 'index') return undefined;

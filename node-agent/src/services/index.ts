@@ -1,5 +1,6 @@
 /** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
 
+import type { MachineContext, Service, ServiceContext } from '../ports/service.ts';
 import { createAnnouncerService } from './announcer.ts';
 import { ClientService } from './client.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
@@ -12,7 +13,6 @@ import { createReputationService } from './reputation.ts';
 import { createRingService } from './ring.ts';
 import { createSelfTestService } from './self-test.ts';
 import { ScriptService } from './self-test-scripts.ts';
-import type { MachineContext, Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 import { createTrackerService } from './tracker.ts';
 import { createTrafficService } from './traffic.ts';

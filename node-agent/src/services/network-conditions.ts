@@ -7,13 +7,13 @@ import type { Command, Conditions, KernelFacts } from '@skep/contract';
 import { combineConditions } from '@skep/contract/faults/combine-conditions';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import type { Clock, Timer } from '@skep/host';
-import type { KernelTarget } from '../kernel/target.ts';
-import type { MachineContext, Service } from './service.ts';
+import type { KernelTarget } from '@skep/linux';
+import type { MachineContext, Service } from '../ports/service.ts';
 
 /** Implemented by ShapedHost. A target that needs time resolves to whether the conditions now apply. */
 export interface ConditionsTarget {
   setConditions(conditions: Conditions, controlPaths: Conditions['paths']): unknown;
-  readonly facts?: KernelFacts;
+  readonly facts?: KernelFacts | undefined;
 }
 
 interface Fault {

@@ -3,8 +3,8 @@ import type { Clock } from '@skep/host';
 import type { Node } from '@skep/p2p-core';
 import type { Ban } from '@skep/p2p-core/reputation';
 import { expect, it, vi } from 'vitest';
+import type { ServiceContext } from '../ports/service.ts';
 import { createReputationService, reputationTable } from './reputation.ts';
-import type { ServiceContext } from './service.ts';
 
 const banOf = (peer: string): Ban => ({ peer, reason: 'x'.repeat(999), count: 1, sinceMs: 0, untilMs: 5 });
 

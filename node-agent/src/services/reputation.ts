@@ -4,7 +4,7 @@ import { reputationLimits } from '@skep/contract/cluster/reputation';
 import type { Clock } from '@skep/host';
 import type { Node } from '@skep/p2p-core';
 import { type ReputationPolicy, reputationPolicies } from '@skep/p2p-core/reputation';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 
 /** An attacker with many addresses could otherwise fill the journal, and push out other events. */
 const banEvents = { max: 20, perMs: 60_000 };

@@ -14,7 +14,7 @@ import {
   type RingKeys,
   type SlotDeath,
 } from '@skep/p2p-core/ring';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 import { SilenceProbe } from './silence-probe.ts';
 
 type FormRing = Extract<Command, { kind: 'form-ring' }>;

@@ -9,8 +9,8 @@ import { type Address, formatAddress, type Host } from '@skep/host';
 import { equalBytes } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
+import { type Trial, TrialFailure, TrialSkipped } from '../basics/trial.ts';
 import type { RingService } from './ring.ts';
-import { type Trial, TrialFailure, TrialSkipped } from './trial.ts';
 
 const RETRY_MS = 500;
 const MEBIBYTE = 1_048_576;

@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeHost } from '@skep/host/node';
+import { nodePrograms } from '@skep/linux/programs';
 import { afterAll, beforeEach, expect, it, vi } from 'vitest';
-import { nodePrograms } from '../programs/node-programs.ts';
 import { type ScriptCommand, ScriptService } from './self-test-scripts.ts';
 
 const host = createNodeHost();

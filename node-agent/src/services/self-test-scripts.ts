@@ -4,12 +4,12 @@ import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
 import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
-import type { Program, ProgramSpec } from '../programs/programs.ts';
+import type { Program, ProgramSpec } from '@skep/linux';
+import { tryWithin } from '../basics/trial.ts';
+import type { Service, ServiceContext, ServiceReport } from '../ports/service.ts';
 import { ScriptOutput } from '../programs/script-output.ts';
 import type { ProgramService } from './program.ts';
 import { MAX_DETAIL_LENGTH } from './self-test.ts';
-import type { Service, ServiceContext, ServiceReport } from './service.ts';
-import { tryWithin } from './trial.ts';
 
 export type ScriptCommand = Extract<Command, { kind: 'run-script' }>;
 

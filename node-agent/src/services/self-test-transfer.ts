@@ -9,7 +9,7 @@ import type { Address, Host } from '@skep/host';
 import { concatBytes, equalBytes } from '@skep/host/bytes';
 import type { Node, Torrent } from '@skep/p2p-core';
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
-import { type Trial, TrialFailure } from './trial.ts';
+import { type Trial, TrialFailure } from '../basics/trial.ts';
 
 /** The content has five full pieces and one partial piece. */
 const PIECE_LENGTH = 16_384;

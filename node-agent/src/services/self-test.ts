@@ -8,12 +8,12 @@ import { formatMachineId } from '@skep/contract/cluster/identity';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Address, Host } from '@skep/host';
 import type { Node } from '@skep/p2p-core';
+import { type Trial, TrialFailure, TrialSkipped, tryWithin } from '../basics/trial.ts';
+import type { Service, ServiceContext, ServiceReport } from '../ports/service.ts';
 import type { DhtBootstrapService } from './dht-bootstrap.ts';
 import type { RingService } from './ring.ts';
 import { checkBootstraps, checkClock, checkDht, checkDisk, checkRing } from './self-test-checks.ts';
 import { TestTransfer } from './self-test-transfer.ts';
-import type { Service, ServiceContext, ServiceReport } from './service.ts';
-import { type Trial, TrialFailure, TrialSkipped, tryWithin } from './trial.ts';
 
 export type SelfTestCommand = Extract<Command, { kind: 'self-test' }>;
 

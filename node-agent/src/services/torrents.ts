@@ -6,8 +6,8 @@ import type { Host } from '@skep/host';
 import { fromBase64 } from '@skep/host/bytes';
 import type { AddOptions } from '@skep/p2p-core';
 import { type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
+import type { Service, ServiceContext } from '../ports/service.ts';
 import { type ContentSource, contentSourceOf } from './content-fetch.ts';
-import type { Service, ServiceContext } from './service.ts';
 
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
 

@@ -2,7 +2,7 @@
 import type { HttpServer } from '@skep/host';
 import { memoryBudget } from '@skep/host/memory-budget';
 import { Tracker } from '../clients/tracker.ts';
-import type { Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from '../ports/service.ts';
 
 export function createTrackerService({ config, host }: ServiceContext): Service | undefined {
   if (!config.hasClients || config.role !== 'bootstrap') return undefined;

@@ -2,8 +2,8 @@
 import type { Command, NodeTraffic } from '@skep/contract';
 import { MAX_SENDERS } from '@skep/contract/cluster/traffic';
 import { sleep } from '@skep/host/timing';
-import type { Counters, KernelTarget } from '../kernel/target.ts';
-import type { MachineContext, Service } from './service.ts';
+import type { Counters, KernelTarget } from '@skep/linux';
+import type { MachineContext, Service } from '../ports/service.ts';
 
 /** A rate covers this time, or two reports if that is longer. So slow heartbeats and missed reports leave no gaps. */
 const MIN_RATE_WINDOW_MS = 2_000;

@@ -10,7 +10,7 @@ import {
 } from '@skep/contract';
 import type { Files, Host } from '@skep/host';
 import { LamportClock } from '@skep/p2p-core/ring';
-import { ControlLink, type LinkSubject } from '../../../node-agent/src/control-link.ts';
+import { ControlLink, type LinkSubject } from '../../../node-agent/src/agent/control-link.ts';
 
 export const LENGTH_BYTES = 2 ** 30;
 export const PIECES = 256;

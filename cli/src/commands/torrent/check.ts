@@ -19,9 +19,9 @@ import {
   withPrerequisites,
 } from '@skep/conformance';
 import { countOf } from '@skep/contract/words';
-import { privateNetwork } from '@skep/control-api/namespaces';
-import { describeRemedy, installing } from '@skep/control-api/remedies';
 import { version } from '@skep/host/version';
+import { describeRemedy, installing } from '@skep/linux/computer';
+import { privateNetwork } from '@skep/linux/namespaces';
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -4,7 +4,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join, sep } from 'node:path';
-import { containerSecurityOptions } from '@skep/control-api/remedies';
+import { containerSecurityOptions } from '@skep/linux/computer';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

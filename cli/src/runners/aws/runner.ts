@@ -1,5 +1,5 @@
 import { ClusterSpec, runnerAbilities } from '@skep/contract';
-import { hasApt, installing } from '@skep/control-api/remedies';
+import { hasApt, installing } from '@skep/linux/computer';
 import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
 import { isInstalled } from '../../basics/programs.ts';

@@ -1,7 +1,7 @@
 /** Finds the engine that the `docker` command uses, and checks that the docker runner can work with it. */
 import { spawnSync } from 'node:child_process';
 import { release } from 'node:os';
-import { installing, isInContainer, USE_THE_CONTAINER } from '@skep/control-api/remedies';
+import { installing, isInContainer, USE_THE_CONTAINER } from '@skep/linux/computer';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { after, type Requirement, succeeds } from '../interface/requirement.ts';

@@ -1,14 +1,16 @@
 import { chooseShaping, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
-import {
-  downloadLimitNeed,
-  execInProcess,
-  localAbilities,
-  namespaceNeeds,
-} from '@skep/control-api/namespaces';
-import { describeRemedy, installing, USE_THE_CONTAINER } from '@skep/control-api/remedies';
+import { execInProcess } from '@skep/control-api/process-access';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { sleep } from '@skep/host/timing';
+import {
+  computerProblems,
+  describeRemedy,
+  downloadLimitNeed,
+  installing,
+  namespaceNeeds,
+  USE_THE_CONTAINER,
+} from '@skep/linux/computer';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { after, type Requirement, succeeds } from '../interface/requirement.ts';
 import { localRunner } from '../shared/local/local-runner.ts';
@@ -40,7 +42,7 @@ function systemRequirements(): Requirement[] {
   return [...forShaping, { name, onlyFor, ...remedy(), check: after(checks, succeeds(script)) }];
 }
 
-const abilities = { ...runnerAbilities.process, ...localAbilities };
+const abilities = { ...runnerAbilities.process, ...computerProblems };
 
 export const processRunner = localRunner({
   name: 'process',

@@ -1,9 +1,9 @@
 /** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
 import { type AgentConfig, EXEC_SCRIPT } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
+import { networkHelperCommand } from '@skep/linux';
 import type { ContainerCreateOptions, HostConfig, MountSettings } from 'dockerode';
 import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/launcher.ts';
-import { networkHelperCommand } from '../network-helper.ts';
 import type { ArchiveEntry } from './archive.ts';
 import type { Companion } from './companions.ts';
 import type { DockerEngine } from './engine.ts';

@@ -1,10 +1,10 @@
 /** The pod and secret of a machine. Without kernel shaping and `keepsUser`, the pod meets the `restricted` standard. */
 
+import { networkHelperCommand } from '@skep/linux';
 import * as z from 'zod';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../docker/containers.ts';
 import { containerName, hostName, labels, machineLabels } from '../docker/naming.ts';
-import { networkHelperCommand } from '../network-helper.ts';
 import type { Pod } from './status.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;

@@ -3,9 +3,9 @@
  * faults can tell the nodes apart. Other systems have only 127.0.0.1, which the slots share.
  */
 import { type Address, type Clock, type Random, randomInt } from '@skep/host';
+import { NAMESPACE_NETWORK } from '@skep/linux/namespaces';
 import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
 import { OwnAddresses } from '../own-addresses.ts';
-import { NAMESPACE_NETWORK } from './namespaces.ts';
 import { findFreePorts, isPortFree } from './ports.ts';
 
 const PORTS_PER_SLOT = 3;

@@ -24,6 +24,11 @@ export class ProcessDirectories {
     return join(this.#root, clusterUid);
   }
 
+  /** The files of the processes that a cluster's namespaces share. */
+  network(clusterUid: string): string {
+    return join(this.cluster(clusterUid), 'network');
+  }
+
   slot({ clusterUid, slot }: Pick<MachineName, 'clusterUid' | 'slot'>): string {
     return join(this.#root, clusterUid, slot);
   }

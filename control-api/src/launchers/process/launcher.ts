@@ -12,10 +12,13 @@ import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'no
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { type AgentConfig, runnerAbilities } from '@skep/contract';
+import { type AgentConfig, needsRoot, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/host/timing';
+import { computerProblems } from '@skep/linux/computer';
+import { HELPER_EXIT_CODE, Namespaces, type NodeStart, SharedProcessError } from '@skep/linux/namespaces';
+import { isStartedWith, signalDescendants } from '@skep/linux/programs';
 import {
   calledOffError,
   LaunchError,
@@ -30,10 +33,7 @@ import {
 import { WatchedMachines } from '../watched-machines.ts';
 import { fixedAddresses, ProcessAddresses } from './addresses.ts';
 import { type MachineName, ProcessDirectories } from './directories.ts';
-import { isStartedWith } from './environments.ts';
 import { rotateLog, tailOfLog } from './logs.ts';
-import { localAbilities, type MachineStart, Namespaces } from './namespaces.ts';
-import { signalDescendants } from './tree.ts';
 
 export interface ProcessLauncherOptions {
   /** Root directory for the machines' configurations, logs and data. */
@@ -69,12 +69,20 @@ const exitPoll: Backoff = { firstMs: 2, maxMs: 50 };
 /** How long a launch waits for the agent to claim its token. */
 const CLAIM_TIMEOUT_MS = 15_000;
 const LOG_CHECK_EVERY_POLLS = 40;
+const REASON_BYTES = 300;
 const OWNER_ONLY = 0o600;
 /** V8 would let its space for new objects grow to dozens of MB in each agent. */
 const agentFlags = ['--max-semi-space-size=2'];
 
+/** A helper that cannot start would fail in the same way at each retry. */
+const networkRefusal = (output: string) =>
+  new LaunchError(
+    'refused',
+    `Skep cannot create its network. Run \`skep doctor\`. The output ends with:\n${output}`,
+  );
+
 export class ProcessLauncher implements Launcher {
-  readonly abilities = { ...runnerAbilities.process, ...localAbilities };
+  readonly abilities = { ...runnerAbilities.process, ...computerProblems };
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
@@ -174,7 +182,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   async forget(clusterUid: string): Promise<void> {
-    await this.#namespaces.forget(this.#directories.cluster(clusterUid));
+    await this.#namespaces.forget(this.#directories.network(clusterUid));
     for (const machine of this.#directories.machines(clusterUid))
       await rm(this.#directories.shortData(machine), { recursive: true, force: true });
     await rm(this.#directories.cluster(clusterUid), { recursive: true, force: true });
@@ -215,12 +223,24 @@ export class ProcessLauncher implements Launcher {
     return { ephemeralDirectory, ...(ephemeralRoot ? { ephemeralRoot } : {}) };
   }
 
+  async #startOf({ machine, config }: LaunchRequest): Promise<NodeStart> {
+    if (!config.shapesInKernel) return { line: this.#agentLine };
+    const holder =
+      config.programGroup === undefined
+        ? undefined
+        : { hostName: config.slot, needsRoot: needsRoot(config), generation: config.generation };
+    const folder = this.#directories.network(machine.clusterUid);
+    try {
+      return await this.#namespaces.prepare(folder, { address: config.listen.host!, holder });
+    } catch (error) {
+      throw error instanceof SharedProcessError ? networkRefusal(error.message) : error;
+    }
+  }
+
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
-  async #spawn({ machine, config }: LaunchRequest): Promise<ProcessIdentity> {
-    const cluster = this.#directories.cluster(machine.clusterUid);
-    const { line, input, lifeline }: MachineStart = config.shapesInKernel
-      ? await this.#namespaces.prepare(cluster, config)
-      : { line: this.#agentLine };
+  async #spawn(request: LaunchRequest): Promise<ProcessIdentity> {
+    const { machine } = request;
+    const { line, input, lifeline } = await this.#startOf(request);
     const [command, ...args] = line;
     const log = openSync(this.#directories.log(machine), 'a', OWNER_ONLY);
     const child = spawn(command!, args, {
@@ -260,6 +280,8 @@ export class ProcessLauncher implements Launcher {
           this.#rememberEvidence(machine, claim, exitReason);
         return claim;
       }
+      if (child.exitCode === HELPER_EXIT_CODE)
+        throw networkRefusal(tailOfLog(this.#directories.log(machine), REASON_BYTES).trim());
       if (exitReason !== undefined) {
         throw new LaunchError(
           'not-launched',

@@ -3,7 +3,7 @@ import { chmod, copyFile, lstat, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ApiClient, BUNDLE_DATA, isRunning, type NodeView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { dataFolderInProcess } from '@skep/control-api/namespaces';
+import { dataFolderInProcess } from '@skep/control-api/process-access';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 

@@ -1,0 +1,25 @@
+/** Reaches the program of a running machine by the machine's process ID, for `skep exec` and `--keep-data`. */
+import { readFileSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
+import { type AgentConfig, EXEC_SCRIPT, needsRoot } from '@skep/contract';
+import { commandIn, pathIn } from '@skep/linux/namespaces';
+
+/** A machine works in its own directory. See directories.ts. */
+const configOf = (pid: string): AgentConfig =>
+  JSON.parse(readFileSync(`/proc/${pid}/cwd/agent.json`, 'utf8'));
+
+/** Returns the start of a command line that runs a command beside the machine's program. */
+export function execInProcess(pid: string): string[] {
+  const config = configOf(pid);
+  const enter = config.shapesInKernel ? commandIn(Number(pid), { needsRoot: needsRoot(config) }) : [];
+  return [...enter, 'sh', join(config.dataDirectory, EXEC_SCRIPT)];
+}
+
+/** Returns the path at which this process can read the machine's SKEP_DATA. */
+export function dataFolderInProcess(pid: string): string {
+  const { dataDirectory, powerCuts } = configOf(pid);
+  // Only the machine has mounted its disk for power cuts.
+  return powerCuts
+    ? join(pathIn(Number(pid), dataDirectory), 'disk/program')
+    : join(realpathSync(dataDirectory), 'program');
+}

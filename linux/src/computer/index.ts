@@ -1,0 +1,10 @@
+/** What this computer can do, and how to get what it lacks. */
+export { computerProblems, downloadLimitNeed, namespaceNeeds } from './needs.ts';
+export {
+  containerSecurityOptions,
+  describeRemedy,
+  hasApt,
+  installing,
+  isInContainer,
+  USE_THE_CONTAINER,
+} from './remedies.ts';

@@ -1,0 +1,103 @@
+"""Usage: skep-disk.py (mount | sync | cut | unmount) MOUNT_POINT
+
+Keeps a program's data on ext4 in a loop device. `cut` shuts the file system down without a flush, as xfstests does,
+and mounts it again. It prints `empty` if the program had no data. This is written in Python, because Node has no
+ioctl.
+
+The machine has a private mount namespace. So no other namespace inherits the mount and keeps a dead file system
+alive, and the kernel removes the mount and the loop device when the machine's last process ends.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import glob
+import os
+import signal
+import struct
+import subprocess
+import sys
+import time
+
+# These two are from linux/ext4.h.
+EXT4_IOC_SHUTDOWN = 0x8004587D
+EXT4_GOING_FLAGS_NOLOGFLUSH = 2
+
+# The image is a sparse file, so it takes only the space that the program uses.
+SIZE_BYTES = 16 << 30
+UNMOUNT_SECONDS = 10
+RETRY_SECONDS = 0.02
+
+
+def run(*command: str) -> None:
+    done = subprocess.run(command, text=True, capture_output=True, check=False)
+    if done.returncode != 0:
+        raise OSError(done.stderr.strip())
+
+
+def mount(folder: str) -> None:
+    image = f"{folder}.img"
+    if not os.path.exists(image):
+        with open(f"{image}.new", "wb") as file:
+            file.truncate(SIZE_BYTES)
+        run("mkfs.ext4", "-qF", "-E", "lazy_itable_init,lazy_journal_init", f"{image}.new")
+        os.rename(f"{image}.new", image)
+    os.makedirs(folder, exist_ok=True)
+    run("mount", "-o", "loop,noinit_itable", image, folder)
+    os.makedirs(f"{folder}/program", exist_ok=True)
+
+
+def sync(folder: str) -> None:
+    run("sync", "--file-system", folder)
+
+
+def kill_users(folder: str) -> None:
+    """A script or a shell of `skep exec` may still use the disk. On a real machine, these would end too."""
+    for process in glob.glob("/proc/[0-9]*"):
+        for link in [f"{process}/cwd", f"{process}/exe", *glob.glob(f"{process}/fd/*")]:
+            with contextlib.suppress(OSError):
+                if f"{os.readlink(link)}/".startswith(f"{folder}/"):
+                    os.kill(int(os.path.basename(process)), signal.SIGKILL)
+
+
+def is_mounted(folder: str) -> bool:
+    # os.path.ismount would ask the file system, which fails after its shutdown.
+    with open("/proc/self/mounts") as mounts:
+        return folder in [line.split()[1].replace("\\040", " ") for line in mounts]
+
+
+def unmount(folder: str) -> None:
+    deadline = time.monotonic() + UNMOUNT_SECONDS
+    while is_mounted(folder):
+        try:
+            run("umount", folder)
+        except OSError:
+            if time.monotonic() > deadline:
+                raise
+            kill_users(folder)
+            time.sleep(RETRY_SECONDS)
+
+
+def cut(folder: str) -> None:
+    data = f"{folder}/program"
+    if not os.path.isdir(data) or not os.listdir(data):
+        print("empty")
+    handle = os.open(folder, os.O_RDONLY)
+    fcntl.ioctl(handle, EXT4_IOC_SHUTDOWN, struct.pack("I", EXT4_GOING_FLAGS_NOLOGFLUSH))
+    os.close(handle)
+    unmount(folder)
+    mount(folder)
+
+
+def main() -> None:
+    operations = {"mount": mount, "sync": sync, "cut": cut, "unmount": unmount}
+    name, mount_point = sys.argv[1:]
+    try:
+        # The kernel lists mounts and open files by their real paths.
+        operations[name](os.path.realpath(mount_point))
+    except OSError as error:
+        sys.exit(str(error))
+
+
+main()

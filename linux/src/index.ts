@@ -1,0 +1,14 @@
+/** The interfaces of this workspace, and its few parts without I/O. The simulator and the browser can load them. */
+export type { SeparateWriters } from './files/assertion-files.ts';
+export type { Disk } from './files/disk.ts';
+export type { ShareFiles } from './files/overlay.ts';
+export { type Counters, type KernelTarget, type Nat, networkHelperCommand } from './network/target.ts';
+export type {
+  GuardedMark,
+  ProcessUsage,
+  Program,
+  ProgramExit,
+  ProgramSpec,
+  Programs,
+} from './programs/programs.ts';
+export { execScript } from './programs/shell.ts';

@@ -1,0 +1,121 @@
+#!/bin/sh
+# Usage: namespaces.sh FUNCTION ARGUMENT...
+# Builds the networks that namespaces.ts describes. Each function runs as root, usually of a user namespace.
+set -e
+user_path=$PATH
+# The system's Python starts much faster than the shim of a version manager.
+PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
+network=10.77
+router=$network.0.1
+helper_exit_code=69
+
+# Runs a command in one more user namespace, in which it has the user's own IDs and no rights over the network.
+become_user() {
+  uid=$1 gid=$2
+  shift 2
+  PATH=$user_path exec unshare --map-user="$uid" --map-group="$gid" "$@" 3>&-
+}
+
+# Forwards packets between the nodes until stdin closes.
+run_router() {
+  ip link set lo up
+  ip address add $router/30 dev lo
+  echo 1 >/proc/sys/net/ipv4/ip_forward
+  echo ready
+  exec cat >/dev/null 2>&1
+}
+
+# Returns when the network helper listens. The helper is not the agent's child, so a pause does not stop it.
+start_helper() {
+  # A build puts all helpers into one folder.
+  helper=${0%/*}/skep-network-helper
+  [ -d "$helper" ] || helper=${0%/*}/../network/skep-network-helper
+  env -i PATH="$PATH" python3 -BIS "$helper" --detach "$@" </dev/null >&2 && return
+  echo 'The network helper could not start.' >&2
+  exit $helper_exit_code
+}
+
+# Runs a command with a real-time priority, if this user may have one. Nobody can get that inside a user namespace.
+# Only the process that delays packets keeps it.
+prefer() {
+  chrt --fifo --pid 1 $$ 2>/dev/null || true
+  PATH=$user_path exec "$@"
+}
+
+# Usage: run_agents COMMAND...
+# Becomes the process that runs the agents of programs, in the router's network.
+run_agents() {
+  start_helper $$
+  chrt --other --pid 0 $$ || true
+  PATH=$user_path exec "$@"
+}
+
+# Usage: connect ROUTER_PID ADDRESS FUNCTION ARGUMENT...
+# Connects this new network namespace to the router, and then calls the function.
+connect() {
+  in_router="nsenter --target $1 --net" address=$2
+  shift 2
+  link=to${address#*.*.}
+  # The link of the previous node with this address can outlive it, while the kernel still closes its connections.
+  $in_router ip link del "$link" 2>/dev/null || true
+  # Both ends of the link have the same hardware address, so they need no ARP.
+  hardware='address 02:00:00:00:00:01'
+  printf '%s\n' "link add $link $hardware arp off up type veth peer name eth0 $hardware netns $$" \
+    "route replace $address dev $link" | $in_router ip -batch -
+  printf '%s\n' 'link set lo up' 'link set eth0 arp off up' "address add $address/32 dev eth0" \
+    "route add default via $router dev eth0 onlink" | ip -batch -
+  "$@"
+}
+
+# Usage: run_agent UID GID COMMAND...
+# Becomes a node that has its own agent.
+run_agent() {
+  start_helper
+  become_user "$@"
+}
+
+# Usage: run_holder HOST_NAME NAME_SERVER PID_OFFSET [PREFIX...]
+# Becomes a node that only holds the namespaces of a program's node. Stdin is a connection to the process that runs
+# its agent. holder.ts is the other end.
+run_holder() {
+  echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
+  # Not every system has the command `hostname`.
+  hostname "$1" 2>/dev/null || python3 -IS -c 'import socket, sys; socket.sethostname(sys.argv[1])' "$1"
+  echo "nameserver $2" >resolv.conf
+  [ ! -e /etc/resolv.conf ] || mount --no-mtab --bind resolv.conf /etc/resolv.conf
+  shift 2
+  cat /etc/hosts >hosts
+  mount --no-mtab --bind hosts /etc/hosts
+  exec unshare --pid sh "$0" wait_for_init "$$ $link $PWD" "$@"
+}
+
+wait_for_init() {
+  exec 4<&0
+  trap 'echo stop >&4; is_interrupted=1' TERM INT
+  setpriv --pdeathsig KILL sh "$0" run_init "$@" <&4 3>&- 4>&- &
+  until is_interrupted='' && wait $!; do
+    [ -n "$is_interrupted" ] || exit 1
+  done
+}
+
+# Process 1 of the node. When it ends, the kernel kills all others.
+run_init() {
+  greeting=$1 offset=$2
+  shift 2
+  mount --no-mtab -t proc proc /proc
+  # The offset is in millionths of all process IDs. The shell's `read` would get only the first digit of this file.
+  echo $(($(cat /proc/sys/kernel/pid_max) * offset / 1000000)) >/proc/sys/kernel/ns_last_pid
+  # While SIGCHLD is ignored, the kernel removes the zombies of daemons.
+  # shellcheck disable=SC2016 # The inner shell expands it.
+  LC_ALL=C exec "$@" sh -c 'printf "%s\n" "$0" >&0 && exec env --ignore-signal=CHLD grep -q ok' "$greeting"
+}
+
+# Usage: run_alone UID GID COMMAND...
+# Runs a command on a node without a way out, which also answers at the addresses of all others.
+run_alone() {
+  printf '%s\n' 'link set lo up' 'link add eth0 type veth peer name eth1' 'link set eth0 up' 'link set eth1 up' \
+    "address add $router/16 dev eth0" "route add local $network.1.0/24 dev eth0 src $router" | ip -batch -
+  become_user "$@"
+}
+
+"$@"

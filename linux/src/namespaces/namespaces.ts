@@ -1,0 +1,198 @@
+/**
+ * Gives each node its own network namespace, without root. ../../README.md draws the result.
+ *
+ * A network has one user namespace, with a router that connects its nodes. A bridge would need an ARP entry for each
+ * pair of nodes, and Linux allows only 1,024 in all namespaces together.
+ *
+ * A node either has its own agent and network helper, or is only a *holder*: a small process that keeps the node's
+ * namespaces. One shared process runs the agents of all holders.
+ *
+ * The router and that process read a FIFO, which the launcher and each node hold open. So they end with the
+ * last of those, however these end, and the kernel then removes all devices and rules.
+ *
+ * A user namespace cannot switch to other users or mount a disk. So a node that does that stays outside it,
+ * and so does the process that runs the agents of such nodes.
+ */
+
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
+import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import { connectToFile } from '@skep/host/socket-file';
+import { KeyedQueue } from '@skep/host/timing';
+import { UNSHARE } from '../computer/tools.ts';
+
+/** namespaces.sh has the same addresses. */
+export const NAMESPACE_NETWORK = '10.77';
+const ROUTER = `${NAMESPACE_NETWORK}.0.1`;
+/** A node exits with this code if its network helper cannot start. namespaces.sh has the same number. */
+export const HELPER_EXIT_CODE = 69;
+const MAX_REASON_CHARACTERS = 300;
+/** The start of a command line that runs a function of namespaces.sh. */
+const script = ['sh', join(import.meta.dirname, 'namespaces.sh')];
+const userIds = () => [process.getuid?.(), process.getgid?.()].map(String);
+
+/**
+ * Returns the start of a command line that runs a program in a new network without a way out. The machine's address is
+ * `host`. The program can also listen on each address whose first three numbers are `others`. Returns undefined if this computer
+ * cannot create such networks.
+ */
+export function privateNetwork(): { prefix: string[]; host: string; others: string } | undefined {
+  const prefix = [...UNSHARE.split(' '), ...script, 'run_alone', ...userIds()];
+  if (spawnSync(prefix[0]!, [...prefix.slice(1), 'true']).status !== 0) return undefined;
+  return { prefix, host: ROUTER, others: `${NAMESPACE_NETWORK}.1` };
+}
+
+export interface NodeRequest {
+  /** An address in `NAMESPACE_NETWORK`. */
+  readonly address: string;
+  /** Set for a node that is only a holder. */
+  readonly holder?: HolderRequest | undefined;
+}
+
+/** A holder gets the file `hosts` in its working directory as its /etc/hosts. */
+export interface HolderRequest {
+  readonly hostName: string;
+  /** Whether the node switches to another user, or mounts a disk. */
+  readonly needsRoot: boolean;
+  /** Counts the nodes that have had this address. */
+  readonly generation: number;
+}
+
+/** How to start a node. */
+export interface NodeStart {
+  readonly line: readonly string[];
+  /** The node's stdin. The caller destroys it after the start. */
+  readonly input?: Socket;
+  /** The node's descriptor 3. */
+  readonly lifeline?: number;
+}
+
+/** A process that all nodes of a network need has ended during its start. The message has the end of its output. */
+export class SharedProcessError extends Error {}
+
+/** The names of the processes that the nodes of a network share. Each has its files in the network's folder. */
+const sharedNames = ['agents', 'root-agents', 'router'] as const;
+type SharedName = (typeof sharedNames)[number];
+
+/** Keeps the shared processes of several networks. Each network is named by a private folder for its files. */
+export class Namespaces {
+  readonly #agentLine: readonly string[];
+  readonly #environment: NodeJS.ProcessEnv;
+  /** This process's end of the FIFO, by the network's folder. */
+  readonly #lifelines = new Map<string, number>();
+  readonly #queue = new KeyedQueue();
+
+  /**
+   * `agentLine` is the command line of an agent, and `environment` has its variables. With the argument `--holders`,
+   * that program must pass the remaining arguments to `serveHolders`.
+   */
+  constructor(agentLine: readonly string[], environment: NodeJS.ProcessEnv = {}) {
+    this.#agentLine = agentLine;
+    this.#environment = environment;
+  }
+
+  /** Starts the shared processes that the node needs, unless they run. Rejects with `SharedProcessError`. */
+  prepare(folder: string, { address, holder }: NodeRequest): Promise<NodeStart> {
+    return this.#queue.run(folder, async () => {
+      const lifeline = this.#lifelineOf(folder);
+      const router = await this.#ensure(folder, 'router', [...UNSHARE.split(' '), ...script, 'run_router']);
+      const enter = ['nsenter', `--target=${router}`, '--net'];
+      if (!holder?.needsRoot) enter.push('--user', '--preserve-credentials');
+      const unshare = [...enter, 'unshare', '--net'];
+      const connect = [...script, 'connect', String(router), address];
+      if (holder === undefined)
+        return { line: [...unshare, ...connect, 'run_agent', ...userIds(), ...this.#agentLine], lifeline };
+
+      const name = holder.needsRoot ? 'root-agents' : 'agents';
+      // Each process of agents is the name server of its nodes, at an address of the router.
+      const nameServer = `${NAMESPACE_NETWORK}.0.${holder.needsRoot ? 2 : 1}`;
+      const agents = [...this.#agentLine, '--holders', `${name}.socket`, String(router), nameServer];
+      await this.#ensure(folder, name, [...script, 'prefer', ...enter, ...script, 'run_agents', ...agents]);
+      const [uid, gid] = userIds();
+      const pidOffset = pidOffsetOf(address, holder.generation, router);
+      const hold = ['run_holder', holder.hostName, nameServer, String(pidOffset)];
+      if (!holder.needsRoot) hold.push('unshare', `--map-user=${uid}`, `--map-group=${gid}`);
+      const input = await connectToFile(join(folder, `${name}.socket`));
+      return { line: [...unshare, '--uts', '--mount', ...connect, ...hold], input, lifeline };
+    });
+  }
+
+  /** Kills the shared processes of a network. */
+  forget(folder: string): Promise<void> {
+    return this.#queue.run(folder, () => {
+      for (const name of sharedNames) {
+        const running = runningProcess(folder, name);
+        if (running !== undefined) signalProcess(running, 'SIGKILL');
+      }
+      this.#release(folder);
+    });
+  }
+
+  /** The shared processes keep running as long as they have nodes. */
+  close(): void {
+    for (const folder of this.#lifelines.keys()) this.#release(folder);
+  }
+
+  #release(folder: string): void {
+    const lifeline = this.#lifelines.get(folder);
+    this.#lifelines.delete(folder);
+    if (lifeline !== undefined) closeSync(lifeline);
+  }
+
+  #lifelineOf(folder: string): number {
+    if (!this.#lifelines.has(folder)) {
+      const fifo = join(folder, 'lifeline');
+      mkdirSync(folder, { recursive: true, mode: 0o700 });
+      if (!existsSync(fifo)) execFileSync('mkfifo', [fifo]);
+      this.#lifelines.set(folder, openSync(fifo, 'r+'));
+    }
+    return this.#lifelines.get(folder)!;
+  }
+
+  /** Returns the ID of a shared process, which prints a line when it is ready. An earlier caller may have started it. */
+  async #ensure(folder: string, name: SharedName, [command, ...args]: string[]): Promise<number> {
+    const running = runningProcess(folder, name);
+    if (running !== undefined) return running.pid;
+    const logPath = join(folder, `${name}.log`);
+    const input = openSync(join(folder, 'lifeline'), 'r');
+    const log = openSync(logPath, 'a');
+    const earlierBytes = fstatSync(log).size;
+    const child = spawn(command!, args, {
+      cwd: folder,
+      env: this.#environment,
+      detached: true,
+      stdio: [input, 'pipe', log],
+    });
+    for (const file of [input, log]) closeSync(file);
+    child.unref();
+    const started = child.pid === undefined ? undefined : identifyProcess(child.pid);
+    await Promise.race([once(child.stdout!, 'data'), once(child, 'close')]);
+    child.stdout!.destroy();
+    if (started === undefined || !isAlive(started)) {
+      const output = readFileSync(logPath).subarray(earlierBytes).toString();
+      throw new SharedProcessError(output.trim().slice(-MAX_REASON_CHARACTERS));
+    }
+    writeFileSync(join(folder, `${name}.json`), JSON.stringify(started));
+    return started.pid;
+  }
+}
+
+function runningProcess(folder: string, name: SharedName): ProcessIdentity | undefined {
+  const record = join(folder, `${name}.json`);
+  const known = existsSync(record) && JSON.parse(readFileSync(record, 'utf8') || 'false');
+  return known && isAlive(known) ? known : undefined;
+}
+
+/**
+ * Where the process IDs of a node start, in millionths of all IDs. Nodes share /tmp and /dev/shm, where programs such
+ * as the JVM name files after their process ID. Steps of the golden ratio keep any number of nodes far apart. The
+ * other term moves each network and each generation to another place.
+ */
+function pidOffsetOf(address: string, generation: number, routerPid: number): number {
+  const [, , high, low] = address.split('.').map(Number);
+  const share = ((high! * 256 + low!) * (Math.sqrt(5) - 1)) / 2 + (routerPid + generation) * Math.SQRT2;
+  return Math.floor((share % 1) * 1e6);
+}

@@ -1,0 +1,229 @@
+/** Applies network conditions to every program in the node's network namespace. */
+import type { Conditions, LinkConditions, PathConditions } from '@skep/host';
+import {
+  counterRules,
+  natRules,
+  netemClass,
+  POWER_ON_RULES,
+  pathRules,
+  powerOffRules,
+  publicAddressRules,
+  queueRule,
+  rateLimit,
+  redirect,
+  vethDetour,
+} from './rules.ts';
+import type {
+  Counters,
+  DelayClass,
+  KernelFacts,
+  KernelTarget,
+  Nat,
+  NatKind,
+  NetworkHelper,
+  Tool,
+} from './target.ts';
+
+export interface KernelOptions {
+  readonly system: Omit<KernelFacts, 'delay'>;
+  /** The address with which the node starts. */
+  readonly address: string;
+  /** The network device that has the node's address. */
+  readonly device: string;
+  /** The kernel neither shapes nor counts the traffic with these addresses. */
+  readonly exemptHosts: readonly string[];
+  readonly nat?: Nat | undefined;
+}
+
+/** The Internet's MTU. With larger packets, such as the 9,001 bytes of EC2, TCP suffers far less from loss. */
+const MAX_MTU = 1_500;
+
+/** Lowers the MTU and sets up the NAT, if any. Call it before the node sends its first packet. */
+export async function openKernelNetwork(
+  helper: NetworkHelper,
+  options: KernelOptions,
+): Promise<KernelTarget> {
+  const { output } = await helper.ask({ tool: 'ip', input: `link show dev ${options.device}\n` });
+  if (Number(/\bmtu (\d+)/.exec(output)![1]) > MAX_MTU)
+    await helper.ask({ tool: 'ip', input: `link set dev ${options.device} mtu ${MAX_MTU}\n` });
+  if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.device, options.nat)}\n` });
+  await helper.ask({ tool: 'nft', input: `${counterRules(options.device, options.exemptHosts)}\n` });
+  return new KernelNetwork(helper, options, await canUseNetem(helper));
+}
+
+/** Tries netem and the modules that lead packets to it. */
+async function canUseNetem(helper: NetworkHelper): Promise<boolean> {
+  const forward =
+    'table netdev skep_probe { chain probe { fwd to "lo"; }; }\ndelete table netdev skep_probe\n';
+  return (
+    (await succeeds(
+      helper.ask({ tool: 'tc', input: 'qdisc add dev lo root netem\nqdisc del dev lo root\n' }),
+    )) &&
+    (await succeeds(helper.ask({ tool: 'nft', input: forward }))) &&
+    (await succeeds(helper.ask({ tool: 'ip', input: 'link add probe type ifb\nlink del probe\n' })))
+  );
+}
+
+const succeeds = (request: Promise<unknown>) =>
+  request.then(
+    () => true,
+    () => false,
+  );
+
+class KernelNetwork implements KernelTarget {
+  readonly facts: KernelFacts;
+  readonly lost: Promise<Error>;
+  readonly #helper: NetworkHelper;
+  readonly #device: string;
+  readonly #exemptHosts: readonly string[];
+  /** Classes are never removed, so that the packets in them still arrive after a fault has ended. */
+  readonly #classes: DelayClass[] = [];
+  /** Set behind a NAT, where a move changes only the public address. */
+  readonly #nat: { readonly kind: NatKind; readonly ownAddress: string } | undefined;
+  /** The address at which other nodes reach this one. */
+  #address: string;
+  #hasPower = true;
+  #link: LinkConditions = {};
+  #paths = '[]';
+  #hasIngress = false;
+  #isLossy = false;
+  #work = Promise.resolve();
+  readonly #firstFailure = Promise.withResolvers<Error>();
+
+  constructor(
+    helper: NetworkHelper,
+    { system, address, device, exemptHosts, nat }: KernelOptions,
+    hasNetem: boolean,
+  ) {
+    this.#helper = helper;
+    this.#address = address;
+    this.#nat = nat && { kind: nat.kind, ownAddress: address };
+    this.#device = device;
+    this.#exemptHosts = exemptHosts;
+    this.lost = Promise.race([helper.lost, this.#firstFailure.promise]);
+    this.facts = { ...system, delay: hasNetem ? 'netem' : 'nfqueue' };
+  }
+
+  setConditions({ link = {}, paths = [] }: Conditions): Promise<void> {
+    return this.#inOrder(async () => {
+      await this.#setLink(link);
+      await this.#setPaths(paths);
+    });
+  }
+
+  counters(): Promise<Counters> {
+    return this.#inOrder(() => this.#helper.ask({ counters: true }));
+  }
+
+  setPower(hasPower: boolean): Promise<void> {
+    return this.#inOrder(async () => {
+      if (hasPower === this.#hasPower) return;
+      this.#hasPower = hasPower;
+      await this.#run('nft', hasPower ? POWER_ON_RULES : powerOffRules(this.#device));
+    });
+  }
+
+  moveTo(address: string): Promise<void> {
+    return this.#inOrder(async () => {
+      const old = this.#address;
+      this.#address = address;
+      await this.#helper.ask({ reroute: [old, address] });
+      if (this.#nat === undefined) {
+        // The new address comes first, because a device without any address loses its routes.
+        await this.#run(
+          'ip',
+          `address add ${address}/32 dev ${this.#device}\naddress del ${old}/32 dev ${this.#device}`,
+        );
+      } else {
+        await this.#run(
+          'nft',
+          publicAddressRules(this.#device, this.#nat.kind, this.#nat.ownAddress, address),
+        );
+        await this.#helper.ask({ forgetConnections: true });
+      }
+    });
+  }
+
+  /** After one failure, all later tasks fail too, because the state of the rules is unknown. */
+  #inOrder<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#work.then(task);
+    this.#work = result.then(() => undefined);
+    this.#work.catch(this.#firstFailure.resolve);
+    return result;
+  }
+
+  async #setLink(link: LinkConditions): Promise<void> {
+    const { upBytesPerSecond: up, downBytesPerSecond: down } = link;
+    if (up !== this.#link.upBytesPerSecond) await this.#run('tc', rateLimit(this.#device, up));
+    if (down !== this.#link.downBytesPerSecond) {
+      if (!this.#hasIngress) await this.#addIngress();
+      this.#hasIngress = true;
+      await this.#run('tc', rateLimit('ingress', down));
+    }
+    this.#link = link;
+  }
+
+  async #setPaths(paths: readonly PathConditions[]): Promise<void> {
+    const key = JSON.stringify(paths);
+    if (key === this.#paths) return;
+    this.#paths = key;
+    const known = this.#classes.length;
+    const rules = pathRules(
+      this.#device,
+      [{ with: this.#exemptHosts }, ...paths],
+      this.facts.delay === 'netem',
+      (delay) => this.#idOf(delay),
+    );
+    if (this.#classes.length > known) await this.#addDelayClasses(known);
+    // The kernel passes up to 64 kB as one packet, so one drop would lose dozens of segments.
+    const isLossy = paths.some(({ lossRate }) => lossRate);
+    if (isLossy !== this.#isLossy)
+      await this.#run('ip', `link set ${this.#device} gso_max_segs ${isLossy ? 1 : 65_535}`);
+    this.#isLossy = isLossy;
+    await this.#run('nft', rules);
+  }
+
+  /** Numbers the delay classes from 1, and adds this one if it is new. */
+  #idOf(delay: DelayClass): number {
+    const isSame = ([delayMs, jitterMs]: DelayClass) => delayMs === delay[0] && jitterMs === delay[1];
+    if (!this.#classes.some(isSame)) this.#classes.push(delay);
+    return this.#classes.findIndex(isSame) + 1;
+  }
+
+  async #addDelayClasses(known: number): Promise<void> {
+    if (this.facts.delay === 'nfqueue') {
+      await this.#helper.ask({ delays: this.#classes });
+      if (known === 0) await this.#run('iptables-restore', queueRule(this.#device));
+      return;
+    }
+    if (known === 0) {
+      await this.#addIfb('delay');
+      await this.#run('tc', 'qdisc add dev delay root handle 1: htb');
+    }
+    const added = this.#classes.map((delay, at) => netemClass(at + 1, delay)).slice(known);
+    await this.#run('tc', added.join('\n'));
+  }
+
+  /**
+   * Sends incoming packets through the device `ingress`, which gives them a queue. A packet can pass only one ifb
+   * device, and netem needs that one. A veth pair works too, but needs nft's `fwd`, which the kernel of WSL 2 lacks.
+   */
+  async #addIngress(): Promise<void> {
+    const usesIfb = this.facts.delay !== 'netem' && (await succeeds(this.#addIfb('ingress')));
+    if (usesIfb) {
+      await this.#run('tc', redirect(this.#device, 'ingress', 'egress'));
+      return;
+    }
+    const { output } = await this.#run('ip', `link show dev ${this.#device}`);
+    const detour = vethDetour(this.#device, /link\/ether (\S+)/.exec(output)![1]!);
+    for (const tool of ['ip', 'tc', 'nft'] as const) await this.#run(tool, detour[tool]);
+  }
+
+  #addIfb(name: string): Promise<unknown> {
+    return this.#run('ip', `link add ${name} up txqueuelen 1000 type ifb`);
+  }
+
+  #run(tool: Tool, input: string): Promise<{ output: string }> {
+    return this.#helper.ask({ tool, input: `${input}\n` });
+  }
+}

@@ -1,0 +1,73 @@
+/** The interfaces of this folder. kernel-network.ts implements `KernelTarget`, and helper.ts `NetworkHelper`. */
+import type { Address, Conditions } from '@skep/host';
+
+/** Runs the network helper in a container of Skep's image. */
+export const networkHelperCommand = ['python3', '-BIS', '/skep/skep-network-helper'] as const;
+
+export type NatKind = 'full-cone' | 'restricted' | 'port-restricted' | 'symmetric';
+
+export interface Nat {
+  readonly kind: NatKind;
+  /** A TCP port that stays reachable from outside. */
+  readonly openPort: number;
+}
+
+export interface KernelFacts {
+  readonly release: string;
+  /** The algorithm for TCP. */
+  readonly congestionControl: string;
+  readonly delay: 'netem' | 'nfqueue';
+}
+
+/** The rules in the node's own network namespace. */
+export interface KernelTarget {
+  readonly facts?: KernelFacts;
+  /** Resolves if the rules stop working, or if any call below fails. */
+  readonly lost: Promise<Error>;
+  setConditions(conditions: Conditions): Promise<void>;
+  counters(): Promise<Counters>;
+  /** Without power, the node sends and receives nothing. */
+  setPower(hasPower: boolean): Promise<void>;
+  /** Replaces the address at which other nodes reach this one. */
+  moveTo(address: string): Promise<void>;
+}
+
+/** The bytes since the machine started, by the address of the other end. */
+export interface Counters extends Record<'sent' | 'received', Record<string, number>> {
+  /** Whether the queue that delays packets without netem has ever dropped one. */
+  readonly hasOverflowed?: boolean;
+  /** Entry i counts the packets that have left that queue about 2^(i/4) - 1 ms late. */
+  readonly lateness?: number[];
+}
+
+/** The delay and the jitter of a class of packets, in milliseconds. */
+export type DelayClass = readonly [delayMs: number, jitterMs: number];
+
+export type Tool = 'ip' | 'tc' | 'nft' | 'iptables-restore';
+
+/** A request to the network helper. skep-network-helper/server.py is the other end. */
+export type HelperRequest =
+  // Runs a tool with these commands. The answer has its `output`.
+  | { tool: Tool; input: string }
+  // The answer has the `Counters`.
+  | { counters: true }
+  // Sets the classes of the queue that delays packets. The first class has the mark 1.
+  | { delays: readonly DelayClass[] }
+  // Makes the router send the packets for a new address to this node, and drop those for the old one.
+  | { reroute: readonly [from: string, to: string] }
+  // Deletes the mappings of the node's NAT.
+  | { forgetConnections: true }
+  // Applies the later requests to the network of this process. `link` is the router's device that leads there.
+  | { enter: { pid: number; link: string } }
+  // Relays each connection from one address to another. A text is the path of a Unix socket.
+  | { forward: readonly [from: Address | string, to: Address | string] }
+  // Fails if nothing listens at this address.
+  | { connect: Address };
+
+/** The program that has the capability NET_ADMIN. */
+export interface NetworkHelper {
+  /** Rejects with the helper's message if the request fails. */
+  ask(request: HelperRequest): Promise<Counters & { readonly output: string }>;
+  /** Resolves when the helper has ended. */
+  readonly lost: Promise<Error>;
+}

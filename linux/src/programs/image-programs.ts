@@ -1,0 +1,31 @@
+/**
+ * Starts programs in the user's image, which runs beside the agent with companion.sh as its entry point. For each
+ * script, the agent starts proxy.sh, which passes on its input, its output and its exit code through named pipes.
+ * The program gets the environment of the image, and its working directory unless `startIn` is set.
+ */
+import { spawn } from 'node:child_process';
+import { guardedPrograms } from './local-programs.ts';
+import type { Programs } from './programs.ts';
+import { exportsOf, quote } from './shell.ts';
+
+/** Both containers have this folder. The Dockerfile fills it. */
+const TOOLS = '/.skep';
+
+export function imagePrograms(): Programs {
+  // The image may run as any user, and must be able to write into the agent's folders and pipes.
+  process.umask(0);
+  return guardedPrograms({
+    isLocal: false,
+    run(script, mark, { command, args = [], env = {}, directory, startIn } = {}) {
+      const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
+      const lines = [
+        ...exportsOf(env),
+        directory ? `${TOOLS}/busybox mkdir -p ${quote(directory)} || exit` : '',
+        startIn ? `cd ${quote(startIn)} || exit` : '',
+        `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
+      ];
+      const options = { env: { SCRIPT: lines.join('\n') }, detached: true };
+      return spawn(`${TOOLS}/busybox`, ['sh', `${TOOLS}/proxy.sh`], options);
+    },
+  });
+}

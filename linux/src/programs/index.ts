@@ -1,0 +1,6 @@
+/** Starts, finds and signals the processes of programs. */
+export { isStartedWith } from './environments.ts';
+export { imagePrograms } from './image-programs.ts';
+export { localPrograms, nodePrograms } from './local-programs.ts';
+export type { NodeAccess } from './programs.ts';
+export { signalDescendants } from './tree.ts';

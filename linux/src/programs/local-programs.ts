@@ -1,0 +1,259 @@
+/**
+ * Starts programs as child processes. Each has a guard, which signals all of its processes and kills them when the
+ * agent dies. skep-guard.sh explains how it finds them. Needs a POSIX shell.
+ */
+import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { delimiter, join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import {
+  MAX_OUTPUT_BYTES,
+  type NodeAccess,
+  type ProcessUsage,
+  type Program,
+  type ProgramExit,
+  ProgramNotFound,
+  type ProgramSpec,
+  type Programs,
+} from './programs.ts';
+import { asUser, splitAtOwnName } from './shell.ts';
+
+/** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
+const DRAIN_MS = 1_000;
+/** How often to check whether a daemon still has processes. */
+const DAEMON_POLL_MS = 250;
+/** The same, while a program starts or ends. */
+const QUICK_POLL_MS = 20;
+/** Other agents may run in this thread, so output is handled in small parts, and only for so long at a time. */
+const OUTPUT_PART_BYTES = 2_048;
+const OUTPUT_TURN_MS = 5;
+/** Marks are amounts of memory in KiB. They lie far above any real amount, in case a program reads its limit. */
+const LOWEST_MARK = 2 ** 40;
+
+/** The place where programs run. */
+export interface Shell {
+  /** False if the child process only stands for a process in another container or PID namespace. */
+  readonly isLocal: boolean;
+  /** Absent for another container. `run` creates the folder there, so that the container's user owns it. */
+  makeDirectory?(path: string): Promise<unknown>;
+  /** Runs a script of this folder, with the mark and the command of `spec` as its arguments. */
+  run(
+    script: 'start.sh' | 'skep-guard.sh',
+    mark: number,
+    spec?: Partial<ProgramSpec>,
+  ): ChildProcessWithoutNullStreams;
+}
+
+export function guardedPrograms(shell: Shell): Programs {
+  async function newGuard(): Promise<Guard> {
+    const mark = newMarkValue();
+    return new Guard(await spawned(shell.run('skep-guard.sh', mark)), mark);
+  }
+
+  const guards = new WeakMap<Program, Guard>();
+  return {
+    async killTogether(programs) {
+      const [first, ...others] = programs
+        .map((program) => guards.get(program)!)
+        .filter(({ isWatching }) => isWatching);
+      for (const guard of others) guard.handOverTo(first!);
+      await Promise.all(programs.map((program) => program.stop()));
+    },
+
+    newMark: newGuard,
+
+    async start(spec) {
+      await shell.makeDirectory?.(spec.directory);
+      const guard = await newGuard();
+      try {
+        const child = await spawned(shell.run('start.sh', guard.mark, spec));
+        if (!spec.hasInput) child.stdin.end();
+        guard.watch(shell.isLocal ? child.pid! : '');
+        const program = supervise(child, guard, spec);
+        guards.set(program, guard);
+        // Behind a proxy, the program starts a moment later. Wait for it, or an early signal would miss it.
+        while (!shell.isLocal && (child.exitCode ?? child.signalCode) === null && !(await guard.send('0')))
+          await setTimeout(QUICK_POLL_MS);
+        return program;
+      } catch (error) {
+        await guard.killAll();
+        throw error;
+      }
+    },
+  };
+}
+
+/** Runs programs on this computer. With a `user`, that user runs them and owns their folders, which needs root. */
+export function localPrograms(user?: string, access?: NodeAccess): Programs {
+  const pathOf = (path: string) => access?.pathOf(path) ?? path;
+  const exists = (path: string) => existsSync(pathOf(path));
+  const programs = guardedPrograms({
+    isLocal: access === undefined,
+    makeDirectory: (path) => mkdir(pathOf(path), { recursive: true }),
+    run(script, mark, { command, args = [], directory, startIn, env: given = {} } = {}) {
+      const line = ['/bin/sh', join(import.meta.dirname, script), String(mark)];
+      if (command === undefined)
+        return startLine([...(access?.asAdmin() ?? []), ...line], '/', { PATH: process.env.PATH });
+      const home = resolve(directory!);
+      const cwd = startIn !== undefined && exists(startIn) ? startIn : home;
+      const env: NodeJS.ProcessEnv = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' };
+      for (const [name, value] of Object.entries(given))
+        env[name] = splitAtOwnName(name, value).join(env[name] ?? '');
+      const file = command === 'node' ? process.execPath : command;
+      const folders = file.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
+      if (!folders.some((folder) => exists(resolve(cwd, folder, file))))
+        throw new ProgramNotFound(command, env.PATH === given.PATH ? given.PATH : undefined);
+      line.push(...(user === undefined ? [] : asUser(user)), file, ...args);
+      return access === undefined
+        ? startLine(line, cwd, env)
+        : startLine([...access.asProgram(cwd), ...line], '/', env);
+    },
+  });
+  if (access === undefined) return programs;
+  // All processes end with the node's PID namespace, so a mark needs no guard there.
+  return { ...programs, newMark: async () => ({ mark: newMarkValue(), killAll: async () => {} }) };
+}
+
+const newMarkValue = () => randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
+
+const startLine = ([command, ...args]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
+  spawn(command!, args, { cwd, env, detached: true });
+
+export const nodePrograms = localPrograms();
+
+async function spawned(child: ChildProcessWithoutNullStreams): Promise<ChildProcessWithoutNullStreams> {
+  await once(child, 'spawn');
+  // A write fails if the process has ended. That must not crash the agent.
+  child.stdin.on('error', () => undefined);
+  return child;
+}
+
+class Guard {
+  readonly #process: ChildProcessWithoutNullStreams;
+  /** Resolves when the processes have been killed. */
+  #exited: Promise<unknown>;
+  readonly #answers: AsyncIterator<string>;
+  readonly mark: number;
+  #group: number | '' = '';
+
+  constructor(process: ChildProcessWithoutNullStreams, mark: number) {
+    this.mark = mark;
+    this.#process = process;
+    this.#exited = exitOf(process);
+    this.#answers = createInterface({ input: process.stdout })[Symbol.asyncIterator]();
+    process.stderr.resume();
+  }
+
+  watch(group: number | ''): void {
+    this.#group = group;
+    this.#process.stdin.write(`${group}\n`);
+  }
+
+  get isWatching(): boolean {
+    return this.#process.stdin.writable;
+  }
+
+  /** Ends this guard without a search. The other one then kills these processes together with its own. */
+  handOverTo(other: Guard): void {
+    other.#process.stdin.write(`ADOPT ${this.mark} ${this.#group}\n`);
+    this.#process.stdin.end('LEAVE\n');
+    this.#exited = Promise.all([this.#exited, other.#exited]);
+  }
+
+  /** Returns whether the program has a process. As in kill(2), the signal `0` only asks that. */
+  async send(signal: '0' | 'STOP' | 'CONT' | 'TERM'): Promise<boolean> {
+    return Boolean(await this.#ask(signal));
+  }
+
+  async usage(): Promise<ProcessUsage[]> {
+    const entries = (await this.#ask('USAGE')).split(',').slice(0, -1);
+    return entries.map((entry) => {
+      const [pid = 0, parent = 0, startTime = 0, ownMs = 0, childrenMs = 0, memoryBytes = 0] = entry
+        .split(' ')
+        .map(Number);
+      return { pid, parent, startTime, ownMs, childrenMs, memoryBytes };
+    });
+  }
+
+  /** The answer is empty if the guard has ended. */
+  async #ask(request: string): Promise<string> {
+    if (this.#process.stdin.writable) this.#process.stdin.write(`${request}\n`);
+    return (await this.#answers.next()).value ?? '';
+  }
+
+  async killAll(): Promise<void> {
+    this.#process.stdin.end();
+    await this.#exited;
+  }
+}
+
+function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: ProgramSpec): Program {
+  let tail = Buffer.alloc(0);
+  let hasEnded = false;
+  async function read(name: 'stdout' | 'stderr'): Promise<void> {
+    let busyMs = 0;
+    for await (const chunk of chunksOf(child[name])) {
+      tail = Buffer.concat([tail, chunk]).subarray(-MAX_OUTPUT_BYTES);
+      for (let at = 0; at < chunk.length; at += OUTPUT_PART_BYTES) {
+        const sinceMs = performance.now();
+        spec.onOutput?.(chunk.subarray(at, at + OUTPUT_PART_BYTES), name);
+        busyMs += performance.now() - sinceMs;
+        // After the end, only the content of the pipe is left. A pause could lose it to `DRAIN_MS`.
+        if (busyMs < OUTPUT_TURN_MS || hasEnded) continue;
+        busyMs = 0;
+        await setImmediate();
+      }
+    }
+  }
+  const drained = Promise.all([read('stdout'), read('stderr')]);
+  let isStopping = false;
+  const exited = exitOf(child).then(async (exit) => {
+    // SIGTERM ends a shell at once, but the program behind it may need time to save its data.
+    const mayGoOn = () => isStopping || (spec.mayDetach === true && exit.code === 0);
+    while (mayGoOn() && (await guard.send('0')))
+      await setTimeout(isStopping ? QUICK_POLL_MS : DAEMON_POLL_MS);
+    await guard.killAll();
+    hasEnded = true;
+    await waitAtMost(DRAIN_MS, drained);
+    for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+    return exit;
+  });
+  return {
+    group: child.pid!,
+    exited,
+    write: (text) => void child.stdin.write(text),
+    output: () => tail.toString(),
+    pause: () => guard.send('STOP'),
+    resume: () => guard.send('CONT'),
+    usage: () => guard.usage(),
+    async stop(graceMs = 0) {
+      isStopping = true;
+      if (graceMs > 0 && (await guard.send('TERM'))) await waitAtMost(graceMs, exited);
+      await guard.killAll();
+      // If another process has killed the guard, `killAll` did nothing. Then end at least the first process.
+      void waitAtMost(DRAIN_MS, exited).then(() => child.kill('SIGKILL'));
+      return exited;
+    },
+  };
+}
+
+async function* chunksOf(pipe: Readable): AsyncGenerator<Buffer> {
+  try {
+    yield* pipe;
+  } catch {
+    // The pipe was destroyed after `DRAIN_MS`.
+  }
+}
+
+function exitOf(child: ChildProcess): Promise<ProgramExit> {
+  return new Promise((done) => child.once('exit', (code, signal) => done({ code, signal })));
+}
+
+function waitAtMost(limitMs: number, event: Promise<unknown>): Promise<unknown> {
+  return Promise.race([event, setTimeout(limitMs, undefined, { ref: false })]);
+}

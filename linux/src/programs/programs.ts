@@ -1,0 +1,98 @@
+/** The interface for starting programs. local-programs.ts and image-programs.ts implement it. */
+
+export interface Programs {
+  /** Rejects with `ProgramNotFound` if the command is not installed, or with the system's error. */
+  start(spec: ProgramSpec): Promise<Program>;
+  /** Like `stop()` for each of these programs, but searches the computer's processes for all of them at once. */
+  killTogether(programs: readonly Program[]): Promise<void>;
+  newMark(): Promise<GuardedMark>;
+}
+
+/** A process that someone else starts can take this mark with `ulimit -S -m`. It then ends with the agent. */
+export interface GuardedMark {
+  readonly mark: number;
+  killAll(): Promise<void>;
+}
+
+export interface ProgramSpec {
+  /**
+   * A path, or a name on the agent's PATH. `node` is always the Node that runs the agent.
+   * Undefined means the command of the image, so only the programs of an image accept that.
+   */
+  readonly command: string | undefined;
+  /** Other users can see the arguments, so they must not contain secrets. */
+  readonly args: readonly string[];
+  /** Working directory, also used as HOME and TMPDIR. It is created if it is missing. */
+  readonly directory: string;
+  /** Replaces `directory` as the working directory, if it exists. */
+  readonly startIn?: string | undefined;
+  /** If the command exits with 0, the program lives on while any of its processes does. @default false */
+  readonly mayDetach?: boolean;
+  /** Keeps stdin open for `Program.write`. @default false */
+  readonly hasInput?: boolean;
+  /** Receives each chunk of stdout and stderr. */
+  readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
+  /** The program inherits only PATH from the agent. In the value of NAME, `$NAME` stands for the inherited value. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** A running program. Its descendants end with it, and it ends with the agent, even after SIGKILL. */
+export interface Program {
+  /** The ID of its process group, or that of its proxy if it runs in another container. */
+  readonly group: number;
+  /** Resolves when the program has exited and its descendants have been killed. Never rejects. */
+  readonly exited: Promise<ProgramExit>;
+  /** The last `MAX_OUTPUT_BYTES` of stdout and stderr, in order of arrival. */
+  output(): string;
+  /** Sends text to stdin. Needs `hasInput`. */
+  write(text: string): void;
+  /** Freezes all its processes. Like `resume`, returns whether it had any. */
+  pause(): Promise<boolean>;
+  resume(): Promise<boolean>;
+  /** Its current processes, parents first. Needs Linux. */
+  usage(): Promise<ProcessUsage[]>;
+  /** Kills all its processes. With `graceMs`, first sends SIGTERM to them and waits up to that long. */
+  stop(graceMs?: number): Promise<ProgramExit>;
+}
+
+export interface ProcessUsage {
+  readonly pid: number;
+  readonly parent: number;
+  /** Tells apart two processes that have had the same ID. */
+  readonly startTime: number;
+  /** The processor time of all its threads. */
+  readonly ownMs: number;
+  /** The processor time of the ended children for which it has waited. */
+  readonly childrenMs: number;
+  /** Its resident memory. */
+  readonly memoryBytes: number;
+}
+
+/** How an agent reaches a node from outside its namespaces. The methods throw if the node has ended. */
+export interface NodeAccess {
+  /** The start of a command line that runs a tool of Skep's in the node, with the right to mount. */
+  asAdmin(): string[];
+  /** The start of a command line that runs a user's command in this folder of the node. */
+  asProgram(folder: string): string[];
+  /** The path at which the agent sees a file of the node. */
+  pathOf(path: string): string;
+}
+
+/** Exactly one of the fields is null. */
+export interface ProgramExit {
+  readonly code: number | null;
+  readonly signal: string | null;
+}
+
+export const MAX_OUTPUT_BYTES = 16_384;
+
+export class ProgramNotFound extends Error {
+  /** `ownPath` is the PATH in the user's `env`, if it replaces that of the node. */
+  constructor(command: string, ownPath?: string) {
+    super(
+      ownPath === undefined
+        ? `${command} is not installed on this node. Install it, or use an image that has it.`
+        : `${command} is not in the PATH that env sets. To keep the node's folders, write '${ownPath}:$PATH'.`,
+    );
+  }
+}

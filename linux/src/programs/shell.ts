@@ -1,0 +1,46 @@
+/** Builds the shell commands that give a program its variables and its user. */
+import type { ProgramSpec } from './programs.ts';
+
+export const quote = (word: string) => `'${word.replaceAll("'", `'\\''`)}'`;
+
+/** Splits the value of a variable where it names itself, as in `PATH: /opt/bin:$PATH`. */
+export const splitAtOwnName = (name: string, value: string): string[] =>
+  value.split(new RegExp(`\\$(?:${name}\\b|\\{${name}\\})`));
+
+export const exportsOf = (env: ProgramSpec['env'] = {}): string[] =>
+  Object.entries(env).map(
+    ([name, value]) => `export ${name}=${splitAtOwnName(name, value).map(quote).join(`"$${name}"`)}`,
+  );
+
+/** The start of a command line that gives HOME to `user`, and then runs a command as that user. */
+export const asUser = (user: string): string[] => [
+  'sh',
+  '-c',
+  'chown "$0:" "$HOME" && exec setpriv --reuid "$0" --regid "$(id -g "$0")" --init-groups "$@"',
+  user,
+];
+
+/**
+ * Returns a script that runs its arguments, or a shell, as a program with this `spec` would run. It gives its
+ * processes the `mark` of a guard. An image has its own working directory and home, and may have no shell. Its
+ * processes end with their container.
+ */
+export function execScript(
+  { env, directory, startIn }: ProgramSpec,
+  { image, user }: { image?: string | undefined; user?: string | undefined },
+  mark: number,
+): string {
+  const isImage = image !== undefined;
+  const prefix = user === undefined ? [] : asUser(user).map(quote);
+  return [
+    ...(isImage ? [] : exportsOf({ HOME: directory, TMPDIR: directory, LANG: 'C.UTF-8' })),
+    ...exportsOf(env),
+    isImage ? '' : `ulimit -S -m ${mark} 2>/dev/null`,
+    isImage ? '' : `cd ${quote(directory)}`,
+    startIn ? `cd ${quote(startIn)} 2>/dev/null` : '',
+    '[ $# -gt 0 ] || set -- "$(command -v bash || echo sh)"',
+    isImage
+      ? 'exec /.skep/busybox sh /.skep/start.sh unlimited "$@"\n'
+      : ['exec', ...prefix, '"$@"\n'].join(' '),
+  ].join('\n');
+}

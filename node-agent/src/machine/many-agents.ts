@@ -1,0 +1,95 @@
+/**
+ * Runs the agents of all program nodes of a cluster in one process. A process for each would cost more than most
+ * programs do. They are the same agents as everywhere, but they reach their nodes from outside.
+ *
+ * If this process or one of its helpers dies, all its machines end, and the control API replaces them.
+ */
+import { closeSync, openSync, writeSync } from 'node:fs';
+import { flushCompileCache } from 'node:module';
+import { join } from 'node:path';
+import type { AgentConfig } from '@skep/contract';
+import { needsRoot } from '@skep/contract/cluster/agent';
+import { messageOf } from '@skep/contract/unknown-values';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
+import { fileSharer } from '@skep/linux/files';
+import { type HeldNode, serveHolders } from '@skep/linux/holders';
+import { type AgentEnd, isFailure, startAgent } from '../agent/agent.ts';
+import { createLog, type Log, stackOf } from '../basics/log.ts';
+import type { MachineParts } from '../ports/service.ts';
+import { withHttpIn } from './node-http.ts';
+import { removeEphemeralData } from './orphan.ts';
+import { brokenNetwork, claim, hostFor, natOf, programParts, readConfig } from './setup.ts';
+
+const { clock } = createNodeHost();
+const logs = new Set<Log>();
+
+/** Users read the logs of nodes, so each of them gets the reason. */
+function exitAfter(error: unknown): never {
+  console.error(messageOf(error));
+  for (const log of logs) log.warn('the process of all agents has failed', { error: stackOf(error) });
+  process.exit(1);
+}
+
+/** Runs an agent for each holder, and exits when no more can come. `args` are those of `serveHolders`. */
+export async function runManyAgents(args: readonly string[]): Promise<never> {
+  process.on('uncaughtException', exitAfter);
+  flushCompileCache();
+  await serveHolders(args, { run: runMachine, onLost: exitAfter }).catch(exitAfter);
+  process.exit(0);
+}
+
+async function runMachine(node: HeldNode): Promise<void> {
+  const configPath = join(node.folder, 'agent.json');
+  const config = readConfig(configPath);
+  const log = openLog(join(node.folder, 'agent.log'));
+  const fail = (error: unknown) => {
+    log.warn('the agent could not run', { error: stackOf(error) });
+    void node.end(false);
+  };
+  const host = hostFor(config, fail);
+  try {
+    if (!(await claim(host.files, configPath, node.process))) return;
+    const end = await runAgent(node, config, host, log);
+    log.info('ended', { reason: end });
+    await node.end(!isFailure(end));
+    if (end === 'orphaned') removeEphemeralData(config);
+  } catch (error) {
+    fail(error);
+  } finally {
+    await host.close().finally(() => log.close());
+  }
+}
+
+async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log: Log): Promise<AgentEnd> {
+  const kernel = await node.openNetwork(config.listen.host, natOf(config)).catch(brokenNetwork);
+  const access = node.access({ dataDirectory: config.dataDirectory, needsRoot: needsRoot(config) });
+  const onCopy = (reason: unknown) =>
+    log.info('copying the files, because this file system allows no overlay', { error: messageOf(reason) });
+  const parts: MachineParts = {
+    ...(await programParts(config, access)),
+    kernel,
+    shareFiles: fileSharer(access, config.user, onCopy),
+    accepts: node.accepts,
+    setNames: node.setNames,
+  };
+  const agent = await startAgent({ host: withHttpIn(node, host, config), log, parts }, config);
+  void node.stopRequested.then(() => agent.stop());
+  void node.ending.then(() => agent.kill());
+  return await agent.ended;
+}
+
+function openLog(path: string): Log & { close(): void } {
+  const file = openSync(path, 'a');
+  const log = createLog(clock, (line) => {
+    // After the end, the number of the file may belong to another node.
+    if (logs.has(log)) writeSync(file, line);
+  });
+  logs.add(log);
+  return {
+    ...log,
+    close() {
+      logs.delete(log);
+      closeSync(file);
+    },
+  };
+}

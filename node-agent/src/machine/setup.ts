@@ -1,0 +1,106 @@
+/** Prepares an agent on a real machine. The agent may have its own process, or share one. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { FREEZER_PORT } from '@skep/contract/aws/instance';
+import { AgentConfig } from '@skep/contract/cluster/agent';
+import { type Files, HostError } from '@skep/host';
+import { createNodeHost, type NodeHost } from '@skep/host/node';
+import type { ProcessIdentity } from '@skep/host/process-identity';
+import type { KernelTarget, Nat } from '@skep/linux';
+import { giveTo, loopDisk, separateWriters } from '@skep/linux/files';
+import { imagePrograms, localPrograms, type NodeAccess } from '@skep/linux/programs';
+import type { MachineParts } from '../ports/service.ts';
+import { unpack } from './unpack.ts';
+
+/** A retried launch can start several processes. Only the one that creates machine.json gets `true`, and continues. */
+export async function claim(files: Files, configPath: string, machine: ProcessIdentity): Promise<boolean> {
+  const path = join(dirname(configPath), 'machine.json');
+  try {
+    await files.createExclusive(path, new TextEncoder().encode(JSON.stringify(machine)));
+    return true;
+  } catch (error) {
+    if (error instanceof HostError && error.code === 'exists') return false;
+    throw error;
+  }
+}
+
+/** Reads the file that the launcher has written. Throws if it is invalid. */
+export function readConfig(path: string): AgentConfig {
+  const written = JSON.parse(readFileSync(path, 'utf8'));
+  const listen = { host: process.env.SKEP_ADDRESS, ...written?.listen };
+  const parsed = AgentConfig.safeParse({ ...written, listen });
+  if (parsed.success) return parsed.data;
+  if (written?.listen && !listen.host)
+    throw new Error(`${path} has no listen host. Set SKEP_ADDRESS to the machine's IP address.`);
+  const [issue] = parsed.error.issues;
+  throw new Error(`${path} is not a valid agent configuration: ${issue?.path.join('.')}: ${issue?.message}`);
+}
+
+/** Creates a Host that reaches the machine's control API. */
+export function hostFor(config: AgentConfig, onUncaught: (error: unknown) => void): NodeHost {
+  return createNodeHost({
+    onUncaught,
+    memoryBytes: config.memoryBytes,
+    ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
+    ...(config.apiSocket && {
+      socketFile: { origin: new URL(config.apiUrl).origin, path: config.apiSocket },
+    }),
+    // Network conditions and other clients know a machine by its listen address, so connect from there.
+    // A machine with its own network has only one address, which a move can change.
+    ...(!config.shapesInKernel && { outgoingHost: config.listen.host }),
+    // The peers of a magnet link may be on other computers, which a loopback address cannot reach.
+    mayLeaveLoopback: true,
+  });
+}
+
+/** On AWS, the instance shares the node's address, and must still receive pause faults. */
+export const natOf = ({ nat }: AgentConfig): Nat | undefined => nat && { kind: nat, openPort: FREEZER_PORT };
+
+/**
+ * Takes the place of a network that could not be set up. The agent then joins its cluster and reports the error. If
+ * it only exited, the control API would launch it again and again, and the user would not learn why.
+ */
+export function brokenNetwork(error: Error): KernelTarget {
+  const fail = () => Promise.reject(error);
+  return {
+    lost: new Promise(() => undefined),
+    setConditions: fail,
+    counters: fail,
+    setPower: fail,
+    moveTo: fail,
+  };
+}
+
+/** The file is a mount point, so it cannot be replaced. It never shrinks, or a lookup could find it empty. */
+function hostsWriter(path: string): MachineParts['setHosts'] {
+  const original = readFileSync(path, 'latin1');
+  let written = original;
+  return (addresses) => {
+    const lines = [...addresses].map(([name, address]) => `${address} ${name}\n`);
+    const text = (lines.join('') + original).padEnd(written.length, '\n');
+    if (text !== written) writeFileSync(path, text, { flag: 'r+', encoding: 'latin1' });
+    written = text;
+  };
+}
+
+/** The parts that run the user's commands and hold their files. An agent outside its node needs `access`. */
+export async function programParts(config: AgentConfig, access?: NodeAccess): Promise<MachineParts> {
+  const { image, user, powerCuts, dataDirectory, hostsFile } = config;
+  const common = {
+    separateWriters,
+    unpack,
+    setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
+  };
+  // The container of an image already runs as the group's user.
+  if (image) return { ...common, programs: localPrograms(), groupPrograms: imagePrograms() };
+  const programs = localPrograms(user, access);
+  const disk = powerCuts && loopDisk(`${dataDirectory}/disk`, access);
+  const parts = { ...common, programs, groupPrograms: programs, disk };
+  if (user === undefined) return parts;
+  await giveTo(user, dataDirectory);
+  const unpackForUser: typeof unpack = async (pack, id, folder) => {
+    await unpack(pack, id, folder);
+    await giveTo(user, folder, '--recursive');
+  };
+  return { ...parts, unpack: unpackForUser };
+}
