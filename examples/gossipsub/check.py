@@ -7,21 +7,25 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 from statistics import median
+from typing import TypedDict
 
 ROUNDING_MS = 0.1  # The resolution of deliveries.csv
 
+Edge = TypedDict("Edge", {"from": str, "to": str, "latencyMs": float})
 
-def read_csv(path):
+
+def read_csv(path: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(path.read_text().splitlines()))
 
 
-def shortest_paths(edges, sender):
+def shortest_paths(edges: list[Edge], sender: str) -> dict[str, float]:
     """Returns the lowest latency from the sender to each node, in ms (Dijkstra's algorithm)."""
     links = defaultdict(list)
     for edge in edges:
         links[edge["from"]].append((edge["latencyMs"], edge["to"]))
         links[edge["to"]].append((edge["latencyMs"], edge["from"]))
-    shortest, queue = {}, [(0, sender)]
+    shortest: dict[str, float] = {}
+    queue = [(0.0, sender)]
     while queue:
         ms, node = heapq.heappop(queue)
         if node not in shortest:
@@ -31,7 +35,7 @@ def shortest_paths(edges, sender):
     return shortest
 
 
-def agrees(study, run):
+def agrees(study: Path, run: dict[str, str]) -> bool:
     """No delivery may beat its shortest path, and the duplicates must stay below the mesh degree."""
     bundle = study / run["bundle"]
     edges = json.loads((bundle / "run.json").read_text())["edges"]
@@ -42,8 +46,8 @@ def agrees(study, run):
     stretch = median(delay / path for delay, path in times if path > 0)
     duplicates = float(run["duplicates"])
     print(
-        f"{run['variant']} seed {run['seed']}: {too_fast} of {len(times)} deliveries beat their shortest path. "
-        f"The median takes {stretch:.2f} times as long. Duplicates: {duplicates:.2f}"
+        f"{run['variant']} seed {run['seed']}: {too_fast} of {len(times)} deliveries beat their "
+        f"shortest path. The median takes {stretch:.2f} times as long. Duplicates: {duplicates:.2f}"
     )
     return too_fast == 0 and duplicates < int(run["cluster.groups.node.env.D"])
 

@@ -1,4 +1,5 @@
 """A replicated set behind HTTP: POST /VALUE adds a value, and GET / lists all values."""
+
 import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -10,34 +11,34 @@ HTTP_PORT = 8000
 # The bug needs a snapshot of several chunks, so each value carries bytes that cannot be compressed.
 PADDING_BYTES = 4000
 
-address = os.environ['SKEP_ADDRESS']
-data = os.environ['SKEP_DATA']
-others = [f'{peer}:{RAFT_PORT}' for peer in os.environ['SKEP_PEERS'].split() if peer != address]
+address = os.environ["SKEP_ADDRESS"]
+data = os.environ["SKEP_DATA"]
+others = [f"{peer}:{RAFT_PORT}" for peer in os.environ["SKEP_PEERS"].split() if peer != address]
 config = SyncObjConf(
-    journalFile=f'{data}/journal',
-    fullDumpFile=f'{data}/dump',
+    journalFile=f"{data}/journal",
+    fullDumpFile=f"{data}/dump",
     # The default is 5,000 entries, which a short run never reaches.
     logCompactionMinEntries=20,
 )
 values = ReplDict()
-raft = SyncObj(f'{address}:{RAFT_PORT}', others, config, consumers=[values])
+raft = SyncObj(f"{address}:{RAFT_PORT}", others, config, consumers=[values])
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
+    def do_POST(self) -> None:
         # With sync=True, the call returns when the write is committed, and raises an exception otherwise.
         values.set(self.path[1:], os.urandom(PADDING_BYTES), sync=True)
-        self.answer('stored')
+        self.answer("stored")
 
-    def do_GET(self):
-        self.answer('\n'.join(list(values.rawData())))
+    def do_GET(self) -> None:
+        self.answer("\n".join(list(values.rawData())))
 
-    def answer(self, text):
+    def answer(self, text: str) -> None:
         self.send_response(200)
         self.end_headers()
         self.wfile.write(text.encode())
 
-    def log_message(self, *_):
+    def log_message(self, format: str, *args: object) -> None:
         """Keeps the requests out of the node's log."""
 
 

@@ -1,4 +1,5 @@
 """Tells Schemathesis that the body of a pack is plain bytes."""
+
 import schemathesis
 
-schemathesis.serializer.alias('application/gzip', 'application/octet-stream')
+schemathesis.serializer.alias("application/gzip", "application/octet-stream")

@@ -1,4 +1,5 @@
 """Creates a v2 or hybrid torrent with libtorrent: FORMAT PIECE_BYTES PATH. Writes it to standard output."""
+
 import os
 import sys
 

@@ -3,12 +3,16 @@
 Arguments: .torrent file, directory, listen port, peer port (0 to seed).
 Prints `complete` when all pieces are verified. A leech then exits; a seed keeps running.
 """
+
 import sys
 import time
 
 import libtorrent as lt
 
-torrent, directory, port, peer_port = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
+torrent = sys.argv[1]
+directory = sys.argv[2]
+port = int(sys.argv[3])
+peer_port = int(sys.argv[4])
 session = lt.session(
     {
         "listen_interfaces": f"127.0.0.1:{port}",

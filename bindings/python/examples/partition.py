@@ -12,7 +12,9 @@ with tempfile.TemporaryDirectory() as scratch, Cluster.start(bootstrap=1, peers=
     file.write_bytes(os.urandom(2_000_000))
 
     # The peer can still reach the control API, so it reports its progress.
-    partition = cluster.inject({"kind": "partition", "nodes": "peer-3", "from": ["peer-1", "peer-2"], "for": "10m"})
+    partition = cluster.inject(
+        {"kind": "partition", "nodes": "peer-3", "from": ["peer-1", "peer-2"], "for": "10m"}
+    )
     torrent = cluster.share(file)
     cluster.wait_for_downloads(torrent, ["peer-2"])
     with suppress(SkepTimeout):

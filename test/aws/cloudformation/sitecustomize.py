@@ -4,9 +4,22 @@ Python runs this file at startup when its folder is in PYTHONPATH.
 """
 
 import string
+from collections.abc import Callable
+from typing import Any
+
+# The JSON of a resource. Each type of resource has other fields.
+Properties = dict[str, Any]
+Parameters = dict[str, list[str]]
+# The status, the headers and the body.
+Response = tuple[int, dict[str, str], bytes]
+Action = Callable[[Parameters], Response]
+# The physical ID and the attributes.
+Created = tuple[str, dict[str, str]]
+Create = Callable[[str, Properties, str], Created]
+Credentials = Callable[[Properties], dict[str, str]]
 
 
-def _rule_parameters(properties):
+def _rule_parameters(properties: Properties) -> Parameters:
     """Converts a rule's template properties to AuthorizeSecurityGroupIngress or -Egress parameters."""
     parameters = {"GroupId": [properties["GroupId"]]}
     prefix = "IpPermissions.1."
@@ -21,35 +34,35 @@ def _rule_parameters(properties):
     return parameters
 
 
-def _raise_on_error(resource_type, response):
+def _raise_on_error(resource_type: str, response: Response) -> None:
     status, _headers, body = response
     if status >= 400:
         raise ValueError(f"{resource_type}: {body!r}")
 
 
-def _security_group_rule(resource_type, authorize, revoke):
+def _security_group_rule(resource_type: str, authorize: Action, revoke: Action) -> dict[str, object]:
     """
     https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-resource-ec2-securitygroupingress.html
     https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-resource-ec2-securitygroupegress.html
     """
 
-    def create(logical_id, properties, stack_name):
+    def create(logical_id: str, properties: Properties, stack_name: str) -> Created:
         _raise_on_error(resource_type, authorize(_rule_parameters(properties)))
         return f"{stack_name}-{logical_id}", {}
 
-    def delete(physical_id, properties):
+    def delete(physical_id: str, properties: Properties) -> None:
         revoke(_rule_parameters(properties))
 
     return {"create": create, "delete": delete}
 
 
-def _secret_string(original):
+def _secret_string(original: Callable[[Properties], str]) -> Callable[[Properties], str]:
     """
     Adds support for ExcludePunctuation:
     https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-properties-secretsmanager-secret-generatesecretstring.html
     """
 
-    def secret_string(properties):
+    def secret_string(properties: Properties) -> str:
         generate = properties.get("GenerateSecretString")
         if not generate or str(generate.get("ExcludePunctuation", "")).lower() != "true":
             return original(properties)
@@ -60,10 +73,10 @@ def _secret_string(original):
     return secret_string
 
 
-def _bucket_create(original, bucket_tags):
+def _bucket_create(original: Create, bucket_tags: dict[str, dict[str, str]]) -> Create:
     """Adds Tags: https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-resource-s3-bucket.html"""
 
-    def create(logical_id, properties, stack_name):
+    def create(logical_id: str, properties: Properties, stack_name: str) -> Created:
         created = original(logical_id, properties, stack_name)
         tags = {tag["Key"]: tag["Value"] for tag in properties.get("Tags", [])}
         if tags:
@@ -73,22 +86,22 @@ def _bucket_create(original, bucket_tags):
     return create
 
 
-def _execution_credentials(original):
+def _execution_credentials(original: Credentials) -> Credentials:
     """Names a function's role in its session token, so that the front proxy knows who calls."""
 
-    def execution_credentials(config):
+    def execution_credentials(config: Properties) -> dict[str, str]:
         return {**original(config), "AWS_SESSION_TOKEN": "role:" + config["Role"].rsplit("/", 1)[-1]}
 
     return execution_credentials
 
 
-def _create_service_linked_role(original, error):
+def _create_service_linked_role(original: Action, error: Callable[..., Response]) -> Action:
     """
     AWS answers InvalidInput if the role exists, and not EntityAlreadyExists:
     https://docs.aws.amazon.com/IAM/latest/APIReference/API_CreateServiceLinkedRole.html
     """
 
-    def create(parameters):
+    def create(parameters: Parameters) -> Response:
         status, headers, body = original(parameters)
         if status != 409:
             return status, headers, body
@@ -98,7 +111,7 @@ def _create_service_linked_role(original, error):
     return create
 
 
-def _patch():
+def _patch() -> None:
     from ministack.core import lambda_runtime
 
     # The services import this function by name, so replace it before they load.

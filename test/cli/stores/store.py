@@ -1,65 +1,70 @@
-"""A store for the tests of the workload: a list of values in one file, which store-1 owns. $BUG plants one bug.
+"""A store for the tests of the workload: a list of values in one file, which store-1 owns.
 
-The other nodes pass all requests on to store-1, so the correct store is linearizable, but needs store-1 to be up.
+The other nodes pass all requests on to store-1, so the correct store is linearizable, but needs store-1 to
+be up. $BUG plants one bug.
 """
+
 import os
 import socket
 import socketserver
 import threading
 
-BUG = os.environ.get('BUG')
-NODE = os.environ['SKEP_SLOT']
-HAS_RESTARTED = os.environ['SKEP_GENERATION'] != '1'
-PATH = os.environ['SKEP_DATA'] + '/values'
+BUG = os.environ.get("BUG")
+NODE = os.environ["SKEP_SLOT"]
+HAS_RESTARTED = os.environ["SKEP_GENERATION"] != "1"
+PATH = os.environ["SKEP_DATA"] + "/values"
 lock = threading.Lock()
-cache = ''
+cache = ""
 
 
-def ask(host, request):
+def ask(host: str, request: str) -> str:
     with socket.create_connection((host, 7000), timeout=1) as connection:
-        connection.sendall(request.encode() + b'\n')
+        connection.sendall(request.encode() + b"\n")
         return connection.makefile().read()
 
 
-def own(value):
-    if BUG == 'deadlock' and HAS_RESTARTED:
+def own(value: str) -> str:
+    if BUG == "deadlock" and HAS_RESTARTED:
         lock.acquire()
-    with lock, open(PATH, 'a+') as file:
+    with lock, open(PATH, "a+") as file:
         if value:
             print(value, file=file)
-            return 'ok'
+            return "ok"
         file.seek(0)
         values = file.read().split()
-    if BUG == 'twice' and HAS_RESTARTED:
+    if BUG == "twice" and HAS_RESTARTED:
         values += values[:1]
-    return ' '.join(['ok', *values])
+    return " ".join(["ok", *values])
 
 
-def pass_on(value):
+def pass_on(value: str) -> str:
     global cache
-    if BUG == 'frozen' and not value and os.path.exists(PATH):
+    if BUG == "frozen" and not value and os.path.exists(PATH):
         return cache
     try:
-        answer = ask('store-1', value)
+        answer = ask("store-1", value)
     except OSError:
-        answer = ''
-    if not answer and BUG == 'frozen' and cache:
-        open(PATH, 'w').close()
+        answer = ""
+    if not answer and BUG == "frozen" and cache:
+        open(PATH, "w").close()
     if not value and answer:
         cache = answer
-    return answer or (cache if BUG == 'stale' and not value else '')
+    if not answer and BUG == "stale" and not value:
+        return cache
+    return answer
 
 
 class Handler(socketserver.StreamRequestHandler):
-    def handle(self):
+    def handle(self) -> None:
         value = self.rfile.readline().decode().strip()
-        if BUG == 'refuses' and HAS_RESTARTED:
+        if BUG == "refuses" and HAS_RESTARTED:
             return
-        self.wfile.write((own(value) if NODE == 'store-1' else pass_on(value)).encode())
+        answer = own(value) if NODE == "store-1" else pass_on(value)
+        self.wfile.write(answer.encode())
 
 
-if BUG == 'amnesia':
-    open(PATH, 'w').close()
+if BUG == "amnesia":
+    open(PATH, "w").close()
 socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer.request_queue_size = 100
-socketserver.ThreadingTCPServer(('', 7000), Handler).serve_forever()
+socketserver.ThreadingTCPServer(("", 7000), Handler).serve_forever()

@@ -1,4 +1,5 @@
 """Downloads or seeds one torrent. Takes a ClientJob as JSON and prints `complete` once it is seeding."""
+
 import json
 import sys
 import time
@@ -32,7 +33,9 @@ session = lt.session(
 )
 if job.get("encryption") == "require":
     forced = int(lt.enc_policy.forced)
-    session.apply_settings({"in_enc_policy": forced, "out_enc_policy": forced, "allowed_enc_level": int(lt.enc_level.rc4)})
+    session.apply_settings(
+        {"in_enc_policy": forced, "out_enc_policy": forced, "allowed_enc_level": int(lt.enc_level.rc4)}
+    )
 if job["torrent"].startswith("magnet:"):
     params = lt.parse_magnet_uri(job["torrent"])
 else:

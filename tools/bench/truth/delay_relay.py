@@ -3,6 +3,7 @@ Packets are not reordered or dropped.
 
 Arguments: name of the device to create, delay in ms. Prints `ready`, and exits when stdin closes.
 """
+
 import fcntl
 import os
 import select
@@ -12,15 +13,17 @@ import time
 from collections import deque
 
 TUNSETIFF = 0x400454CA
-IFF_TUN_NO_PI = 0x0001 | 0x1000
+IFF_TUN = 0x0001
+IFF_NO_PI = 0x1000
 MAX_PACKET_BYTES = 65536
 
-name, delay_s = sys.argv[1], float(sys.argv[2]) / 1000
+name = sys.argv[1]
+delay_s = float(sys.argv[2]) / 1000
 tun = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
-fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH", name.encode(), IFF_TUN_NO_PI))
+fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH", name.encode(), IFF_TUN | IFF_NO_PI))
 print("ready", flush=True)
 
-held = deque()
+held: deque[tuple[float, bytes]] = deque()
 poll = select.epoll()
 poll.register(tun, select.EPOLLIN)
 poll.register(0, select.EPOLLHUP | select.EPOLLIN)

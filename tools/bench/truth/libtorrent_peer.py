@@ -3,6 +3,7 @@
 Arguments: request_queue_time in seconds, .torrent file, directory, listen address, peer addresses.
 Prints `ready`, starts when it reads a line, and prints `complete SECONDS` when all pieces are verified.
 """
+
 import sys
 import threading
 import time
@@ -39,7 +40,7 @@ for peer in peers:
     handle.connect_peer((peer, 6881))
 
 
-def report_completion():
+def report_completion() -> None:
     while not handle.status().is_seeding:
         time.sleep(0.01)
     print(f"complete {time.monotonic() - begun:.3f}", flush=True)

@@ -93,7 +93,8 @@ class Cluster:
         return {
             node["slot"]: recorded["metrics"]
             for node in self.nodes("peer")
-            if group in (None, node.get("group")) and (recorded := node.get("program") or node.get("strategy"))
+            if group in (None, node.get("group"))
+            and (recorded := node.get("program") or node.get("strategy"))
         }
 
     def leader(self, *, timeout: float | None = 60) -> models.Node:
@@ -101,7 +102,9 @@ class Cluster:
         for _ in poll(timeout, "a leader"):
             status = self.status()
             if status["spec"]["bootstrap"] == 0:
-                raise SkepError(f"{self.name} has no ring. Find your program's leader with `metrics()`.", "usage")
+                raise SkepError(
+                    f"{self.name} has no ring. Find your program's leader with `metrics()`.", "usage"
+                )
             lease = status["lease"]
             for node in status["nodes"]:
                 machine = f"{node['slot']}@{node['generation']}"

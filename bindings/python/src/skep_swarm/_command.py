@@ -52,7 +52,7 @@ class _Keeper:
     """The parent's end of _keeper.py."""
 
     def __init__(self, plan: Mapping[str, object], env: Mapping[str, str]) -> None:
-        self._output = tempfile.TemporaryFile()
+        self._output = tempfile.TemporaryFile()  # noqa: SIM115 (`close` closes it.)
         self._process = subprocess.Popen(
             [sys.executable, "-I", "-S", Path(__file__).with_name("_keeper.py"), json.dumps(plan)],
             stdin=subprocess.PIPE,
@@ -81,7 +81,8 @@ class _Keeper:
             ) from None
         if "error" not in result:
             return result
-        code, message = result["error"]["code"], result["error"]["message"]
+        code = result["error"]["code"]
+        message = result["error"]["message"]
         if code == "timeout":
             raise SkepTimeout(message)
         # Only standard error lists all mistakes in a scenario.

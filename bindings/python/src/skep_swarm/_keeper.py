@@ -23,7 +23,7 @@ def main() -> int:
     command.terminate()
     command.wait()
     if plan["stop"]:
-        subprocess.run(plan["stop"], stdin=subprocess.DEVNULL, cwd=plan["state"])
+        subprocess.run(plan["stop"], stdin=subprocess.DEVNULL, cwd=plan["state"], check=False)
         # Skep removes this file when the daemon has stopped. Until then, the state is needed for a retry.
         if os.path.exists(plan["record"]):
             return 1

@@ -174,7 +174,8 @@ class Node:
         """
         known: dict[str, NodeEvent] = {}
         for _ in poll(timeout, "more events"):
-            before, known = known, {}
+            before = known
+            known = {}
             for torrent in self.torrents():
                 progress = torrent["haveBytes"] / (torrent["lengthBytes"] or 1)
                 now = NodeEvent("added", torrent["infoHash"], torrent["state"], progress)
