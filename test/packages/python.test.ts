@@ -33,7 +33,14 @@ it('the Python bindings start a cluster and replace its leader, with no other pa
 describe.concurrent('the Python bindings', { timeout: TIMEOUT }, () => {
   beforeAll(() => run('scripts/install-tools'), TIMEOUT);
 
-  it('pass mypy --strict', () => run('.venv/bin/mypy', '--strict'));
+  // scripts.test.ts runs mypy too, but in the gate it lacks the types of pandas, polars and pytest.
+  it('pass mypy with the types of their dependencies', async () => {
+    const options = { cwd: join(project, '../..') };
+    const args = ['--disallow-any-unimported', '--cache-dir', join(project, '.mypy_cache'), project];
+    await promisify(execFile)(join(project, '.venv/bin/mypy'), args, options).catch((error) => {
+      throw new Error(`${error.message}\n${error.stdout}`);
+    });
+  });
   it('pass their tests', () => pytest('--ignore', 'tests/test_examples.py'));
   it('run the example scripts and the notebook', () => pytest('tests/test_examples.py'));
 });

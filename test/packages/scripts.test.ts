@@ -1,17 +1,25 @@
-/** Lints the shell and Python scripts of the packages. Needs ShellCheck and bindings/python/scripts/install-tools. */
+/** Lints the packages' shell scripts and all Python. Needs ShellCheck and bindings/python/scripts/install-tools. */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { root } from '../../tools/current-build.ts';
 
-const ruff = 'bindings/python/.venv/bin/ruff';
-
-it.each([
-  ['ShellCheck', 'sh', 'shellcheck', []],
-  ['Ruff', 'py', ruff, ['check', '--no-cache', '--config', 'bindings/python/pyproject.toml']],
-])('%s accepts every .%s file in the sources', (_, extension, linter, options) => {
-  const files = globSync(`*/src/**/*.${extension}`, { cwd: root });
-  expect(files).not.toEqual([]);
-  const { status, error, stdout, stderr } = spawnSync(linter, [...options, ...files], { cwd: root });
+function expectSuccess(program: string, args: string[]): void {
+  const { status, error, stdout, stderr } = spawnSync(program, args, { cwd: root });
   expect(status, error?.message ?? `${stdout}${stderr}`).toBe(0);
+}
+
+it('ShellCheck accepts every .sh file in the sources', () => {
+  const files = globSync('*/src/**/*.sh', { cwd: root });
+  expect(files).not.toEqual([]);
+  expectSuccess('shellcheck', files);
+});
+
+// These tools find the files themselves, and skip those that Git ignores.
+it.each([
+  ['ruff check', 'ruff', ['check', '--no-cache']],
+  ['ruff format', 'ruff', ['format', '--check', '--no-cache']],
+  ['mypy', 'mypy', []],
+])('%s accepts every .py file in the sources', { timeout: 120_000 }, (_, tool, args) => {
+  expectSuccess(`bindings/python/.venv/bin/${tool}`, args);
 });
