@@ -13,7 +13,9 @@ import netfilter
 import netlink
 
 # A queued packet with the ID 7 and the mark 2. Its first attribute has seven bytes, and one byte of padding.
-PACKET = bytes.fromhex("28000000 0003 0000 00000000 00000000  02 00 0001  0b00 0100 00000007 0800 00 00  0800 0300 00000002")
+PACKET = bytes.fromhex(
+    "28000000 0003 0000 00000000 00000000  02 00 0001  0b00 0100 00000007 0800 00 00  0800 0300 00000002"
+)
 DONE = bytes.fromhex("14000000 0300 0200 00000000 00000000  00000000")
 ACKNOWLEDGED = bytes.fromhex("14000000 0200 0000 00000000 00000000  00000000")
 NOT_FOUND = bytes.fromhex("14000000 0200 0000 00000000 00000000  feffffff")
@@ -39,7 +41,9 @@ class NetlinkTest(unittest.TestCase):
         return ours
 
     def test_builds_a_request_with_padded_attributes(self) -> None:
-        request = netlink.build_request(0x302, {1: b"abcde", 2: b""}, family=2, resource=1, flags=netlink.NLM_F_ACK)
+        request = netlink.build_request(
+            0x302, {1: b"abcde", 2: b""}, family=2, resource=1, flags=netlink.NLM_F_ACK
+        )
         expected = "24000000 0203 0500 00000000 00000000  02 00 0001  0900 0100 6162636465 000000  0400 0200"
         self.assertEqual(request, bytes.fromhex(expected))
 

@@ -7,7 +7,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 
 const clusters = {
   programs: { cluster: { groups: { app: { count: 2, command: 'sleep 600' } } } },
-  'BitTorrent nodes': { cluster: { bootstrap: 1, peers: 1, shaping: 'kernel' } },
+  'BitTorrent nodes': {
+    cluster: { bootstrap: 1, peers: 2, shaping: 'kernel' },
+    content: [{ name: 'file', bytes: '1 KiB' }],
+    expect: { downloads: { within: '1m' } },
+  },
 };
 
 /** The replacement fails if its arguments contain `trigger`. Otherwise it runs the real tool. */

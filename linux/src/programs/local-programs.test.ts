@@ -124,7 +124,7 @@ it('lets a daemon live on only if its command exits with 0', async () => {
 
 it('kills the whole process tree when the agent gets SIGKILL', async () => {
   const source = `
-    const { nodePrograms } = await import('${new URL('node-programs.ts', import.meta.url)}');
+    const { nodePrograms } = await import('${new URL('local-programs.ts', import.meta.url)}');
     const program = await nodePrograms.start(${JSON.stringify(tree)});
     while (program.output() === '') await new Promise((done) => setTimeout(done, 10));
     console.log(program.output());`;

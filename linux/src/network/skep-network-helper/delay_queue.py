@@ -298,5 +298,7 @@ def ask_for_short_time_slice() -> None:
     number = SYS_SCHED_SETATTR.get(os.uname().machine)
     if number is None or os.sched_getscheduler(0) != os.SCHED_OTHER:
         return
-    settings = sched_attr.pack(sched_attr.size, os.SCHED_OTHER, 0, os.nice(0), 0, TIME_SLICE_NANOSECONDS, 0, 0)
+    settings = sched_attr.pack(
+        sched_attr.size, os.SCHED_OTHER, 0, os.nice(0), 0, TIME_SLICE_NANOSECONDS, 0, 0
+    )
     ctypes.CDLL(None).syscall(number, 0, settings, 0)

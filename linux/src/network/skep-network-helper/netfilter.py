@@ -32,7 +32,9 @@ def read_counters(link: socket.socket, set_name: str) -> dict[str, int]:
         NFTA_SET_ELEM_LIST_TABLE: f"{TRAFFIC_TABLE}\0".encode(),
         NFTA_SET_ELEM_LIST_SET: f"{set_name}\0".encode(),
     }
-    link.send(netlink.build_request(NFT_MSG_GETSETELEM, names, family=socket.AF_INET, flags=netlink.NLM_F_DUMP))
+    link.send(
+        netlink.build_request(NFT_MSG_GETSETELEM, names, family=socket.AF_INET, flags=netlink.NLM_F_DUMP)
+    )
     counters = {}
     try:
         for payload in netlink.read_answer(link):
@@ -49,7 +51,9 @@ def read_counters(link: socket.socket, set_name: str) -> dict[str, int]:
 def forget_connections() -> None:
     """Empties the kernel's table of connections, and with it the mappings of the node's NAT."""
     with netlink.open_socket() as link:
-        link.send(netlink.build_request(IPCTNL_MSG_CT_DELETE, {}, family=socket.AF_INET, flags=netlink.NLM_F_ACK))
+        link.send(
+            netlink.build_request(IPCTNL_MSG_CT_DELETE, {}, family=socket.AF_INET, flags=netlink.NLM_F_ACK)
+        )
         try:
             list(netlink.read_answer(link))
         except OSError as error:

@@ -110,7 +110,12 @@ class Session:
 
 def serve(agent: socket.socket, delayer: Delayer) -> None:
     """Answers the requests of one connection, until it closes."""
-    with contextlib.suppress(ConnectionError), agent, agent.makefile() as lines, contextlib.ExitStack() as resources:
+    with (
+        contextlib.suppress(ConnectionError),
+        agent,
+        agent.makefile() as lines,
+        contextlib.ExitStack() as resources,
+    ):
         session = Session(delayer, resources)
         for line in lines:
             # The agent can end in the middle of a request.
