@@ -110,8 +110,7 @@ async function build(folder: string, programs: Record<string, string>, options =
       outfile: join(folder, 'agent.cjs'),
     }),
   ]);
-  writeFileSync(join(folder, 'dashboard.html'), dashboard.html);
-  writeFileSync(join(folder, 'pictures.json'), JSON.stringify(dashboard.pictures));
+  writeFileSync(join(folder, 'dashboard.html'), dashboard);
   const { resolve } = createRequire(pathOf('@skep/server/main'));
   const swaggerUi = Object.keys(swaggerUiFiles).map((name) => resolve(`swagger-ui-dist/${name}`));
   const scripts = globSync('linux/src/*/{*.sh,*.py,skep-network-helper}', { cwd: root }).map((path) =>

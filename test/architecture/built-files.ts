@@ -6,7 +6,6 @@ export const builtFiles = [
   'docs.html',
   'licenses.txt',
   'namespaces.sh',
-  'pictures.json',
   'proxy.sh',
   'skep-assertion-files.py',
   'skep-disk.py',

@@ -69,12 +69,9 @@ export async function startLargeCluster() {
   }
 
   const host = createNodeHost();
-  const { html, pictures } = await buildDashboard();
-  const pages = createPages(host.compute, { dashboard: html, docs: '', pictures }, () => '');
-  const files = new Map([['/', pages.dashboard], ...pages.pictures]);
-  const server = await host.http.serve(
-    { host: '127.0.0.1', port: 0 },
-    (request, remote) => files.get(new URL(request.url).pathname)?.() ?? world.api.handler(request, remote),
+  const pages = createPages(host.compute, { dashboard: await buildDashboard(), docs: '' }, () => '');
+  const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, (request, remote) =>
+    new URL(request.url).pathname === '/' ? pages.dashboard() : world.api.handler(request, remote),
   );
   const origin = `http://127.0.0.1:${server.local.port}`;
   for (let count = 0; count < 10; count++) await reportAll();

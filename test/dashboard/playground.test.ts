@@ -202,19 +202,18 @@ it('runs no code that the changes of a link bring', async () => {
   await tab.sees('h1', 'All 12 nodes are well');
 });
 
-it('works as one local file of less than 350 kB, and passes axe', async () => {
+it('works as one local file of less than 780 kB, and passes axe', async () => {
   expect((await runCli(['playground', '--build', join(directory, 'site')], directory)).code).toBe(0);
   const path = join(directory, 'site/index.html');
-  expect(gzipSync(readFileSync(path)).length).toBeLessThan(350_000);
+  expect(gzipSync(readFileSync(path)).length).toBeLessThan(780_000);
   tab = await Tab.open(browser, `file://${path}#scenario=silence&t=5`);
   await tab.sees('h1', 'All 12 nodes are well');
   for (const width of [390, 1024, 1440]) {
     await tab.page.setViewport({ width, height: 900 });
     await vi.waitFor(async () => expect(await tab.flaws(), `${width} px`).toEqual([]), { timeout: 20_000 });
   }
-  rmSync(join(directory, 'site/picture-swarm.js'));
   await tab.page.evaluate(() => location.assign(`${location.hash}&picture=swarm`));
-  await tab.sees('h1', 'This picture could not be loaded.');
+  await tab.page.waitForSelector('.picture.swarm canvas');
   await tab.click('Next lesson');
   await tab.sees('.lesson h2', '5. How a leader is elected');
   await tab.page.evaluate(() => location.assign('#changes=cut'));

@@ -14,9 +14,7 @@ if (!Number.isInteger(minutes)) throw new Error(`--minutes takes a whole number,
 const cluster = await startLargeCluster();
 const browser = await startBrowser({ hasMotion: true });
 try {
-  console.log(
-    `size: ${(gzipSync((await buildDashboard()).html).length / 1_000).toFixed(1)} kB (budget: 100)`,
-  );
+  console.log(`size: ${(gzipSync(await buildDashboard()).length / 1_000).toFixed(1)} kB`);
   const firstPicturesMs: number[] = [];
   for (let round = 0; round < 5; round++) {
     // A private tab has its own process, and no cache or session.

@@ -228,8 +228,8 @@ describe('the OpenAPI document and the web pages', () => {
       const html =
         name === 'docs'
           ? readFileSync(new URL('../page/docs.html', import.meta.url), 'utf8')
-          : (await buildDashboard()).html;
-      const pages = createPages(world.host.compute, { dashboard: html, docs: html, pictures: {} }, () => '');
+          : await buildDashboard();
+      const pages = createPages(world.host.compute, { dashboard: html, docs: html }, () => '');
       const answer = pages[name]();
       expect(await answer.text()).toBe(html);
       const policy = answer.headers.get('content-security-policy')!;
@@ -238,7 +238,7 @@ describe('the OpenAPI document and the web pages', () => {
       const hash = Buffer.from(world.host.compute.hash('sha256', new TextEncoder().encode(script!))).toString(
         'base64',
       );
-      const own = name === 'docs' ? "'self' " : "'strict-dynamic' ";
+      const own = name === 'docs' ? "'self' " : '';
       expect(policy).toContain(`script-src ${own}'sha256-${hash}';`);
     },
   );

@@ -149,7 +149,6 @@ function documentsOf(
       ? []
       : ([
           ['/', pages.dashboard],
-          ...pages.pictures,
           ['/docs', pages.docs],
           ...Object.keys(swaggerUiFiles).map(
             (name) => [`/docs/${name}`, () => pages.swaggerUi(name as SwaggerUiFile)] as const,

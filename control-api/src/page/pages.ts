@@ -8,8 +8,6 @@ import { toBase64 } from '@skep/host/bytes';
 
 export interface Pages {
   readonly dashboard: () => Response;
-  /** The scripts that the dashboard loads when the user opens a picture. */
-  readonly pictures: readonly (readonly [path: string, answer: () => Response])[];
   readonly docs: () => Response;
   /** Serves a Swagger UI asset. */
   readonly swaggerUi: (name: SwaggerUiFile) => Response;
@@ -27,7 +25,7 @@ const CHUNK_BYTES = 64 * 1_024;
 /** Creates the pages from HTML, which may have inline scripts and styles. `readSwaggerUi` loads an asset. */
 export function createPages(
   compute: Pick<Compute, 'hash'>,
-  html: { readonly dashboard: string; readonly docs: string; readonly pictures: Record<string, string> },
+  html: { readonly dashboard: string; readonly docs: string },
   readSwaggerUi: (name: SwaggerUiFile) => string,
 ): Pages {
   // The assets are large, so load them on first use and cache them.
@@ -38,28 +36,16 @@ export function createPages(
     return bytes;
   };
   return {
-    // The dashboard's own script may add scripts. With 'self', markup could run any file that this server sends.
-    dashboard: page(compute, html.dashboard, { script: "'strict-dynamic'" }),
-    pictures: scripts(html.pictures),
+    dashboard: page(compute, html.dashboard),
     docs: page(compute, html.docs, { script: "'self'", style: "'self' 'unsafe-inline'" }),
     swaggerUi: (name) =>
       new Response(inChunks(fileOf(name)), { headers: { 'content-type': swaggerUiFiles[name] } }),
   };
 }
 
-/** The dashboard as `skep run` serves it, by path. It shows reports in a frame, which inherits its policy for styles. */
-export function commandPages(
-  compute: Pick<Compute, 'hash'>,
-  html: string,
-  pictures: Record<string, string>,
-): Map<string, () => Response> {
-  const dashboard = page(compute, html, { script: "'strict-dynamic'", style: "'unsafe-inline'" });
-  return new Map([['/', dashboard], ...scripts(pictures)]);
-}
-
-function scripts(texts: Record<string, string>): Pages['pictures'] {
-  const headers = { 'content-type': 'text/javascript' };
-  return Object.entries(texts).map(([name, text]) => [`/${name}`, () => new Response(text, { headers })]);
+/** The dashboard as `skep run` serves it. It shows reports in a frame, which inherits its policy for styles. */
+export function commandPage(compute: Pick<Compute, 'hash'>, html: string): () => Response {
+  return page(compute, html, { style: "'unsafe-inline'" });
 }
 
 /** Streams a file, so that a slow client costs one chunk of memory instead of a full copy. */

@@ -4,7 +4,7 @@ import type { Player } from './player.ts';
 
 type Part = FunctionComponent<{ player: Player }>;
 
-/** The exports of a picture's `index.tsx`. That file may import its own styles. */
+/** The exports of a picture's `index.tsx`. */
 export interface View {
   /** Fills an element of the class `picture`, which it renders itself. */
   readonly Picture: Part;

@@ -1,21 +1,26 @@
-/** The tabs above the picture. Each view but the ring is a folder of `../pictures/`, and loads when it opens. */
+/** The tabs above the picture. Each view but the ring is a folder of `../pictures/`. */
 
-import { computed, signal, useComputed } from '@preact/signals';
+import { computed, useComputed } from '@preact/signals';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
 import { runsProgram } from '@skep/contract/cluster/kinds';
-import type { Words } from '../model/headline.ts';
+import * as dhtView from '../pictures/dht/index.tsx';
+import * as piecesView from '../pictures/pieces/index.tsx';
+import * as programsView from '../pictures/programs/index.tsx';
+import * as swarmView from '../pictures/swarm/index.tsx';
 import { amend, route } from '../shell/route.ts';
 import type { Player } from './player.ts';
 import { ringView } from './ring-view.tsx';
 import type { View } from './view.ts';
 
-/** By the name of the folder. */
-const tabs: Record<string, readonly [label: string, isOffered: (player: Player) => boolean]> = {
-  ring: ['Ring', ({ recording }) => recording.showsRing],
-  programs: ['Programs', (player) => hasPrograms(player)],
-  swarm: ['Swarm', ({ recording }) => recording.hasFiles],
-  pieces: ['Pieces', ({ recording }) => recording.hasFiles],
-  dht: ['DHT', ({ isSimulated }) => isSimulated],
+type Tab = readonly [label: string, view: View, isOffered: (player: Player) => boolean];
+
+/** By the name in the page's URL. */
+const tabs: Record<string, Tab> = {
+  ring: ['Ring', ringView, ({ recording }) => recording.showsRing],
+  programs: ['Programs', programsView, (player) => hasPrograms(player)],
+  swarm: ['Swarm', swarmView, ({ recording }) => recording.hasFiles],
+  pieces: ['Pieces', piecesView, ({ recording }) => recording.hasFiles],
+  dht: ['DHT', dhtView, ({ isSimulated }) => isSimulated],
 };
 
 const pictureName = computed(() => Object.keys(tabs).find((name) => name === route.value.picture));
@@ -27,43 +32,15 @@ function openTab(player: Player): string {
   return name === 'ring' && !showsRing ? 'swarm' : name;
 }
 
-const views = signal<Record<string, View>>({ ring: ringView });
-const requested = new Set(['ring']);
-
-function notice(...words: Words): View {
-  const Picture = () => <div class="picture" />;
-  return { Picture, headlineOf: () => words, Card: () => null, legendOf: () => [] };
-}
-
-const loading = notice('Loading the picture…');
-const missing = notice(
-  'This picture could not be loaded.',
-  'Reload the page. A copy of the page needs the files picture-*.js beside it.',
-);
-const tooLarge = notice(
-  'This cluster is too large for this picture.',
-  `Clusters of more than ${MAX_PICTURED_PEERS} peers do not collect its data.`,
-);
-
-/** The script leaves its exports and styles on its own element. See dashboard/src/index.ts. */
-function load(name: string): void {
-  requested.add(name);
-  const script: HTMLScriptElement & { view?: View; styles?: string } = document.createElement('script');
-  script.src = `picture-${name}.js`;
-  script.onload = script.onerror = () => {
-    // The page's security policy would reject a new style element.
-    const sheet = new CSSStyleSheet();
-    sheet.replaceSync(script.styles ?? '');
-    document.adoptedStyleSheets.push(sheet);
-    views.value = { ...views.peek(), [name]: script.view ?? missing };
-  };
-  document.head.append(script);
-}
-
-/** Loads all pictures now, instead of when their tabs open. */
-export function loadPictures(): void {
-  for (const name of Object.keys(tabs)) if (!requested.has(name)) load(name);
-}
+const tooLarge: View = {
+  Picture: () => <div class="picture" />,
+  headlineOf: () => [
+    'This cluster is too large for this picture.',
+    `Clusters of more than ${MAX_PICTURED_PEERS} peers do not collect its data.`,
+  ],
+  Card: () => null,
+  legendOf: () => [],
+};
 
 /** Returns the view of the open tab, or one that says why it is missing. */
 export function useView(player: Player): View {
@@ -72,9 +49,8 @@ export function useView(player: Player): View {
     useComputed(
       () => player.moment.value.nodes.filter(({ role }) => role === 'peer').length > MAX_PICTURED_PEERS,
     ).value && !['ring', 'programs'].includes(name);
-  if (isTooLarge) return tooLarge;
-  if (!requested.has(name)) load(name);
-  return views.value[name] ?? loading;
+  const [, view] = tabs[name]!;
+  return isTooLarge ? tooLarge : view;
 }
 
 export function Tabs({ player }: { player: Player }) {
@@ -82,7 +58,7 @@ export function Tabs({ player }: { player: Player }) {
   return (
     <nav class="tabs" aria-label="Pictures">
       {Object.entries(tabs).map(
-        ([name, [label, isOffered]]) =>
+        ([name, [label, , isOffered]]) =>
           player.recording.kind.hasEngine &&
           (name === openTab(player) || isOffered(player)) && (
             <button

@@ -4,7 +4,6 @@ import { type CommandRun, type CommandState, verdictWords } from '@skep/contract
 import { useLayoutEffect } from 'preact/hooks';
 import { Empty, Playing } from '../app.tsx';
 import { Refresher, usePlayer } from '../cluster/use-player.ts';
-import { loadPictures } from '../cluster/views.tsx';
 import { countOf } from '../model/format.ts';
 import type { SignName } from '../model/lines.ts';
 import { Bar } from '../shell/bar.tsx';
@@ -39,8 +38,6 @@ function canOpen({ id, state, hasBundle = false }: CommandRun): boolean {
 export function CommandPage() {
   useLayoutEffect(() => {
     void followCommand();
-    // A replay needs its picture after the command has exited.
-    loadPictures();
   }, []);
   const state = command.value;
   const run = openRun.value;

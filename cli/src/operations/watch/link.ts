@@ -1,6 +1,6 @@
 /** The link that a run, a study or a hunt prints. The command's own process serves it, so nothing outlives it. */
 import { readFileSync } from 'node:fs';
-import { commandPages } from '@skep/control-api/pages';
+import { commandPage } from '@skep/control-api/pages';
 import { formatAddress } from '@skep/host';
 import type { Context } from '../../basics/context.ts';
 import { newToken } from '../../basics/private-files.ts';
@@ -21,10 +21,9 @@ export async function withLink<T>(
 ): Promise<T> {
   if (output.json || !output.progress.isTTY || runner.abilities.simulates) return work();
   const token = newToken();
-  const read = (name: string) => readFileSync(builtFile(name), 'utf8');
-  const pages = commandPages(host.compute, read('dashboard.html'), JSON.parse(read('pictures.json')));
+  const page = commandPage(host.compute, readFileSync(builtFile('dashboard.html'), 'utf8'));
   const routes = watchRoutes(host, watch, token);
-  const handler = (request: Request) => pages.get(new URL(request.url).pathname)?.() ?? routes(request);
+  const handler = (request: Request) => (new URL(request.url).pathname === '/' ? page() : routes(request));
   const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, handler);
   output.note(`Watch the ${watch.state.kind}: http://${formatAddress(server.local)}/#token=${token}`);
   try {

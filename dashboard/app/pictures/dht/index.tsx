@@ -10,7 +10,6 @@ import { amend, route } from '../../shell/route.ts';
 import { Ladder, Mark } from './ladder.tsx';
 import { rowsAt, sentencesOf } from './model.ts';
 import { lookupsOf } from './source.ts';
-import './styles.css';
 
 const POLL_MS = 500;
 

@@ -28,7 +28,6 @@ import { Icon } from '../parts.tsx';
 import { MAX_LINKS } from '../swarm/draw.ts';
 import { lookOf } from '../swarm/layout.ts';
 import { linksAt, outagesAt, programsOf, rowsOf, wordsOf } from './model.ts';
-import './styles.css';
 
 const MAX_LIVE_SPAN_MS = 600_000;
 /** More labels would overlap. A larger cluster labels only its few nodes with an outage, and the selected one. */

@@ -12,7 +12,6 @@ import { drawLinks, drawPeers, MAX_LINKS } from './draw.ts';
 import { layOutBands, lookOf } from './layout.ts';
 import { type Band, isFake, ownerOf, reasonsOf, type Swarm, swarmOf } from './model.ts';
 import { capital, figuresOf, servedWords, titleOf, waitingWords, wordsOf } from './words.ts';
-import './styles.css';
 
 /** All parts of the view share one swarm per moment. */
 const swarmAt = cached(swarmOf);
