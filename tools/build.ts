@@ -40,28 +40,14 @@ const shared = {
   logLevel: 'silent',
   metafile: true,
 } as const;
-/** Options for the programs that start most often. */
-const singleFile = {
-  ...shared,
-  // CommonJS starts about 20 ms faster than an ES module, but it has no `import.meta`.
-  format: 'cjs',
-  define: { 'import.meta.dirname': '__dirname' },
-  logOverride: { 'empty-import-meta': 'error' },
-  // Each process keeps the program's text in memory. Names stay, for stack traces.
-  minifyWhitespace: true,
-  lineLimit: 120,
-  legalComments: 'none',
-} as const;
 
 /**
  * Builds the `skep` command and everything that it runs or serves. Rejects if a source has an error.
- * Returns the files that went into `transfer.cjs`, relative to the repository root.
  * `options` apply to the programs that are ES modules.
  */
-export async function buildCommand(folder: string, options: esbuild.BuildOptions = {}): Promise<string[]> {
+export async function buildCommand(folder: string, options: esbuild.BuildOptions = {}): Promise<void> {
   const { writePlayground } = await import('@skep/playground');
-  const [transfer] = await Promise.all([
-    buildTransfer(folder),
+  await Promise.all([
     build(folder, { ...serverPrograms, ...commandPrograms }, options),
     writePlayground(join(folder, 'playground')),
   ]);
@@ -69,22 +55,6 @@ export async function buildCommand(folder: string, options: esbuild.BuildOptions
     cpSync(join(root, name), join(folder, basename(name)), { recursive: true });
   // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();
-  return Object.keys(transfer.metafile.inputs);
-}
-
-/** Builds the command once more with only `get` and `seed`. cli/bin/skep.js runs this file for those two. */
-function buildTransfer(folder: string) {
-  const skipOthers = ({ path, kind }: esbuild.OnResolveArgs) => ({
-    external: kind === 'dynamic-import' && !/\/(get|seed)\.ts$/.test(path),
-  });
-  return esbuild.build({
-    ...singleFile,
-    entryPoints: [pathOf(commandPrograms.skep)],
-    outfile: join(folder, 'transfer.cjs'),
-    // The file runs as a `vm.Script`, which has no `import()`.
-    supported: { 'dynamic-import': false },
-    plugins: [{ name: 'transfer', setup: (on) => on.onResolve({ filter: /^\.\/commands\// }, skipOthers) }],
-  });
 }
 
 /** Builds `programs`, the agent, their scripts and the pages of the control API. */
@@ -105,9 +75,17 @@ async function build(folder: string, programs: Record<string, string>, options =
       },
     }),
     esbuild.build({
-      ...singleFile,
+      ...shared,
       entryPoints: [pathOf('@skep/node-agent/main')],
       outfile: join(folder, 'agent.cjs'),
+      // Each node starts an agent. CommonJS starts about 20 ms faster than an ES module, but it has no `import.meta`.
+      format: 'cjs',
+      define: { 'import.meta.dirname': '__dirname' },
+      logOverride: { 'empty-import-meta': 'error' },
+      // Each process keeps the program's text in memory. Names stay, for stack traces.
+      minifyWhitespace: true,
+      lineLimit: 120,
+      legalComments: 'none',
     }),
   ]);
   writeFileSync(join(folder, 'dashboard.html'), dashboard);

@@ -2,10 +2,8 @@
  * Keeps the build of a clone up to date. Each build has its own folder in `cli/dist`, because running programs
  * may still load files of an older one.
  */
-import { dirname, join, relative } from 'node:path';
-
-// Each start of a clone runs this file, and `import` would load the promise and stream parts of the module too.
-const {
+import { randomBytes } from 'node:crypto';
+import {
   globSync,
   mkdirSync,
   readdirSync,
@@ -15,15 +13,14 @@ const {
   statSync,
   utimesSync,
   writeFileSync,
-} = process.getBuiltinModule('node:fs');
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 
 interface BuildRecord {
   /** Relative to `cli/dist`. */
   readonly folder: string;
   /** Relative to the repository root. Folders are listed too, so that a new file starts a build. */
   readonly sources: readonly string[];
-  /** The shorter lists of the programs that use only some of the sources. */
-  readonly sourcesOf: Readonly<Record<string, readonly string[]>>;
 }
 
 export const root = dirname(import.meta.dirname);
@@ -31,31 +28,27 @@ export const testCode = /\.test\.ts$|\/(testing|testdata|fixtures)(\/|$)|complia
 
 const dist = join(root, 'cli/dist');
 const recordFile = join(dist, 'bundle.json');
-/** npm's hidden lockfile represents all dependencies. */
-const settingsPatterns = [
+const sourcePatterns = [
+  '*/{src,app,worker}/**',
+  '{scenarios,charts}/**',
   '*/package.json',
-  relative(root, join(import.meta.dirname, 'build.ts')),
+  'tools/build.ts',
+  // npm's hidden lockfile represents all dependencies.
   'node_modules/.package-lock.json',
 ];
-const sourcePatterns = ['*/{src,app,worker}/**', '{scenarios,charts}/**', ...settingsPatterns];
 /** How long to keep old builds. `keepBuild` in the command resets the age of a build that is in use. */
 const KEPT_MS = 7 * 24 * 3_600_000;
 
-/**
- * Returns the folder of the build, after a new build if a source has changed. Rejects if that build fails.
- * With the file name of a `program`, the other files in the folder may be out of date.
- */
-export async function currentBuild(program = ''): Promise<string> {
-  return join(dist, currentFolder(program) ?? (await rebuild()));
+/** Returns the folder of the build, after a new build if a source has changed. Rejects if that build fails. */
+export async function currentBuild(): Promise<string> {
+  return join(dist, currentFolder() ?? (await rebuild()));
 }
 
-function currentFolder(program: string): string | undefined {
+function currentFolder(): string | undefined {
   try {
-    const { folder, sources, sourcesOf } = JSON.parse(readFileSync(recordFile, 'utf8')) as BuildRecord;
+    const { folder, sources } = JSON.parse(readFileSync(recordFile, 'utf8')) as BuildRecord;
     const builtMs = statSync(recordFile).mtimeMs;
-    const isCurrent = (sourcesOf[program] ?? sources).every(
-      (path) => statSync(`${root}/${path}`).mtimeMs < builtMs,
-    );
+    const isCurrent = sources.every((path) => statSync(`${root}/${path}`).mtimeMs < builtMs);
     return isCurrent ? folder : undefined;
   } catch {
     return undefined;
@@ -64,15 +57,14 @@ function currentFolder(program: string): string | undefined {
 
 async function rebuild(): Promise<string> {
   const startedAt = new Date();
-  const folder = process.getBuiltinModule('node:crypto').randomBytes(8).toString('hex');
+  const folder = randomBytes(8).toString('hex');
   const sources = globSync(sourcePatterns, { cwd: root }).filter((path) => !testCode.test(path));
   mkdirSync(join(dist, folder), { recursive: true });
   // Import on demand, because most starts need no build.
   const { buildCommand } = await import('./build.ts');
-  const inputs = await buildCommand(join(dist, folder));
-  const sourcesOf = { 'transfer.cjs': [...inputs, ...globSync(settingsPatterns, { cwd: root })] };
+  await buildCommand(join(dist, folder));
   const draft = join(dist, `${folder}.json`);
-  writeFileSync(draft, JSON.stringify({ folder, sources, sourcesOf } satisfies BuildRecord));
+  writeFileSync(draft, JSON.stringify({ folder, sources } satisfies BuildRecord));
   // Use the start time, so that a file edited during the build triggers another build.
   utimesSync(draft, startedAt, startedAt);
   renameSync(draft, recordFile);

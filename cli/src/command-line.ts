@@ -71,5 +71,5 @@ function finish(): void {
   );
 }
 
-// This file is also bundled as CommonJS, which has no top-level `await`.
-void run().then(finish);
+await run();
+finish();

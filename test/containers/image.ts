@@ -94,7 +94,13 @@ export function productImage(flavor: Flavor = 'plain'): string {
 export function fixtureImage(): string {
   const product = productImage();
   // The image contains no workspaces that the fake agent could import.
-  const options = { bundle: true, platform: 'node', format: 'esm', write: false } as const;
+  const options = {
+    absWorkingDir: root,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    write: false,
+  } as const;
   const content = buildSync({ ...options, entryPoints: [join(root, FIXTURE)] }).outputFiles[0]!.text;
   const image = `${FIXTURE_REPOSITORY}:${createHash('sha256').update(`${product}\0`).update(content).digest('hex').slice(0, 16)}`;
   if (imageExists(image)) return image;
