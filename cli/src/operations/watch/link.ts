@@ -22,9 +22,8 @@ export async function withLink<T>(
   if (output.json || !output.progress.isTTY || runner.abilities.simulates) return work();
   const token = newToken();
   const page = commandPage(host.compute, readFileSync(builtFile('dashboard.html'), 'utf8'));
-  const routes = watchRoutes(host, watch, token);
-  const handler = (request: Request) => (new URL(request.url).pathname === '/' ? page() : routes(request));
-  const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, handler);
+  const app = watchRoutes(host, watch, token, output.note).get('/', page);
+  const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, (request) => app.fetch(request));
   output.note(`Watch the ${watch.state.kind}: http://${formatAddress(server.local)}/#token=${token}`);
   try {
     return await work();
