@@ -115,19 +115,6 @@ describe('an index slot', () => {
   });
 });
 
-describe('a cluster stored before the index role existed', () => {
-  it('numbers new index slots from 1', () => {
-    const state = serving();
-    const { index: _, ...spec } = state.about.spec;
-    state.apply({
-      table: 'about',
-      id: 'one',
-      value: { ...state.about, spec: spec as typeof state.about.spec },
-    });
-    expect([add(state, 20), add(state, 21)]).toEqual(['index-1', 'index-2']);
-  });
-});
-
 describe('the list of blocked torrents', () => {
   it('reaches the index nodes, and never outgrows their command', () => {
     const state = serving({ index: 1 });

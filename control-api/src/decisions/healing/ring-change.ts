@@ -15,7 +15,6 @@
  * slot is deleted once the launcher has confirmed that all its machines have stopped.
  */
 import {
-  type ClusterSpec,
   clusterKindOf,
   edgesForJoin,
   edgesForLeave,
@@ -141,15 +140,13 @@ export function takeOrdinal(
   role: Role,
 ): { readonly ordinal: number; readonly next: AboutRow } {
   const { spec } = about;
-  // Clusters stored before the index role existed have no `index` field.
-  const { index = 0 } = spec as Partial<ClusterSpec>;
   switch (role) {
     case 'bootstrap': {
       const ordinal = about.nextBootstrap ?? spec.bootstrap + 1;
       return { ordinal, next: { ...about, nextBootstrap: ordinal + 1 } };
     }
     case 'index': {
-      const ordinal = about.nextIndex ?? index + 1;
+      const ordinal = about.nextIndex ?? spec.index + 1;
       return { ordinal, next: { ...about, nextIndex: ordinal + 1 } };
     }
     case 'peer':
