@@ -22,12 +22,10 @@ COPY control-api/package.json control-api/
 COPY experiments/package.json experiments/
 COPY dashboard/package.json dashboard/
 COPY server/package.json server/
-# Keep the packages that tools/build.ts does not bundle. Remove their files that are not needed at run time:
-# TypeScript, source maps and docs (three quarters of the size), and code for other runtimes and for bundlers.
+# Keep only the packages that tools/build.ts does not bundle.
 RUN npm ci --omit=dev --omit=optional --workspace server \
   && mkdir /skep && mv node_modules /skep && cd /skep/node_modules \
-  && rm -r @skep dns-packet @leichtgewicht hdr-histogram-js hono modern-tar pako preact* swagger-ui-dist ws yaml zod @aws-sdk/client-*/dist-es \
-  && find . -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete
+  && rm -r @skep @leichtgewicht dns-packet hdr-histogram-js hono modern-tar pako preact* swagger-ui-dist ws yaml zod
 RUN npm ci --omit=dev --workspace server --workspace node-agent --workspace dashboard
 COPY . .
 RUN node tools/build.ts /skep

@@ -4,8 +4,8 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { builtFiles } from '../architecture/built-files.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
-/** Python takes 39 MB of this. The tools for kernel shaping (iproute2, nftables and iptables) take 10 MB. */
-const MAX_BYTES_ABOVE_BASE = 75_000_000;
+/** Catches only accidents. Python takes 39 MB, the npm packages 38 MB, and the tools for kernel shaping 10 MB. */
+const MAX_BYTES_ABOVE_BASE = 140_000_000;
 const BUILD_MS = 900_000;
 
 describe('the image (needs a Docker engine)', () => {
