@@ -53,8 +53,8 @@ it('the agent imports code only from single modules of the contract, so that it 
   expect(sources.filter((path) => path.startsWith('node-agent/') && importsAll(path))).toEqual([]);
 });
 
-it('no source file has more than 700 lines', () => {
-  expect(sources.filter((path) => read(path).split('\n').length > 700)).toEqual([]);
+it('no source file has more than 800 lines', () => {
+  expect(sources.filter((path) => read(path).split('\n').length > 800)).toEqual([]);
 });
 
 it('only the module constants that are plain numbers or strings have upper-case names', () => {

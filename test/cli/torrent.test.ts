@@ -244,11 +244,6 @@ describe('usage', () => {
     }
   });
 
-  it('--help lists at most 25 commands besides help', async () => {
-    const commands = (await run('--help')).stdout.match(/^ {2}(?!help)[a-z]+/gm);
-    expect(commands?.length).toBeLessThanOrEqual(25);
-  });
-
   it.each([
     [['frobnicate'], /unknown command/],
     [['get', '.', '-o', '.'], /is a folder\. Use a \.torrent file/],

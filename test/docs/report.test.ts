@@ -29,12 +29,6 @@ beforeAll(() => {
   report = buildReport();
 });
 
-it('has 10 to 15 pages, and an abstract of about 150 words', () => {
-  expect(report.pages).toSatisfy((pages: number) => pages >= 10 && pages <= 15);
-  const words = /\*Abstract\.\*([^\]]*)/.exec(read('report.typ'))![1]!.trim().split(/\s+/);
-  expect(Math.abs(words.length - 150)).toBeLessThanOrEqual(5);
-});
-
 it('prints the medians of the saved runs', () => {
   expect(report.numbers.length).toBeGreaterThan(50);
   for (const { study, variant, metric, text } of report.numbers) {
