@@ -65,6 +65,7 @@ async function packCommand(bin: Record<string, string>, dependencies: Record<str
   const installed = external.filter((name) => name !== '@aws-sdk');
   await buildCommand(resolve(OUTPUT), { external: installed, mainFields: ['module', 'main'] });
   cpSync('bin', `${OUTPUT}bin`, { recursive: true });
+  await addImageSource();
   const needed = Object.entries(dependencies).filter(([name]) => installed.includes(name));
   return { exports: {}, bin: compiledPaths(bin, OUTPUT), dependencies: Object.fromEntries(needed) };
 }
@@ -84,7 +85,9 @@ async function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable
   if (manifest.name === '@skep/sim')
     forwardHost(`${OUTPUT}node_modules/@skep/host`, '@skep/p2p-core/internal/host');
   if (manifest.name === '@skep/infra') {
-    await addDeploymentFiles();
+    await addImageSource();
+    // `skep aws deploy` uses this file.
+    writeJson(join(OUTPUT, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node bin/skep.js' });
     exports['./cdk.json'] = `${OUTPUT}cdk.json`;
   }
   return { exports };
@@ -177,14 +180,13 @@ function compiledPaths(paths: Record<string, string>, prefix: string): Record<st
   );
 }
 
-/** Adds the Docker build context of the image, and the cdk.json that `skep aws deploy` uses. */
-async function addDeploymentFiles(): Promise<void> {
+/** Adds the Docker build context of Skep's image, for CodeBuild and for `--registry`. */
+async function addImageSource(): Promise<void> {
   const { FileSystem } = await import('aws-cdk-lib');
   const { sourceFilter } = await import('@skep/infra/image-builder');
   const source = resolve(OUTPUT, 'image-source');
   mkdirSync(source);
   FileSystem.copyDirectory(root, source, sourceFilter(root));
-  writeJson(join(OUTPUT, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node bin/skep.js' });
 }
 
 if (process.cwd() === root) throw new Error('Run this script through npm, for example: npm pack -w skep');

@@ -16,6 +16,7 @@ export * from './aws/lambdas.ts';
 export * from './aws/subnet.ts';
 export * from './cluster/agent.ts';
 export * from './cluster/attackers.ts';
+export * from './cluster/builds.ts';
 export * from './cluster/clients.ts';
 export * from './cluster/cluster.ts';
 export * from './cluster/groups.ts';

@@ -51,7 +51,7 @@ export function doctorCommand(perform: Perform): Command {
         if ((flags.region ?? flags.profile) !== undefined && !names.includes('aws'))
           throw usageError('--region and --profile apply only to AWS. Use `skep doctor aws`.');
         if (hasKubernetesFlags(flags) && names.length > 0 && !names.includes('kubernetes'))
-          throw usageError('--context, --namespace and --values apply only to Kubernetes.');
+          throw usageError('--context, --namespace, --values and --registry apply only to Kubernetes.');
         const chosen = subjects.filter(({ name }) => names.length === 0 || names.includes(name));
         const results = await Promise.all(
           chosen.map(async ({ name, requirements }) => {

@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath } from '../basics/arguments.ts';
 import { usageError } from '../basics/failure.ts';
 import { awsRunner } from './aws/runner.ts';
@@ -42,11 +42,23 @@ export function withKubernetesOptions(
   return command
     .addOption(context)
     .option('--namespace <name>', 'Kubernetes namespace (default: that of the context)')
-    .option('--values <file>', 'YAML file with values for the Helm chart', absolutePath);
+    .option('--values <file>', 'YAML file with values for the Helm chart', absolutePath)
+    .option(
+      '--registry <name>',
+      'push the images for Kubernetes to this registry, such as ghcr.io/me; Skep builds them',
+      parseRegistry,
+    );
 }
 
-export const hasKubernetesFlags = ({ context, namespace, values }: RunnerFlags): boolean =>
-  (context ?? namespace ?? values) !== undefined;
+function parseRegistry(text: string): string {
+  if (/^[a-z0-9][a-z0-9.:/_-]*$/.test(text) && !text.includes('//')) return text.replace(/\/$/, '');
+  throw new InvalidArgumentError(
+    'Use a host and an optional path in lower case, such as ghcr.io/me or localhost:5000.',
+  );
+}
+
+export const hasKubernetesFlags = ({ context, namespace, values, registry }: RunnerFlags): boolean =>
+  (context ?? namespace ?? values ?? registry) !== undefined;
 
 /** Throws `CliError` if the runner would ignore an option for AWS. */
 export function refuseStackFlags(
@@ -65,7 +77,7 @@ export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerF
     throw usageError('--image requires --runner docker or kubernetes.');
   }
   if (hasKubernetesFlags(flags) && !chosen.abilities.usesChart) {
-    throw usageError('--context, --namespace and --values require --runner kubernetes.');
+    throw usageError('--context, --namespace, --values and --registry require --runner kubernetes.');
   }
   if (flags.keepData && !chosen.abilities.keepsData)
     throw usageError('--keep-data requires --runner process.');

@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { AppliedFaults } from '../faults/fault-id.ts';
 import { NetworkSpec } from '../faults/network.ts';
+import { Builds } from './builds.ts';
 import { KernelFacts, RunningClient, Shaping } from './clients.ts';
 import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
@@ -84,6 +85,7 @@ export const ClusterSpec = z
       'The text of each strategy file, by its path. The `skep` command fills this in.',
     ),
     packs: Packs.optional().describe('The pack of each entry of `files`, as `POST /v1/packs` returns it.'),
+    builds: Builds.optional(),
     directory: z
       .string()
       .max(4_096)

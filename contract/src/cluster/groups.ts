@@ -3,9 +3,10 @@
 import * as z from 'zod';
 import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
+import type { Builds } from './builds.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
-import { hasPrograms, isProgram, isTorrentPeer } from './kinds.ts';
+import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer } from './kinds.ts';
 import { commandFields, type Packs, programFields } from './programs.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
@@ -71,19 +72,21 @@ const Group = z
     { error: ({ code }) => (code === 'invalid_type' ? GROUPS_HINT : undefined) },
   )
   .superRefine((group, context) => {
-    const { strategy, params, client = 'skep', command, image, attack, scrape, metrics } = group;
+    const { strategy, params, client = 'skep', command, image, build, attack, scrape, metrics } = group;
+    const hasCommand = hasOwnCommand(group);
     const { identities, subnets } = addressCounts(group);
     const isOwnProgram = isProgram(group);
     const hasOneAddress = attack === undefined || !manyAddresses.has(attack);
     const rules = [
       [params && !strategy, 'params', 'only a strategy takes parameters: add strategy, or remove this field'],
+      [image && build, 'build', 'Skep builds the image of this group: remove image, or remove this field'],
       [group.nat && attack, 'nat', 'an attacker cannot be behind a NAT: remove one of them'],
       [strategy && attack, 'strategy', 'an attacker cannot have a strategy: remove one of them'],
       [strategy && client !== 'skep', 'strategy', 'only Skep can run a strategy: remove client'],
-      [client === 'custom' && !command && !image, 'client', 'a custom client needs a command: add one'],
+      [client === 'custom' && !hasCommand, 'client', 'a custom client needs a command: add one'],
       [
-        group.client && client !== 'custom' && (command || image),
-        command ? 'command' : 'image',
+        group.client && client !== 'custom' && hasCommand,
+        command ? 'command' : image ? 'image' : 'build',
         'Skep starts this client itself: set client to custom, or remove this field',
       ],
       [isOwnProgram && (strategy || attack), 'command', 'a program has no strategy or attack: remove it'],
@@ -92,8 +95,8 @@ const Group = z
         'upload',
         'this limit would not reach your command: use network.links instead',
       ],
-      [group.env && !command && !image, 'env', 'there is no command to pass these to: add command or image'],
-      [group.files && !command && !image, 'files', 'no command would use these: add command or image'],
+      [group.env && !hasCommand, 'env', 'there is no command to pass these to: add command, image or build'],
+      [group.files && !hasCommand, 'files', 'no command would use these: add command, image or build'],
       ...(['ready', 'scrape', 'after', 'user'] as const).map(
         (field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const,
       ),
@@ -154,6 +157,7 @@ export interface Grouping {
   readonly groups?: Readonly<Record<string, Group>> | undefined;
   /** The group of each peer that has joined later, in order. All peers beyond this list are in `others`. */
   readonly joined?: readonly string[] | undefined;
+  readonly builds?: Builds | undefined;
 }
 
 /** What the group of one peer tells it. */
@@ -167,10 +171,20 @@ function addressCounts({ attack, ...given }: Pick<Group, 'attack' | 'identities'
   return { identities, subnets: Math.min(subnets, identities) };
 }
 
+/** Gives a group with `build` the image that was built for it, so that no other code must tell the two apart. */
+function withBuiltImage<Fields extends Pick<Group, 'build' | 'image'>>(
+  group: Fields,
+  builds: Builds = {},
+): Fields {
+  const isBuilt = group.build !== undefined && Object.hasOwn(builds, group.build);
+  return isBuilt ? { ...group, image: builds[group.build!]!.image } : group;
+}
+
 /** The groups with their numbers of initial peers. Shares round so that their sum never exceeds the whole. */
-export function sizedGroups({ peers, groups = {} }: Grouping) {
+export function sizedGroups({ peers, groups = {}, builds }: Grouping) {
   let [percent, taken] = [0, 0];
-  return Object.entries(groups).map(([name, { count, ...group }]) => {
+  return Object.entries(groups).map(([name, { count, ...fields }]) => {
+    const group = withBuiltImage(fields, builds);
     if (typeof count === 'number') return { ...group, name, count };
     const before = taken;
     percent += Number.parseFloat(count);
@@ -202,8 +216,8 @@ function initialMembers(spec: Grouping): Member[] {
 }
 
 /** The settings of a group that has no attackers. */
-function honestMember({ groups }: Grouping, group: string): Member {
-  return { ...groups?.[group], attack: undefined, group };
+function honestMember({ groups, builds }: Grouping, group: string): Member {
+  return withBuiltImage({ ...groups?.[group], attack: undefined, group }, builds);
 }
 
 /** A BitTorrent peer, and its number among the peers of its group, from 1. */
@@ -321,7 +335,7 @@ export function countAttackers(spec: Grouping): number {
 /** Whether any group sets the field, even a group without peers. One `client` makes the cluster a mix of clients. */
 export function hasGroupWith(
   { groups = {} }: Pick<Grouping, 'groups'>,
-  field: 'client' | 'attack' | 'strategy' | 'command' | 'image' | 'nat' | 'region',
+  field: 'client' | 'attack' | 'strategy' | 'command' | 'build' | 'nat' | 'region',
 ): boolean {
   return Object.values(groups).some((group) => group[field] !== undefined);
 }
@@ -393,7 +407,7 @@ export function missingFiles(spec: Pick<Grouping, 'groups'>, packs: Packs = {}):
 
 export function describeMissingImage(image: string): string {
   return (
-    `Docker has no image ${image}, and Skep neither pulls nor builds images. ` +
-    `Run \`docker pull ${image}\` or \`docker build -t ${image} FOLDER\`.`
+    `Docker has no image ${image}, and Skep does not pull images. ` +
+    `Run \`docker pull ${image}\`. To build it from a Dockerfile, replace \`image\` with \`build: FOLDER\`.`
   );
 }

@@ -85,8 +85,15 @@ export function clusterKindOf({ bootstrap }: { readonly bootstrap: number }): Cl
 }
 
 /** Whether a group's peers run a program of the user's. A BitTorrent client is not such a program. */
-export function isProgram(group: { client?: unknown; command?: unknown; image?: unknown }): boolean {
-  return group.client === undefined && (group.command ?? group.image) !== undefined;
+export function isProgram(group: { client?: unknown } & CommandSource): boolean {
+  return group.client === undefined && hasOwnCommand(group);
+}
+
+type CommandSource = { command?: unknown; image?: unknown; build?: unknown };
+
+/** Whether a group runs the user's code, as a program or as a `custom` client. An image may bring the command. */
+export function hasOwnCommand({ command, image, build }: CommandSource): boolean {
+  return (command ?? image ?? build) !== undefined;
 }
 
 /** Whether any group runs a program. */

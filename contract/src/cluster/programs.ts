@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
+import { ImageName } from './builds.ts';
 import { Address, Sha256, SlotName } from './identity.ts';
 import { nodeKinds } from './kinds.ts';
 import { parseSelector } from './series.ts';
@@ -83,6 +84,14 @@ const FilePath = Text.regex(
   'Name a file or a folder inside the folder of this file, such as app.py or lib.',
 ).overwrite(plainPath);
 
+const BUILD_HINT = 'Name a folder with a Dockerfile inside the folder of this file, such as . or app.';
+const BuildFolder = z
+  .string(BUILD_HINT)
+  .min(1, BUILD_HINT)
+  .max(4_096)
+  .regex(/^(?!\/|(.*\/)?\.\.(\/|$))/, BUILD_HINT)
+  .overwrite((path) => plainPath(path) || '.');
+
 const Pack = z.strictObject({
   id: Sha256.describe('The SHA-256 of the pack, which is a .tar.gz file.'),
   sha256: Sha256.describe('The SHA-256 of a single file. For a folder, the same as `id`.'),
@@ -99,11 +108,13 @@ export const commandFields = {
     'The program that these peers run: a shell command, or a list of a program and its arguments. For the ' +
       'client `custom`, it downloads `$TORRENT` into `$FOLDER`.',
   ),
-  image: z
-    .string()
-    .regex(/^[\w][\w./:@-]{0,254}$/, 'Write the name of an image, such as my-etcd:dev.')
-    .optional()
-    .describe('The image that runs `command`, or else its own command. On Docker, pull or build it first.'),
+  image: ImageName.optional().describe(
+    'The image that runs `command`, or else its own command. On Docker, pull it first.',
+  ),
+  build: BuildFolder.optional().describe(
+    'A folder with a Dockerfile, such as `.`. Skep builds it, and uses the result like an `image`. Processes ' +
+      'run `command` with the computer’s own programs instead.',
+  ),
   files: z
     .array(FilePath, { error: 'Write a list of files and folders, such as [app.py, lib].' })
     .min(1)

@@ -21,7 +21,7 @@ export interface Abilities {
   readonly hidesLoad?: boolean;
   /** Whether the command line accepts --image. */
   readonly usesImage?: boolean;
-  /** Whether the command line accepts --context, --namespace and --values. */
+  /** Whether the command line accepts --context, --namespace, --values and --registry. */
   readonly usesChart?: boolean;
   /** Whether the command line accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;

@@ -1,4 +1,5 @@
 /** Refuses the expectations that Skep could not judge as docs/reference/verdicts.md promises. */
+import { isProgram } from '../cluster/kinds.ts';
 import { isOwnMetric, parseOwnMetric } from '../study/metric-format.ts';
 import { isRunMetric } from '../study/metrics.ts';
 import { type MetricExpectation, windowFields } from './conditions.ts';
@@ -38,9 +39,10 @@ export function growthProblems({ sampleIntervalMs }: ScenarioPlan, plan: MetricE
 
 export function waitProblems({ waitFor = [], cluster }: ScenarioPlan): Contradiction[] {
   return waitFor.flatMap((name) => {
-    const { command, image, client, ready } = cluster.groups?.[name] ?? {};
+    const group = cluster.groups?.[name];
+    const ready = group?.ready;
     return broken(
-      [!(command ?? image) || !!client, 'waitFor', `there is no group of programs with the name ${name}`],
+      [!isProgram(group ?? {}), 'waitFor', `there is no group of programs with the name ${name}`],
       [
         !!(ready?.tcp ?? ready?.http),
         'waitFor',

@@ -190,6 +190,7 @@ export const ScenarioForm = z.strictObject({
     sources: true,
     directory: true,
     packs: true,
+    builds: true,
     seed: true,
     restart: true,
     start: true,
@@ -249,4 +250,4 @@ export const ScenarioForm = z.strictObject({
   sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
   sources: ClusterSpec.shape.sources,
 });
-export type ScenarioPlan = z.infer<typeof ScenarioForm> & Pick<ClusterSpec, 'directory' | 'packs'>;
+export type ScenarioPlan = z.infer<typeof ScenarioForm> & Pick<ClusterSpec, 'directory' | 'packs' | 'builds'>;

@@ -1,6 +1,7 @@
 /** The defaults and the checks of a scenario's `workload`. */
 import * as z from 'zod';
 import { programGroups } from '../cluster/groups.ts';
+import { hasOwnCommand } from '../cluster/kinds.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import type { ScenarioPlan } from './scenario.ts';
 
@@ -17,7 +18,7 @@ export function withIdleClients(scenario: unknown): unknown {
   });
   const { data } = Shape.safeParse(scenario);
   const group = data?.cluster.groups[data.workload.nodes];
-  if (data === undefined || group === undefined || 'command' in group || 'image' in group) return scenario;
+  if (data === undefined || group === undefined || hasOwnCommand(group)) return scenario;
   data.cluster.groups[data.workload.nodes] = { ...group, command: IDLE_COMMAND };
   return data;
 }

@@ -138,22 +138,25 @@ function commandLine(command: string | readonly unknown[]): string {
 }
 
 function setUpOf({ cluster, setup, network, workload, messages }: HuntPlan): string[] {
-  const groups = programGroups(cluster).flatMap(({ name, count, command = [], env = {}, image, ready }) => {
-    const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
-    const exports = Object.entries(env).map((pair) => shellCommand(['export', pair.join('=')]));
-    const source = image ? `, from the image \`${image}\`` : '';
-    const signs = [
-      ready?.tcp && `port ${ready.tcp} accepts connections`,
-      ready?.http && `\`${ready.http}\` answers over HTTP`,
-      ready?.log && `it has printed \`${ready.log}\``,
-      ready?.command && `\`${commandLine(ready.command)}\` succeeds`,
-    ].filter((sign) => typeof sign === 'string');
-    return [
-      `Start ${countOf(count, 'node')} (${names})${source}:`,
-      fenced([...exports, commandLine(command) || "# the image's own command"].join('\n'), 'sh'),
-      ...(ready ? [`A node is ready when ${listed(signs)}.`] : []),
-    ];
-  });
+  const groups = programGroups(cluster).flatMap(
+    ({ name, count, command = [], env = {}, image, build, ready }) => {
+      const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
+      const exports = Object.entries(env).map((pair) => shellCommand(['export', pair.join('=')]));
+      const dockerfile = build ? `, with the programs of the Dockerfile in \`${build}\`` : '';
+      const source = image ? `, from the image \`${image}\`` : dockerfile;
+      const signs = [
+        ready?.tcp && `port ${ready.tcp} accepts connections`,
+        ready?.http && `\`${ready.http}\` answers over HTTP`,
+        ready?.log && `it has printed \`${ready.log}\``,
+        ready?.command && `\`${commandLine(ready.command)}\` succeeds`,
+      ].filter((sign) => typeof sign === 'string');
+      return [
+        `Start ${countOf(count, 'node')} (${names})${source}:`,
+        fenced([...exports, commandLine(command) || "# the image's own command"].join('\n'), 'sh'),
+        ...(ready ? [`A node is ready when ${listed(signs)}.`] : []),
+      ];
+    },
+  );
   if (groups.length === 0) return ['The file `scenario.yaml` beside this one describes the nodes.'];
   const glossary = Object.entries(variables).map(([name, meaning]) => `- \`${name}\`: ${meaning}`);
   return [

@@ -310,7 +310,7 @@ export class RunQueue {
     const scratch = join(directory, 'content', cluster);
     const onShortage = (shortage: Shortage) => this.#onShortage(turn, shortage);
     const record = await runOnCluster(
-      { ...plan, packs: job.request.packs },
+      { ...plan, packs: job.request.packs, builds: job.request.builds },
       { host, api, listener },
       { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal, onShortage },
     ).finally(() => host.files.remove(scratch));

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
+  buildsRefusal,
   bundleFiles,
   bundleLog,
   hasEnded,
@@ -17,6 +18,7 @@ import {
   type RunSample,
   type RunState,
   type RunView,
+  runnerAbilities,
   runnerLimits,
   type ScenarioPlan,
   type ScenarioView,
@@ -287,7 +289,7 @@ export class StudyService {
   }
 }
 
-function queuedRuns(study: string, plan: StudyPlan, { only, packs }: NewStudy): RunView[] {
+function queuedRuns(study: string, plan: StudyPlan, { only, packs, builds }: NewStudy): RunView[] {
   const numbers = only && new Set(only);
   const chosen = plan.runs.filter(({ number }) => numbers?.has(number) ?? true);
   if (chosen.length > MAX_RUNS_PER_STUDY) {
@@ -297,7 +299,9 @@ function queuedRuns(study: string, plan: StudyPlan, { only, packs }: NewStudy): 
     );
   }
   for (const { variant } of chosen) {
-    const missing = missingFiles(variant.plan.cluster, packs);
+    const { cluster } = variant.plan;
+    const abilities = runnerAbilities[plan.manifest.runner];
+    const missing = missingFiles(cluster, packs) ?? buildsRefusal(cluster, builds, abilities);
     if (missing !== undefined) throw new StudyRefusal('bad-request', missing);
   }
   return chosen.map(({ number, variant, seed }) => {

@@ -15,11 +15,14 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
 import { formatWideTable } from '../../basics/terminal/format.ts';
-import { type Assignment, assign, studyName } from '../../operations/assignment/assignment.ts';
+import {
+  type Assignment,
+  assign,
+  prepareAssignment,
+  studyName,
+} from '../../operations/assignment/assignment.ts';
 import { saving } from '../../operations/run/saving.ts';
-import { packFiles } from '../../operations/scenario/program-files.ts';
 import { loadStudy } from '../../operations/scenario/scenario-file.ts';
-import { runSetup } from '../../operations/scenario/setup.ts';
 import { performStudy } from '../../operations/study/run-study.ts';
 import { studySummaryLines } from '../../operations/study/study-summary.ts';
 import { placeOptions, type RunnerFlags } from '../../runners/interface/flags.ts';
@@ -67,10 +70,12 @@ export function fidelityCommand(perform: Perform): Command {
 async function fidelity(context: Context, path: string, flags: FidelityFlags): Promise<number> {
   const { output } = context;
   const assignments = await assignAll(context, path, flags);
-  await runSetup(context, path, assignments[0]!.study.variants[0]!.plan.setup);
-  for (const { study, runner } of assignments) await packFiles(path, study.variants, runner.name);
   const folders: StudyFolder[] = [];
-  for (const assignment of assignments) folders.push(await performStudy(context, assignment));
+  // The runners may have different architectures, so the setup runs for each.
+  for (const assignment of assignments) {
+    const code = await prepareAssignment(context, assignment);
+    folders.push(await performStudy(context, assignment, code));
+  }
   const results = sideBySide(folders, assignments[0]!.runs[0]!.variant.name, flags);
   const summary = analyse(results);
   const studies = folders.map((folder) => folder.path);
@@ -87,8 +92,15 @@ async function fidelity(context: Context, path: string, flags: FidelityFlags): P
 async function assignAll(context: Context, path: string, flags: FidelityFlags): Promise<Assignment[]> {
   const { runners, repeats, fresh, out = absolutePath('runs') } = flags;
   if (hasKubernetesFlags(flags) && !runners.includes('kubernetes'))
-    throw usageError('--context, --namespace and --values require kubernetes among the --runners.');
-  const cluster = { context: flags.context, namespace: flags.namespace, values: flags.values };
+    throw usageError(
+      '--context, --namespace, --values and --registry require kubernetes among the --runners.',
+    );
+  const cluster = {
+    context: flags.context,
+    namespace: flags.namespace,
+    values: flags.values,
+    registry: flags.registry,
+  };
   const { variants } = await loadStudy(context, path, { seed: '1', runner: runners[0]!, repeats });
   const wanted = [flags.variant ?? variants[0]!.name];
   const assignments: Assignment[] = [];

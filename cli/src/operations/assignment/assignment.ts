@@ -26,6 +26,7 @@ import { placeOptions, type RunnerFlags, type StackFlags } from '../../runners/i
 import type { RunEstimate, Runner } from '../../runners/interface/runner.ts';
 import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
 import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
+import { type PreparedCode, prepareCode } from '../scenario/user-code.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
 export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
@@ -113,6 +114,16 @@ export async function assign(context: Context, source: string, given: RunFlags):
     path: isNamed ? source : join(out, name),
     jobs: flags.jobs ?? (runner.abilities.simulates ? defaultJobs(context, [...estimates.values()]) : 1),
   };
+}
+
+/** Runs the setup, and packs the user's files. Rejects with `CliError` or `Interrupted`. */
+export function prepareAssignment(
+  context: Context,
+  { file, study, runner, flags, path }: Pick<Assignment, 'file' | 'study' | 'runner' | 'flags' | 'path'>,
+): Promise<PreparedCode> {
+  const plans = study.variants.map(({ plan }) => plan);
+  const platform = runner.platform(context, flags);
+  return prepareCode(context, { file, plans, runner: runner.name, platform, results: dirname(path) });
 }
 
 /** The command that continues a study's folder, or repeats a bundle, in the same place. */

@@ -21,17 +21,20 @@ import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
-import { runnersFor } from '../../runners/registry.ts';
+import { localPlatform } from '../../runners/interface/platform.ts';
+import { chosenRunner, runnersFor } from '../../runners/registry.ts';
 import { type ApiFlags, type Connection, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
 import { readRunner } from '../daemon/daemon.ts';
 import { connectOrStart, type Target } from '../daemon/start.ts';
-import { packFiles } from '../scenario/program-files.ts';
-import { runSetup } from '../scenario/setup.ts';
+import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
+import { prepareCode } from '../scenario/user-code.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
 const START_MS = 120_000;
+/** The fields of a spec that Skep derives from other fields of the user's file. */
+const fieldsInFile: Record<string, string> = { packs: 'files', builds: 'build' };
 
 export interface UpFlags extends ApiFlags, RunnerFlags {
   readonly content?: readonly string[];
@@ -48,15 +51,25 @@ export interface UpFlags extends ApiFlags, RunnerFlags {
 export async function up(context: Context, specPath: string | undefined, flags: UpFlags): Promise<void> {
   const { runner = 'process' } = flags;
   const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
-  if (specPath !== undefined) await runSetup(context, specPath, setup);
   // A control API that already runs keeps its runner.
-  const actual = flags.runner ?? readRunner(stateDirectory(context.env))?.name ?? runner;
-  const packs = specPath && (await packFiles(specPath, [{ plan: { cluster: spec } }], actual));
-  if (packs) spec.packs = packs;
+  const running = readRunner(stateDirectory(context.env));
+  const actual = flags.runner ?? running?.name ?? runner;
+  const chosen = runnersFor('up').find(({ name }) => name === actual);
+  // A wrong option must show before a long build.
+  if (flags.api === undefined) chosenRunner('up', flags);
+  if (specPath !== undefined) {
+    const { context: kubeContext, namespace } = running?.kubernetes ?? {};
+    const platform =
+      chosen?.platform(context, { context: kubeContext, namespace, ...flags }) ?? localPlatform;
+    const plan: CodePlan = { cluster: spec, setup };
+    const code = await prepareCode(context, { file: specPath, plans: [plan], runner: actual, platform });
+    await code.buildImages();
+    Object.assign(spec, plan.packs && { packs: plan.packs }, plan.builds && { builds: plan.builds });
+  }
   const target = await connectOrStart(context, flags);
   const { connection } = target;
   const wanted = specPath === undefined ? overridesOf(flags) : spec;
-  const { startMs = START_MS } = runnersFor('up').find(({ name }) => name === actual)?.abilities ?? {};
+  const { startMs = START_MS } = chosen?.abilities ?? {};
   const cluster = await bringUp(
     context,
     target,
@@ -124,7 +137,7 @@ function requireSameSpec({ name, spec }: ClusterView, fields: readonly [string, 
   throw new CliError(
     'cluster-exists',
     exitCodes.refused,
-    `Cluster ${name} already exists with another value of ${other.map(([key]) => (key === 'packs' ? 'files' : fileField(key).name)).join(', ')}. ` +
+    `Cluster ${name} already exists with another value of ${other.map(([key]) => fieldsInFile[key] ?? fileField(key).name).join(', ')}. ` +
       `Start it as it is with \`skep up --name ${name}\`, or choose another --name for a new cluster.`,
   );
 }

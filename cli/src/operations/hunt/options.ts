@@ -57,8 +57,13 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   const { text, plan } = study.hunt;
   const planOf = (trial: Pick<Trial, 'timeline' | 'forMs'>): StudyPlan => {
     const planned = planStudy(scenarioWith(text, plan, trial), options);
-    const { directory, packs } = study.variants[0]!.plan;
-    Object.assign(planned.variants[0]!.plan, directory && { directory }, packs && { packs });
+    const { directory, packs, builds } = study.variants[0]!.plan;
+    Object.assign(
+      planned.variants[0]!.plan,
+      directory && { directory },
+      packs && { packs },
+      builds && { builds },
+    );
     return planned;
   };
   requireFaults(

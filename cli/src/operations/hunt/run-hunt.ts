@@ -8,8 +8,7 @@ import { Hunt, type HuntPort, type Trial, timelineInWords, UsualLines } from '@s
 import type { Context } from '../../basics/context.ts';
 import { usableCores } from '../../basics/cores.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { packFiles } from '../scenario/program-files.ts';
-import { runSetup } from '../scenario/setup.ts';
+import { prepareAssignment } from '../assignment/assignment.ts';
 import { withLink } from '../watch/link.ts';
 import { Watch } from '../watch/watch.ts';
 import { Budget, HOUR_MS } from './budget.ts';
@@ -23,11 +22,11 @@ import { trialRunner } from './trials.ts';
 /** Returns the exit status. Rejects with `CliError` or `Interrupted`, after it has reported its findings. */
 export async function runHunt(context: Context, file: string, given: HuntFlags): Promise<number> {
   const assignment = await assignHunt(context, file, given);
-  const { runner, study, plan, limitHours } = assignment;
+  const { runner, plan, limitHours } = assignment;
   if (limitHours !== undefined) context.output.note(await describeLimit(context, assignment, limitHours));
   const text = readFileSync(file, 'utf8');
-  await runSetup(context, file, plan.setup);
-  await packFiles(file, study.variants, runner.name);
+  const code = await prepareAssignment(context, assignment);
+  await code.buildImages();
   const watch = new Watch('hunt', plan.name);
   return withLink(context, runner, watch, () => performHunt(context, assignment, text, watch));
 }

@@ -1,23 +1,19 @@
 /** Packs the `files` of groups and sends them to a control API. A pack is a .tar.gz file of one entry of `files`. */
-import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { gzipSync } from 'node:zlib';
-import { filesOf, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
+import { filesOf, hasOwnCommand, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { StudyPlan } from '@skep/experiments';
-import { packed } from '../../api/upload.ts';
+import { type PackItem, pack, requireSmallPack } from '../../api/packs.ts';
 import { usageError } from '../../basics/failure.ts';
-import { formatBytes, printable } from '../../basics/terminal/format.ts';
+import { printable } from '../../basics/terminal/format.ts';
 
-type Plan = Pick<ScenarioPlan, 'cluster'> & Partial<Pick<ScenarioPlan, 'timeline' | 'packs' | 'workload'>>;
-type Command = Pick<NonNullable<Plan['cluster']['groups']>[string], 'command' | 'env'>;
-type Item = { readonly path: string; readonly stat: fs.Stats; readonly linkpath?: string };
+/** The parts of a scenario or a cluster file that name the user's code. */
+export type CodePlan = Pick<ScenarioPlan, 'cluster'> &
+  Partial<Pick<ScenarioPlan, 'timeline' | 'workload' | 'setup' | 'packs' | 'builds'>>;
+type Command = Pick<NonNullable<CodePlan['cluster']['groups']>[string], 'command' | 'env'>;
 
-const MAX_BYTES = 256 * 2 ** 20;
-
-const sha256Of = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
-const isInside = (folder: string, path: string) => !/^\.\.(\/|$)/.test(relative(folder, path));
+export const isInside = (folder: string, path: string) => !/^\.\.(\/|$)/.test(relative(folder, path));
 
 /** The existing files that the words of some commands name, relative to `folder`. */
 export function namedFiles(folder: string, commands: readonly (Command | undefined)[]): string[] {
@@ -32,9 +28,9 @@ export function namedFiles(folder: string, commands: readonly (Command | undefin
 }
 
 /** Throws `CliError` if a command names a file of `folder` that its nodes would not have. */
-function requireNamedFiles(folder: string, plan: Plan, seesFolder: boolean): void {
+function requireNamedFiles(folder: string, plan: CodePlan, seesFolder: boolean): void {
   const { cluster, timeline = [], workload } = plan;
-  const groups = Object.entries(cluster.groups ?? {}).filter(([, each]) => each.command ?? each.image);
+  const groups = Object.entries(cluster.groups ?? {}).filter(([, each]) => hasOwnCommand(each));
   const steps = timeline.map(
     ({ upgrade, script }) => upgrade ?? (typeof script === 'object' ? script : undefined),
   );
@@ -48,7 +44,8 @@ function requireNamedFiles(folder: string, plan: Plan, seesFolder: boolean): voi
     // An image may have its own copy of the file.
     const isMissing = (path: string) =>
       !among.some(
-        ([, { files, image }]) => files?.some((each) => isInside(each, path)) ?? (seesFolder || image),
+        ([, { files, image, build }]) =>
+          files?.some((each) => isInside(each, path)) ?? (seesFolder || image || build),
       );
     const missing = namedFiles(folder, commands).filter(isMissing);
     if (missing.length === 0) continue;
@@ -63,7 +60,7 @@ function requireNamedFiles(folder: string, plan: Plan, seesFolder: boolean): voi
 }
 
 /** Lists a file or a folder. A link stays a link if it is relative and leads to a place inside `root`. */
-function itemsOf(folder: string, root: string, path = root): Item[] {
+function itemsOf(folder: string, root: string, path = root): PackItem[] {
   const place = join(folder, path);
   const own = fs.lstatSync(place);
   const linkpath = own.isSymbolicLink() && path !== root ? fs.readlinkSync(place) : undefined;
@@ -75,31 +72,11 @@ function itemsOf(folder: string, root: string, path = root): Item[] {
   return [{ path, stat }, ...names.flatMap((name) => itemsOf(folder, root, join(path, name)))];
 }
 
-/** The same content gives the same pack, because a pack has no times and no owners. */
-async function pack(folder: string, items: readonly Item[]): Promise<Packs[string]> {
-  const { packTar } = await import('modern-tar');
-  const entries = items.map(({ path, stat, linkpath }) => {
-    const body = stat.isFile() ? fs.readFileSync(join(folder, path)) : undefined;
-    const type = body ? 'file' : linkpath ? 'symlink' : 'directory';
-    // The node's umask reduces these modes, unless the program runs as the user of an image.
-    const mode = stat.mode & 0o100 ? 0o777 : 0o666;
-    return {
-      header: { name: path, type, mode, size: body?.length ?? 0, linkname: linkpath, mtime: new Date(0) },
-      body,
-    } as const;
-  });
-  const bytes = gzipSync(await packTar(entries), { level: 1 });
-  const id = sha256Of(bytes);
-  packed.set(id, bytes);
-  return { id, sha256: sha256Of(entries[0]!.body ?? bytes) };
-}
-
 /**
- * Sets and returns `packs` for the plans of the scenario `file`. Call this after the setup. Rejects with `CliError` if a
+ * Sets `packs` for the plans of the scenario `file`. Call this after the setup. Rejects with `CliError` if a
  * file is missing, on this computer or for a command, or if the files are too large.
  */
-export async function packFiles(file: string, variants: readonly { plan: Plan }[], runner: string) {
-  const plans = variants.map(({ plan }) => plan);
+export async function packFiles(file: string, plans: readonly CodePlan[], runner: string): Promise<void> {
   const folder = dirname(file);
   const refuse = (error: unknown): never => {
     const cause = printable(messageOf(error));
@@ -110,20 +87,15 @@ export async function packFiles(file: string, variants: readonly { plan: Plan }[
   const paths = [...new Set(plans.flatMap(({ cluster }) => filesOf(cluster)))];
   const lists = await Promise.all(paths.map(async (path) => itemsOf(folder, join(path, '.')))).catch(refuse);
   for (const plan of plans) requireNamedFiles(folder, plan, runner === 'process');
-  const files = lists.flat().filter(({ stat }) => stat.isFile());
-  const bytes = files.reduce((sum, { stat }) => sum + stat.size, 0);
-  if (bytes > MAX_BYTES) {
-    const largest = files.sort((one, other) => other.stat.size - one.stat.size).slice(0, 5);
-    const names = largest.map(({ path, stat }) => `${printable(path)} (${formatBytes(stat.size)})`);
-    throw usageError(
-      `The files of the groups have ${formatBytes(bytes)}, but the limit is ${formatBytes(MAX_BYTES)}. ` +
-        `The largest are ${names.join(', ')}. Remove some from \`files\`, or put them into an image.`,
-    );
-  }
+  requireSmallPack(
+    lists.flat(),
+    'The files of the groups',
+    'Remove some from `files`, or put them into an image.',
+  );
   const packs: Packs = {};
+  // The node's umask reduces the modes, unless the program runs as the user of an image.
   for (const [at, path] of paths.entries()) packs[path] = await pack(folder, lists[at]!).catch(refuse);
   if (paths.length > 0) for (const plan of plans) plan.packs = packs;
-  return plans[0]!.packs;
 }
 
 /** Whether the study runs code that its scenario does not contain. */
@@ -131,4 +103,4 @@ export const hasOtherCode = ({ variants, manifest }: StudyPlan) =>
   manifest.image !== undefined ||
   variants
     .flatMap(({ plan }) => Object.values(plan.cluster.groups ?? {}))
-    .some(({ command, image, client = 'skep' }) => command || image || client !== 'skep');
+    .some((group) => hasOwnCommand(group) || (group.client ?? 'skep') !== 'skep');

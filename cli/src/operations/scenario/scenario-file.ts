@@ -1,6 +1,6 @@
 /** Reads scenario files for the commands. */
 
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import {
   describeMissingImage,
   hasGroupWith,
@@ -34,6 +34,8 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { readInputFile } from '../../basics/input-file.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import type { RunnerFlags } from '../../runners/interface/flags.ts';
+import { NEEDS_REGISTRY } from '../../runners/interface/platform.ts';
 import type { Runner } from '../../runners/interface/runner.ts';
 import { runnersFor } from '../../runners/registry.ts';
 import { describeMissingClients } from './installed-clients.ts';
@@ -113,11 +115,12 @@ export function scriptWarning({ variants }: StudyPlan): string | undefined {
       }),
     ),
   );
-  for (const { command, image, strategy } of variants.flatMap(({ plan }) =>
+  for (const { command, image, build, strategy } of variants.flatMap(({ plan }) =>
     Object.values(plan.cluster.groups ?? {}),
   )) {
     if (image !== undefined) files.add(`the image ${image}`);
-    else if (command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
+    else if (build !== undefined) files.add(printable(join(build, 'Dockerfile')));
+    if (image === undefined && command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }
   for (const { command } of variants.flatMap(({ plan }) => workloadCommands(plan)))
@@ -141,7 +144,7 @@ const shortened = (command: string) =>
 export function runnerIssues(
   runner: Runner,
   plan: ScenarioPlan,
-  flags: { readonly image?: string; readonly keepData?: boolean },
+  flags: RunnerFlags,
 ): readonly ScenarioIssue[] {
   if (flags.keepData && !hasPrograms(plan.cluster))
     return [
@@ -152,6 +155,8 @@ export function runnerIssues(
     ];
   const limits = runnerLimits(plan, runner.name, runner.abilities);
   if (limits.length > 0) return limits;
+  if (runner.abilities.usesChart && flags.registry === undefined && hasGroupWith(plan.cluster, 'build'))
+    return [{ path: ['cluster', 'groups'], message: NEEDS_REGISTRY }];
   // The setup may build or pull the image.
   const images = imagesOf(withPlannedPeers(plan.cluster, plan.timeline));
   const missing = images.find((image) => !plan.setup && runner.software?.images?.isMissing(image));

@@ -55,9 +55,13 @@ test('a command must not name a file that its nodes lack', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'skep-workload-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, 'add.sh'), '');
-  await expect(packFiles(join(folder, 'store.yaml'), study.variants, 'docker')).rejects.toThrow(
-    'Set `files: [add.sh]` in the group client.',
-  );
+  await expect(
+    packFiles(
+      join(folder, 'store.yaml'),
+      study.variants.map(({ plan }) => plan),
+      'docker',
+    ),
+  ).rejects.toThrow('Set `files: [add.sh]` in the group client.');
 });
 
 test('lists of events leave out the history', async () => {

@@ -10,6 +10,7 @@ import { PENDING_FILE } from '../../runners/interface/run-options.ts';
 import type { Assignment } from '../assignment/assignment.ts';
 import { saving } from '../run/saving.ts';
 import { hasOtherCode, namedFiles } from '../scenario/program-files.ts';
+import type { PreparedCode } from '../scenario/user-code.ts';
 
 /** The folder that the command continues, if any. */
 export function earlierFolder({ study, path, flags, isNamed }: Assignment): StudyFolder | undefined {
@@ -18,25 +19,36 @@ export function earlierFolder({ study, path, flags, isNamed }: Assignment): Stud
   return !hasOtherCode(study) || isNamed || isPending || (flags.shard?.count ?? 1) > 1 ? found : undefined;
 }
 
-/** Call this after the setup. Rejects if the code has changed since the saved study `before` began. */
-export async function openFolder(assignment: Assignment, before?: StudyFolder): Promise<StudyFolder> {
+/**
+ * Builds the images, and opens the study's folder. Rejects before that if the code has changed since the saved study
+ * `before` began.
+ */
+export async function openFolder(
+  assignment: Assignment,
+  prepared: PreparedCode,
+  before?: StudyFolder,
+): Promise<StudyFolder> {
   const { study, path, flags, file, isNamed } = assignment;
   if (!hasOtherCode(study)) return saving(() => StudyFolder.open(path, study, { ...flags, isNamed }));
-  const code = await digestsOf(assignment);
+  const code = await digestsOf(assignment, prepared);
   const saved = before ? before.study.manifest.code : code;
   const changed = Object.keys({ ...saved, ...code }).find((name) => saved?.[name] !== code[name]);
   if (changed !== undefined) {
     const advice = `Restore it, or start a new study with ${flags.shard ? 'another --out' : '--fresh'}.`;
     throw usageError(`${changed} has changed since the study in ${before!.path} began. ${advice}`);
   }
+  await prepared.buildImages();
   // Shards that start at the same time must find the folder that the first one creates.
   const fresh = before === undefined && (flags.shard?.count ?? 1) === 1;
   const manifest = { ...study.manifest, file, code };
   return saving(() => StudyFolder.open(path, { ...study, manifest }, { fresh, isNamed }));
 }
 
-/** The digests of `files` and of the files that the commands name, and the IDs of the images. */
-async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Record<string, string>> {
+/** The digests of `files`, of the folders in `build` and of the files that the commands name, and the IDs of the images. */
+async function digestsOf(
+  { study, file, runner, flags }: Assignment,
+  { folders }: PreparedCode,
+): Promise<Record<string, string>> {
   const plans = study.variants.map(({ plan }) => plan);
   const groups = plans.flatMap(({ cluster }) => Object.values(cluster.groups ?? {}));
   const upgrades = plans.flatMap(({ timeline }) => timeline.flatMap(({ upgrade }) => upgrade ?? []));
@@ -55,6 +67,7 @@ async function digestsOf({ study, file, runner, flags }: Assignment): Promise<Re
   }
   for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
     code[`The entry ${path} of \`files\``] = id;
+  for (const [name, sha256] of folders) code[`The folder of \`build: ${name}\``] = sha256;
   const ofGroups = plans.flatMap(({ cluster, timeline }) => imagesOf(withPlannedPeers(cluster, timeline)));
   const images = runner.software?.images;
   for (const image of new Set([flags.image, ...ofGroups]))

@@ -13,6 +13,7 @@ import type { RunWorker, StudyRunOptions } from '../../runners/interface/run-opt
 import { type Assignment, runCommandFor } from '../assignment/assignment.ts';
 import { saving } from '../run/saving.ts';
 import { interruptionLines } from '../run/summary.ts';
+import type { PreparedCode } from '../scenario/user-code.ts';
 import { withLink } from '../watch/link.ts';
 import { Watch } from '../watch/watch.ts';
 import { concludeStudy } from './conclusion.ts';
@@ -20,11 +21,15 @@ import { earlierFolder, openFolder } from './resume.ts';
 import { runLabel, StudyBoard } from './study-board.ts';
 
 /** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
-export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
+export async function runStudy(
+  context: Context,
+  assignment: Assignment,
+  code: PreparedCode,
+): Promise<number> {
   const { study, runner, runs, flags } = assignment;
   const watch = new Watch('study', study.name);
   return withLink(context, runner, watch, async () => {
-    const folder = await performStudy(context, assignment, watch);
+    const folder = await performStudy(context, assignment, code, watch);
     return concludeStudy(context.output, folder, runs, flags, watch);
   });
 }
@@ -33,6 +38,7 @@ export async function runStudy(context: Context, assignment: Assignment): Promis
 export async function performStudy(
   context: Context,
   assignment: Assignment,
+  code: PreparedCode,
   watch?: Watch,
 ): Promise<StudyFolder> {
   const { host, output } = context;
@@ -40,7 +46,7 @@ export async function performStudy(
   const earlier = earlierFolder(assignment);
   const before = earlier && StudyFolder.read(earlier.path);
   const repeatsBefore = before?.study.manifest.repeats ?? 0;
-  const folder = await openFolder(assignment, before);
+  const folder = await openFolder(assignment, code, before);
   const todo = runs.filter((run) => !folder.isDecided(run));
   const reused = runs.length - todo.length;
   const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));

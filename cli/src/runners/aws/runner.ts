@@ -86,6 +86,7 @@ export const awsRunner: Runner = {
   nodeIs: 'an EC2 instance',
   requirements: (flags) => [...requirements, ...(flags.runner ? accountRequirements(flags) : [askedByName])],
   abilities: runnerAbilities.aws!,
+  platform: () => ({ architecture: async () => undefined }),
   runs: remoteRuns(AWS_OVERHEAD_MS, sessionOf),
   billing: {
     price: async (...run) => (await import('./cost/run-price.ts')).priceOfRun(...run),

@@ -8,6 +8,7 @@ import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { version } from '@skep/host/version';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { localPlatform } from '../interface/platform.ts';
 import { localRunner } from '../shared/local/local-runner.ts';
 import type { OwnMachines } from '../shared/local/own-machines.ts';
 import { engineRequirements, usableEngine } from './engine.ts';
@@ -19,6 +20,13 @@ export const dockerRunner = localRunner({
   nodeIs: 'a container',
   abilities: runnerAbilities.docker!,
   requirements: ({ image = DEFAULT_IMAGE }) => engineRequirements(image),
+  platform: (context) => ({
+    ...localPlatform,
+    async buildImage(source, architecture) {
+      const { buildLocally } = await import('../shared/docker-build.ts');
+      return buildLocally(context, source, architecture);
+    },
+  }),
   choice: ({ image = DEFAULT_IMAGE }, content) => ({
     name: 'docker',
     image,

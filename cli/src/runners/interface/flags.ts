@@ -8,12 +8,14 @@ export interface RunnerFlags {
   readonly namespace?: string;
   /** The path of a file with values for the Helm chart. */
   readonly values?: string;
+  /** The registry through which images reach Kubernetes, with an optional path. */
+  readonly registry?: string;
   readonly keepData?: boolean;
 }
 
 /** The options that a suggested command must repeat, or it would act on another namespace or stack. */
 export const placeOptions = (flags: RunnerFlags & Partial<StackFlags>): string[] =>
-  (['context', 'namespace', 'values', 'stack', 'region', 'profile'] as const).flatMap((key) =>
+  (['context', 'namespace', 'values', 'registry', 'stack', 'region', 'profile'] as const).flatMap((key) =>
     flags[key] ? [`--${key}`, flags[key]] : [],
   );
 

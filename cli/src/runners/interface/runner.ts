@@ -4,7 +4,8 @@ import type { SimRequest, StudyFolder } from '@skep/experiments/node';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
 import type { DemoStage, StageOptions } from './demo-stage.ts';
-import type { AwsFlags, RegionFlags, RunnerFlags } from './flags.ts';
+import type { AwsFlags, RegionFlags, RunnerFlags, StackFlags } from './flags.ts';
+import type { Platform } from './platform.ts';
 import type { Requirement } from './requirement.ts';
 import type { RunnerOptions, RunWorker, StudyRunOptions } from './run-options.ts';
 
@@ -20,6 +21,8 @@ export interface Runner {
   readonly abilities: Abilities;
   /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
   requirements(flags: RunnerFlags & AwsFlags): readonly Requirement[];
+  /** Asks nothing until one of its methods is called. */
+  platform(context: Context, flags: RunnerFlags & Partial<StackFlags>): Platform;
   readonly runs: Runs;
   readonly clusters?: LastingClusters;
   readonly software?: NodeSoftware;

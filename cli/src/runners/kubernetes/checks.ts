@@ -5,6 +5,7 @@ import { parseAllDocuments } from 'yaml';
 import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { builtFile } from '../../basics/programs.ts';
 import type { RunnerFlags } from '../interface/flags.ts';
+import { succeeds } from '../interface/requirement.ts';
 import { CONTROL_API_SELECTOR, conditionOf, type Item, list, problemOf } from './pod-status.ts';
 import { claimIn, conflictOf, installedValues, valuesOf } from './release.ts';
 import { call, RELEASE } from './target.ts';
@@ -81,6 +82,12 @@ export const image: Check = async (target, flags, signal) => {
     return conditionOf(pod, 'Ready', 'True')
       ? undefined
       : (problemOf(pod) ?? 'The control API is still starting.');
+  }
+  if (flags.registry !== undefined && valuesOf(flags).image === undefined) {
+    const { state } = await succeeds('docker version')(process.env, signal);
+    return state === 'ok'
+      ? undefined
+      : 'With --registry, Skep builds its image. That needs a running Docker engine.';
   }
   const { spec, metadata } = (await render('Deployment', target, flags, signal)).spec.template;
   const name = `skep-doctor-${randomBytes(3).toString('hex')}`;

@@ -9,6 +9,7 @@ import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { builtFile } from '../../basics/programs.ts';
 import type { RunnerFlags } from '../interface/flags.ts';
+import { architectureOf, supplyOwnImage } from './images.ts';
 import { awaitControlApi, type Item, list } from './pod-status.ts';
 import { call, commandIn, describeTarget, RELEASE } from './target.ts';
 
@@ -33,18 +34,32 @@ export function installedValues(target: KubernetesTarget, signal: AbortSignal): 
   );
 }
 
-/** Installs the chart unless the namespace has it. Rejects with `CliError` if that one has other values. */
+/**
+ * Installs the chart unless the namespace has it. With --registry, it first supplies Skep's image, unless the user has
+ * named one. Rejects with `CliError` if the installed chart has other values.
+ */
 export async function ensureRelease(
-  { host, env, interrupts: { signal } }: Context,
+  context: Context,
   target: KubernetesTarget,
   flags: RunnerFlags,
   note: (text: string) => void,
 ): Promise<void> {
+  const {
+    host,
+    env,
+    interrupts: { signal },
+  } = context;
   const wanted = valuesOf(flags);
   const installed = await installedValues(target, signal);
   const conflict = await conflictOf(target, wanted, installed, signal);
   if (conflict !== undefined) throw usageError(conflict);
   if (installed !== undefined) return;
+  if (flags.registry !== undefined)
+    wanted.image ??= await supplyOwnImage(
+      context,
+      flags.registry,
+      await architectureOf(target, wanted, signal),
+    );
   note(`Installing the control API in ${describeTarget(target)}.`);
   const input = { offline: isOffline(env), uninstallWhenIdle: true, ...wanted };
   try {

@@ -5,6 +5,7 @@ import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../../basics/context.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { placeOptions, type RunnerFlags } from '../interface/flags.ts';
+import { NEEDS_REGISTRY } from '../interface/platform.ts';
 import { type Requirement, succeeds } from '../interface/requirement.ts';
 import type { RunnerOptions } from '../interface/run-options.ts';
 import type { Runner } from '../interface/runner.ts';
@@ -23,6 +24,20 @@ export const kubernetesRunner: Runner = {
     { name: 'helm', fix: 'sudo snap install helm --classic', check: succeeds('command -v helm') },
     ...clusterNeeds(flags),
   ],
+  platform: (context, flags) => ({
+    async architecture() {
+      const { signal } = context.interrupts;
+      const target = await (await import('./target.ts')).resolveTarget(context.env, flags, signal);
+      const { installedValues, valuesOf } = await import('./release.ts');
+      const values = (await installedValues(target, signal)) ?? valuesOf(flags);
+      return (await import('./images.ts')).architectureOf(target, values, signal);
+    },
+    async buildImage(source, architecture) {
+      if (flags.registry === undefined) throw usageError(NEEDS_REGISTRY);
+      const { buildLocally, pushImage } = await import('../shared/docker-build.ts');
+      return pushImage(context, await buildLocally(context, source, architecture), flags.registry);
+    },
+  }),
   clusters: {
     async settings({ env, interrupts }, flags) {
       const { resolveTarget } = await import('./target.ts');
@@ -66,7 +81,7 @@ function clusterNeeds(flags: RunnerFlags): Requirement[] {
   const { context, namespace, values } = flags;
   const kubectl = shellCommand(['kubectl', ...placeOptions({ context, namespace })]);
   const place = placeOptions({ context, namespace, values });
-  const doctor = shellCommand(['skep', 'doctor', 'kubernetes', '--image', 'IMAGE', ...place]);
+  const doctor = shellCommand(['skep', 'doctor', 'kubernetes', '--registry', 'REGISTRY', ...place]);
   const beAdmin = `${kubectl} create rolebinding skep-user --clusterrole admin --user USER`;
   const createNamespace = `${kubectl} create namespace ${shellCommand([flags.namespace ?? 'NAMESPACE'])}`;
   return [
@@ -74,12 +89,7 @@ function clusterNeeds(flags: RunnerFlags): Requirement[] {
     clusterNeed(flags, 'rights', 'the rights to install the chart, or to use an installed one', beAdmin),
     clusterNeed(flags, 'values', 'valid values for the chart'),
     clusterNeed(flags, 'storage', 'a volume for the control API', `${kubectl} get storageclasses`),
-    clusterNeed(
-      flags,
-      'image',
-      'an image that the cluster can run',
-      `docker build -t IMAGE . && docker push IMAGE && ${doctor}`,
-    ),
+    clusterNeed(flags, 'image', 'an image that the cluster can run', doctor),
   ];
 }
 

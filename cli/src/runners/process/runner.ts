@@ -12,6 +12,7 @@ import {
   USE_THE_CONTAINER,
 } from '@skep/linux/computer';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import { localPlatform } from '../interface/platform.ts';
 import { after, type Requirement, succeeds } from '../interface/requirement.ts';
 import { localRunner } from '../shared/local/local-runner.ts';
 import type { OwnMachines } from '../shared/local/own-machines.ts';
@@ -48,6 +49,7 @@ export const processRunner = localRunner({
   name: 'process',
   nodeIs: 'a process',
   requirements: () => [stateFolder, ...systemRequirements()],
+  platform: () => localPlatform,
   choice: () => ({ name: 'process' }),
   abilities,
   countSharedAgents: ({ plan, programs }) =>

@@ -2,6 +2,7 @@ import { runnerAbilities } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
 import { version } from '@skep/host/version';
 import { builtFile } from '../../basics/programs.ts';
+import { localPlatform } from '../interface/platform.ts';
 import type { RunEstimate, Runner } from '../interface/runner.ts';
 
 const MiB = 2 ** 20;
@@ -10,6 +11,7 @@ const simMs = { base: 1_500, perNodeSecond: 1.5, perMiB: 4.5, perConnection: 3.3
 
 export const simRunner: Runner = {
   name: 'sim',
+  platform: () => localPlatform,
   nodeIs: 'simulated',
   abilities: runnerAbilities.sim!,
   requirements: () => [],

@@ -48,11 +48,11 @@ async function runOnce(
   { interrupts }: Context,
   server: RemoteSession,
   remote: RemoteStudy,
-  { packs }: ScenarioPlan,
+  { packs, builds }: ScenarioPlan,
   { scenario, seed, listener, jobs, onLive }: RunOptions & { readonly jobs?: number },
 ): Promise<RunRecord> {
   let record: RunRecord | undefined;
-  await remote.create({ scenario, seed, repeats: 1, packs, jobs });
+  await remote.create({ scenario, seed, repeats: 1, packs, builds, jobs });
   await remote.follow({
     onProgress({ cluster, progress = {} }) {
       onLive?.({ server, cluster });
@@ -119,12 +119,12 @@ export async function runStudyRemotely(
     if (earlier && (await earlier.exists()))
       await earlier.follow(collector(session, earlier, folder, missing, options));
     if (missing.size > 0) {
-      const { packs } = runs[0]!.variant.plan;
+      const { packs, builds } = runs[0]!.variant.plan;
       await sendPacks(session.api, packs, context.interrupts.signal);
       const id = newId();
       const remote = open(id);
       writeFileSync(pending, id, { flush: true });
-      await remote.create({ scenario, seed, vary, repeats, packs, jobs, only: [...missing.keys()] });
+      await remote.create({ scenario, seed, vary, repeats, packs, builds, jobs, only: [...missing.keys()] });
       await remote.follow(collector(session, remote, folder, missing, options));
     }
   });
