@@ -7,6 +7,7 @@ cluster:
   groups:
     store:
       count: 3
+      build: .
       command: |
         for peer in $SKEP_PEERS; do members="$members${members:+,}$peer=http://$peer:2380"; done
         exec etcd --name $SKEP_ADDRESS --data-dir $SKEP_DATA/etcd --initial-cluster $members --pre-vote \

@@ -1,6 +1,6 @@
 name: gossipsub-hunt
 question: Does every node get the messages again after a fault?
-setup: CGO_ENABLED=0 go build -o bin/node .
+setup: CGO_ENABLED=0 GOOS=linux GOARCH=$SKEP_ARCH go build -o bin/node .
 cluster:
   groups:
     node:

@@ -3,7 +3,7 @@ question: What do mesh degree and churn do to reach, delay and duplicates?
 description: |
   160 go-libp2p nodes in eight regions have eight neighbours on average. Gossipsub forwards each message to about D of them.
   With churn, about 15 nodes crash within half a minute, and each returns after about 10 s.
-setup: CGO_ENABLED=0 go build -o bin/node .
+setup: CGO_ENABLED=0 GOOS=linux GOARCH=$SKEP_ARCH go build -o bin/node .
 
 cluster:
   groups:

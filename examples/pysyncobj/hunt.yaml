@@ -7,6 +7,7 @@ cluster:
   groups:
     store:
       count: 3
+      build: .
       files: [server.py, lib]
       env: { PYTHONPATH: lib }
       command: [python3, server.py]

@@ -8,6 +8,7 @@ cluster:
   groups:
     redis:
       count: 3
+      build: .
       files: [redis.sh, sentinel.sh]
       command: sh sentinel.sh & exec sh redis.sh
       env: { MIN_REPLICAS: 0 }

@@ -1,12 +1,12 @@
 name: syncthing-move
 question: How long does Syncthing need to recover, after a node has got a new address?
-setup: sh make-keys.sh
 
 cluster:
   groups:
     store:
       count: 3
-      files: [start.sh, keys, report.sh]
+      build: .
+      files: [start.sh, report.sh]
       command: sh report.sh & exec sh start.sh
       ready: { log: has all files, within: 2m }
 

@@ -1,12 +1,12 @@
 name: syncthing
 question: Does every file reach every node of Syncthing, after a partition, a crash and a pause?
-setup: sh make-keys.sh
 
 cluster:
   groups:
     store:
       count: 3
-      files: [start.sh, keys]
+      build: .
+      files: [start.sh]
       command: [sh, start.sh]
       ready: { log: Ready to synchronize }
 

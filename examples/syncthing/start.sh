@@ -3,13 +3,12 @@
 set -e
 home=$SKEP_DATA/syncthing
 mkdir -p "$home" "$SKEP_DATA/shared/.stfolder"
-cp "keys/$SKEP_SLOT/cert.pem" "keys/$SKEP_SLOT/key.pem" "$home"
+[ -e "$home/key.pem" ] || syncthing generate --home "$home" --no-default-folder --skip-port-probing
 
-devices=
-for key in keys/*; do
-  node=$(basename "$key")
-  devices="$devices<device id=\"$(cat "$key/id")\"><address>tcp://$node:22000</address></device>"
-done
+# Each node shares its device ID as a tag, and waits for those of the others.
+echo "{\"tags\": {\"id\": \"$(syncthing serve --home "$home" --device-id)\"}}"
+until jq -e 'all(.tags.id)' "$SKEP_NODES" >/dev/null; do sleep 0.2; done
+devices=$(jq -r '.[] | "<device id=\"\(.tags.id)\"><address>tcp://\(.name):22000</address></device>"' "$SKEP_NODES")
 
 cat >"$home/config.xml" <<END
 <configuration version="36">

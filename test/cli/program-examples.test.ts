@@ -19,6 +19,7 @@ import { promisify } from 'node:util';
 import { runCli } from 'skep/testing';
 import { afterAll, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { runGossipsub, runRedis } from './portable-examples.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-examples-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -45,6 +46,17 @@ async function copyExample(name: string) {
   };
   return { scenario, runWith };
 }
+
+it("runs the README's Redis scenario, and says that it did not use the Dockerfile", async () => {
+  const { warnings } = await runRedis((args) => runCli(args, join(directory, 'state')), { builds: false });
+  expect(warnings).toContain(
+    "The Dockerfile of redis was not used. Its nodes ran this computer's own programs.",
+  );
+}, 240_000);
+
+it('runs the small gossipsub of all runners', async () => {
+  await runGossipsub((args) => runCli(args, join(directory, 'state')));
+}, 600_000);
 
 it('cuts off the leader of etcd, which interrupts the writes', async () => {
   const { faults, metrics } = await run(join(examples, 'etcd/scenario.yaml'));

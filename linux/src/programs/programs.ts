@@ -91,7 +91,7 @@ export class ProgramNotFound extends Error {
   constructor(command: string, ownPath?: string) {
     super(
       ownPath === undefined
-        ? `${command} is not installed on this node. Install it, or use an image that has it.`
+        ? `${command} is not installed on this node. On processes, install it on this computer. On the other runners, install it in a Dockerfile, and name that folder in \`build\`.`
         : `${command} is not in the PATH that env sets. To keep the node's folders, write '${ownPath}:$PATH'.`,
     );
   }

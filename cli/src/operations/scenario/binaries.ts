@@ -20,7 +20,7 @@ const EI_OSABI_OFFSET = 7;
 const machOSigns = ['cffaedfe', 'cafebabe'];
 
 /** Names the machines that a file was compiled for, such as `Linux on arm64`. Undefined if it is no known binary. */
-export function targetOfBinary(header: Buffer): string | undefined {
+function targetOfBinary(header: Buffer): string | undefined {
   if (header.length < HEADER_BYTES) return undefined;
   const sign = header.toString('hex', 0, 4);
   if (machOSigns.includes(sign)) return 'macOS';

@@ -13,7 +13,7 @@ import { CliError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 
 /** The repository of the images that groups get from `build`. */
-export const BUILD_REPOSITORY = 'skep-build';
+const BUILD_REPOSITORY = 'skep-build';
 const TAG_HASH_CHARACTERS = 24;
 const QEMU_ADVICE =
   'To build for another architecture, the engine needs BuildKit and QEMU (on Debian, docker-buildx and qemu-user-static).';

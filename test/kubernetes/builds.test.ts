@@ -1,0 +1,88 @@
+/** Skep builds its own image and that of a group, and the cluster pulls both from a real registry. */
+import { spawn } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCli } from 'skep/testing';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
+import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
+import { createNamespace, run } from './cluster.ts';
+
+const REGISTRY = '127.0.0.1:5108';
+const folder = mkdtempSync(join(tmpdir(), 'skep-registry-'));
+const cleanups: (() => unknown)[] = [() => rmSync(folder, { recursive: true })];
+
+/**
+ * Docker and containerd accept plain HTTP only on loopback. So Docker and each Kubernetes node get a registry in their
+ * own network, and all three serve one folder.
+ */
+beforeAll(async () => {
+  const config = {
+    version: '0.1',
+    storage: { filesystem: { rootdirectory: folder } },
+    http: { addr: REGISTRY },
+  };
+  writeFileSync(join(folder, 'config.json'), JSON.stringify(config));
+  const nodes = [1, 2].map((n) =>
+    readFileSync(join(process.env.SKEP_TEST_CLUSTER!, `node${n}/pid`), 'utf8').trim(),
+  );
+  for (const pid of [await run('pgrep', ['--newest', '--exact', 'dockerd']), ...nodes]) {
+    const command = ['--net', `--target=${pid}`, 'docker-registry', 'serve', join(folder, 'config.json')];
+    const registry = spawn('nsenter', command, { stdio: 'ignore' });
+    cleanups.push(() => registry.kill());
+  }
+  if (imageExists(PUBLIC_BASE_IMAGE)) return;
+  await run('docker', ['tag', BASE_IMAGE, PUBLIC_BASE_IMAGE]);
+  cleanups.push(() => run('docker', ['image', 'rm', PUBLIC_BASE_IMAGE]));
+});
+
+afterAll(async () => {
+  for (const cleanup of cleanups.reverse()) await cleanup();
+});
+
+async function runWithRegistry(args: string[]) {
+  const { name, remove } = await createNamespace('privileged');
+  const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
+  return runCli([...args, ...options], join(folder, 'state')).finally(remove);
+}
+
+it("runs the README's Redis scenario", { timeout: 1_200_000 }, async () => {
+  const { images } = await runRedis(runWithRegistry, { builds: true });
+  const repositories = Object.keys(images).map((name) => name.replace(/:[^:]*$/, ''));
+  expect(repositories.sort()).toEqual([`${REGISTRY}/lab/skep`, `${REGISTRY}/lab/skep-build`]);
+});
+
+it('runs gossipsub with its topology', { timeout: 1_200_000 }, () => runGossipsub(runWithRegistry));
+
+it('refuses a build without a registry, before it contacts the cluster', async () => {
+  const scenario = join(import.meta.dirname, '../../examples/redis-sentinel/hunt.yaml');
+  const { code, stderr } = await runCli(
+    ['run', scenario, '--runner', 'kubernetes', '--dry-run'],
+    join(folder, 'state'),
+  );
+  expect([code, stderr]).toEqual([2, expect.stringContaining('Name it with --registry')]);
+});
+
+it('says so if the engine cannot build for the architecture of the cluster', async () => {
+  const other = process.arch === 'arm64' ? 'amd64' : 'arm64';
+  writeFileSync(join(folder, 'values.yaml'), `nodeSelector: { kubernetes.io/arch: ${other} }`);
+  const app = mkdtempSync(join(folder, 'app-'));
+  writeFileSync(join(app, 'Dockerfile'), `FROM ${BASE_IMAGE}\nRUN true`);
+  const cluster = { groups: { app: { build: '.', command: 'sleep 9' } } };
+  writeFileSync(
+    join(app, 'app.yaml'),
+    JSON.stringify({ name: 'app', setup: 'echo for $SKEP_ARCH', cluster, for: '1s' }),
+  );
+  const { code, stderr } = await runWithRegistry([
+    'run',
+    join(app, 'app.yaml'),
+    '--values',
+    join(folder, 'values.yaml'),
+  ]);
+  expect(stderr).toContain(`for ${other}\n`);
+  expect([code, stderr]).toEqual([
+    9,
+    expect.stringContaining(`The nodes run on ${other}, but this Docker engine`),
+  ]);
+}, 240_000);
