@@ -8,7 +8,7 @@ const folder = mkdtempSync(join(tmpdir(), 'skep-binaries-'));
 mkdirSync(join(folder, 'bin'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** The first bytes of programs that Go 1.26 compiled. */
+/** The first bytes of programs for these machines. */
 const headers = {
   'Linux on amd64': '7f454c4602010100000000000000000002003e00',
   'Linux on arm64': '7f454c460201010000000000000000000200b700',
