@@ -9,9 +9,12 @@ import { runInGuest } from './guest.ts';
 
 const [ONE, OTHER, API] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
 const HARDWARE_ADDRESS = '02:00:00:00:00:01';
+// With IPv6, each new device would send router solicitations at random times, and the counters would include them.
+const NO_IPV6 = 'sysctl -w net.ipv6.conf.default.disable_ipv6=1';
 const lines = [
   `/tools/ip netns add one
   /tools/ip netns add other
+  nsenter -n/run/netns/one ${NO_IPV6}
   /tools/ip -n one link add eth0 address ${HARDWARE_ADDRESS} type veth peer name eth0 netns other
   /tools/ip -n one address add ${ONE}/24 dev eth0
   /tools/ip -n other address add ${OTHER}/24 dev eth0

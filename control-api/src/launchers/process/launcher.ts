@@ -12,7 +12,7 @@ import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'no
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { type AgentConfig, needsRoot, runnerAbilities } from '@skep/contract';
+import { type Abilities, type AgentConfig, needsRoot, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/host/timing';
@@ -82,7 +82,7 @@ const networkRefusal = (output: string) =>
   );
 
 export class ProcessLauncher implements Launcher {
-  readonly abilities = { ...runnerAbilities.process, ...computerProblems };
+  readonly abilities: Abilities = { ...runnerAbilities.process, ...computerProblems };
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
