@@ -198,7 +198,6 @@ function runnerTable(): string {
     simulates: ['The policy `eigentrust`, and power cuts for BitTorrent nodes'],
     cutsPower: ['[Power cuts](programs.md#power-cuts) for programs'],
     spareNetwork: ['[New addresses](programs.md#new-addresses) for programs'],
-    isolatesNodes: ['A topology'],
     switchesUsers: ['Another user for a program'],
     placesMachines: ['Instance types and zones'],
   };

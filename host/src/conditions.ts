@@ -18,7 +18,10 @@ export interface LinkConditions {
 }
 
 export interface PathConditions {
-  /** IP literals of the remote hosts. */
+  /**
+   * IP literals of the remote hosts. The kernel also takes ranges such as `10.0.0.4-10.0.0.254`. Ranges must
+   * follow all single hosts, and must not overlap.
+   */
   readonly with: 'any' | readonly string[];
   /** One-way delay of outgoing traffic. The round-trip time grows by the same amount. */
   readonly delayMs?: number;

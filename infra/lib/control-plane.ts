@@ -107,6 +107,7 @@ export class ControlPlane extends Construct {
       SKEP_TEARDOWN_FUNCTION: teardown.functionName,
       SKEP_EVENTS_QUEUE: this.events.queue.queueUrl,
       SKEP_SUBNETS: stack.toJsonString(selectNodeSubnets(network)),
+      SKEP_PEER_SUBNETS: stack.toJsonString(selectNodeSubnets(network, 'peerSubnets')),
       SKEP_PUBLIC_URL: `https://${this.name}:${PORT}`,
     };
 

@@ -173,6 +173,7 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
       teardownFunction: required(env, 'SKEP_TEARDOWN_FUNCTION'),
       eventsQueue: required(env, 'SKEP_EVENTS_QUEUE'),
       subnets: jsonIn(env, 'SKEP_SUBNETS', z.array(NodeSubnet).min(1)),
+      peerSubnets: jsonIn(env, 'SKEP_PEER_SUBNETS', z.array(NodeSubnet).min(1)),
       onError,
     },
   );

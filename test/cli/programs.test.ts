@@ -222,6 +222,16 @@ it('refuses programs in the simulator, and content that they would not download'
   expect((await run('content', { command: 'true' }, { content })).said).toContain('downloads no content');
 });
 
+it('lists all other programs as neighbours, if there is no topology', async () => {
+  const script = 'test "$SKEP_NEIGHBOURS" = "$(echo $SKEP_PEERS | sed "s/$SKEP_ADDRESS//" | xargs)"';
+  const { code, said } = await run(
+    'all',
+    { count: 3, command: 'sleep 600' },
+    { timeline: [{ at: '0s', script }] },
+  );
+  expect(code, said).toBe(0);
+});
+
 it('answers questions to the name server at once, also during a partition', async () => {
   writeFileSync(
     at('ask.mjs'),

@@ -37,8 +37,6 @@ export interface Abilities {
   readonly readsImages?: boolean;
   /** Whether a machine's disk always ends with it. */
   readonly losesDisks?: boolean;
-  /** Whether a node can drop all packets from outside the cluster. On AWS, its instance needs them. */
-  readonly isolatesNodes?: boolean;
   readonly placesMachines?: boolean;
   /** The default of a cluster's `orphanMs`, for a runner that needs minutes to replace its control API. */
   readonly orphanMs?: number;
@@ -92,7 +90,6 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     runsPrograms: true,
     hasExtraAddresses: true,
     loopback: true,
-    isolatesNodes: true,
     cutsPower: true,
     keepsData: true,
     switchesUsers: true,
@@ -100,7 +97,6 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   },
   docker: {
     ...containers,
-    isolatesNodes: true,
     readsImages: true,
     switchesUsers: true,
     isLocal: true,
@@ -109,7 +105,6 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   kubernetes: {
     ...containers,
     losesDisks: true,
-    isolatesNodes: true,
     kernelNeedsRights: true,
     usesImage: true,
     usesChart: true,

@@ -1,4 +1,5 @@
 /** Merges the layers of conditions that apply to a machine: the base network and each active fault. */
+import { ipv4Number } from '../aws/ipv4.ts';
 import type { Conditions, DiskConditions, PathConditions } from './conditions.ts';
 
 type Path = Omit<PathConditions, 'with'>;
@@ -36,22 +37,34 @@ function lookup(paths: readonly PathConditions[]): Lookup {
 /** Remotes with equal conditions share an entry, so a partition of 1,000 nodes needs only one entry. */
 function combinePaths(layers: readonly Lookup[]): PathConditions[] | undefined {
   const others = combinePath(layers.flatMap((layer) => layer.others ?? []));
-  const othersKey = JSON.stringify(others);
-  const groups = new Map<string, { path: Path; remotes: string[] }>();
-  for (const remote of new Set(layers.flatMap((layer) => [...layer.byRemote.keys()]))) {
-    const path = combinePath(layers.flatMap((layer) => layer.byRemote.get(remote) ?? layer.others ?? []));
+  const remotes = [...new Set(layers.flatMap((layer) => [...layer.byRemote.keys()]))];
+  const ranges = remotes.filter(isRange);
+  const pathTo = (remote: string, range = remote) =>
+    combinePath(
+      layers.flatMap(({ byRemote, others }) => byRemote.get(remote) ?? byRemote.get(range) ?? others ?? []),
+    );
+  const groups = new Map<string, Path & { with: string[] }>();
+  for (const host of remotes.filter((remote) => !isRange(remote))) {
+    const range = ranges.find((each) => contains(each, host));
+    const path = pathTo(host, range);
     const key = JSON.stringify(path);
-    if (key === othersKey) continue;
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, { path, remotes: [remote] });
-    else group.remotes.push(remote);
+    if (key === JSON.stringify(range ? pathTo(range) : others)) continue;
+    if (!groups.has(key)) groups.set(key, { with: [], ...path });
+    groups.get(key)!.with.push(host);
   }
-  const paths: PathConditions[] = [...groups.values()].map(({ path, remotes }) => ({
-    with: remotes,
-    ...path,
-  }));
-  if (othersKey !== '{}') paths.push({ with: 'any', ...others });
+  const paths: PathConditions[] = [
+    ...groups.values(),
+    ...ranges.map((range) => ({ with: [range], ...pathTo(range) })),
+  ];
+  if (Object.keys(others).length > 0) paths.push({ with: 'any', ...others });
   return paths.length === 0 ? undefined : paths;
+}
+
+const isRange = (remote: string) => remote.includes('-');
+
+function contains(range: string, host: string): boolean {
+  const [first, last] = range.split('-').map(ipv4Number);
+  return first! <= ipv4Number(host) && ipv4Number(host) <= last!;
 }
 
 function combinePath(paths: readonly Path[]): Path {

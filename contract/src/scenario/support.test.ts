@@ -104,7 +104,7 @@ it.each([
     undefined,
   ],
   [{}, { network: { topology: 'line' } }, 'process', 'network.topology'],
-  [app, { network: { topology: 'line' } }, 'aws', 'network.topology'],
+  [app, { network: { topology: 'line' } }, 'aws', undefined],
   [app, { network: { topology: { random: 2, groups: ['ap'] } } }, 'docker', 'network.topology'],
   [app, { network: { topology: { random: 2, shape: 'line' } } }, 'docker', 'network.topology'],
   [app, { network: { topology: { edges: [['app-1', 'app-2']] } } }, 'docker', 'network.topology'],

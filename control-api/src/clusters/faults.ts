@@ -51,6 +51,7 @@ export class Faults {
     this.#networkContext = {
       controlApiHosts: [],
       modelsNetwork: components.launcher.modelsNetwork ?? false,
+      nodeRanges: components.launcher.nodeRanges,
     };
   }
 

@@ -32,6 +32,8 @@ export interface NetworkContext {
   readonly controlApiHosts: readonly string[];
   /** True if the launcher already applies the spec's network, as the simulator does. */
   readonly modelsNetwork: boolean;
+  /** See `Launcher.nodeRanges`. */
+  readonly nodeRanges?: readonly string[] | undefined;
 }
 
 type Path = Omit<PathConditions, 'with'>;
@@ -48,7 +50,7 @@ export function baseConditions(
   network: NetworkSpec,
   state: ClusterState,
   slot: SlotRow,
-  { controlApiHosts, modelsNetwork }: NetworkContext,
+  { controlApiHosts, modelsNetwork, nodeRanges }: NetworkContext,
 ): Conditions {
   if (modelsNetwork) return {};
   const link = linkOf(network, state.about.spec, slot.slot);
@@ -60,9 +62,9 @@ export function baseConditions(
   const isInGraph = graphOf(state)?.includes(slot.slot);
   const uniform = typeof network.latencyMs === 'number' && !isInGraph;
   // A node of a graph drops all unknown senders. A list of senders to drop would miss a node that has just joined or moved.
-  const toUnlisted: Path = isInGraph
-    ? { cut: 'both' }
-    : pathTo(uniform ? (network.latencyMs as number) : undefined);
+  const toUnlisted: PathConditions = isInGraph
+    ? { with: nodeRanges ?? 'any', cut: 'both' }
+    : { with: 'any', ...pathTo(uniform ? (network.latencyMs as number) : undefined) };
   const paths: PathConditions[] = [
     ...pathTowards(hostsOf([slot.slot], state), {}),
     ...pathTowards(controlApiHosts, toControlApi),
@@ -72,7 +74,7 @@ export function baseConditions(
           with: hosts,
           ...pathTo(delayMs),
         }))),
-    { with: 'any', ...toUnlisted },
+    toUnlisted,
   ];
   const shaped = paths.some(({ with: _, ...path }) => Object.keys(path).length > 0);
   return { ...(link === undefined ? {} : { link }), ...(shaped ? { paths } : {}) };

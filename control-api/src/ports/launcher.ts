@@ -114,6 +114,11 @@ export interface Launcher {
    * Whether the runner applies the cluster's network conditions, so that nodes need not shape their traffic.
    */
   readonly modelsNetwork?: boolean;
+  /**
+   * The ranges that hold the addresses of all nodes, such as `10.0.0.4-10.0.0.254`. A topology drops only senders
+   * in them. Set this if a machine needs packets from outside the cluster.
+   */
+  readonly nodeRanges?: readonly string[];
   /** Implemented by launchers that run a group's image, but never pull or build one. */
   hasImage?(image: string): Promise<boolean>;
   /** The image of each container in a cluster. */

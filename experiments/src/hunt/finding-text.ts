@@ -55,7 +55,7 @@ const variables: Record<string, string> = {
   SKEP_DATA: "the node's data folder, which is empty at first",
   SKEP_GENERATION: '1 at the first start of the program, 2 at the second, and so on',
   SKEP_INDEX: "the node's position in its group, from 0",
-  SKEP_NEIGHBOURS: 'the addresses of the nodes to which it has edges',
+  SKEP_NEIGHBOURS: 'the addresses of the nodes that it can reach',
   SKEP_PEERS: 'the addresses of all nodes of the group',
   SKEP_SLOT: "the node's name, which is also its host name",
 };

@@ -12,6 +12,8 @@ import {
   ClusterUid,
   ConsoleAnswer,
   type DeployRequest,
+  hostRange,
+  ipv4Text,
   LaunchAnswer,
   type LaunchOutcome,
   ListAnswer,
@@ -57,6 +59,8 @@ export interface AwsLauncherOptions {
   /** URL of the SQS queue that receives events about stopped and terminated instances. */
   readonly eventsQueue: string;
   readonly subnets: readonly NodeSubnet[];
+  /** The subnets in which EC2 chooses the addresses. Only a topology needs them. */
+  readonly peerSubnets?: readonly NodeSubnet[];
   /** Receives errors from background work. */
   readonly onError?: (message: string) => void;
 }
@@ -100,6 +104,7 @@ export class AwsLauncher implements Launcher {
    */
   readonly maxConcurrency = 100;
   readonly abilities = runnerAbilities.aws;
+  readonly nodeRanges: readonly string[];
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
   readonly #functions: AwsFunctions;
@@ -121,6 +126,10 @@ export class AwsLauncher implements Launcher {
     const { clock, sqs } = components;
     this.#clock = clock;
     this.#options = options;
+    // A host range leaves out the router of its subnet, which renews the instance's DHCP lease.
+    this.nodeRanges = [...options.subnets, ...(options.peerSubnets ?? [])]
+      .map(({ cidr }) => hostRange(cidr))
+      .map(({ first, count }) => `${ipv4Text(first)}-${ipv4Text(first + count - 1)}`);
     this.#functions = new AwsFunctions(components);
     this.#addresses = new AwsAddresses({ clock }, options);
     const launches = (everyMs: number) =>
