@@ -31,6 +31,18 @@ describe('the OpenAPI document', () => {
     for (const [, kind, name] of references) expect(document.components[kind!][name!], name).toBeDefined();
   });
 
+  it('names every object in a union, because openapi-python-client drops the others', () => {
+    const members: { properties?: object }[] = [];
+    JSON.stringify(document, (key, value) => {
+      if (key === 'oneOf' || key === 'anyOf') members.push(...value);
+      return value;
+    });
+    expect(members.filter(({ properties }) => properties).length).toBe(0);
+    expect(document.components.schemas.Fault.oneOf).toContainEqual({
+      $ref: '#/components/schemas/FaultCrash',
+    });
+  });
+
   it('makes fields with defaults optional in requests and required in responses', () => {
     const { ClusterSpec: output, ClusterSpecInput: input } = document.components.schemas;
     expect(input.required).toEqual(['name']);

@@ -35,10 +35,13 @@ const successTexts: Record<Endpoint['status'], string> = {
 /** `version` is the control API's version. */
 export function openApiDocument(version: string): { [key: string]: Json } {
   const inputs = inputForms();
+  const schemas = componentSchemas(inputs);
+  const nameMembers = memberNamer(schemas);
+  for (const [id, schema] of Object.entries(schemas)) schemas[id] = nameMembers(schema, id);
   const paths: Record<string, Record<string, Json>> = {};
   for (const name of names) {
     const { path, method } = endpoints[name];
-    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(name, inputs) };
+    paths[path] = { ...paths[path], [method.toLowerCase()]: nameMembers(operationOf(name, inputs), name) };
   }
   return {
     openapi: '3.1.0',
@@ -54,7 +57,7 @@ export function openApiDocument(version: string): { [key: string]: Json } {
     paths,
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
-      schemas: componentSchemas(inputs),
+      schemas,
       responses: errorResponses(),
       examples: problemExamples(),
     },
@@ -170,6 +173,48 @@ function componentSchemas(inputs: Schemas): Schemas {
   ]);
   return { ...registered('output'), ...Object.fromEntries(renamed) };
 }
+
+/**
+ * Returns a function that moves the objects in unions to `schemas`, and refers to them. Some generators of clients
+ * drop a member that has no name. Equal members share one name.
+ */
+function memberNamer(schemas: Schemas): (value: Json, owner: string) => Json {
+  const ids = new Map<string, string>();
+  const named = (member: Schemas, owner: string, field: string): Json => {
+    const schema = visit(member, owner, field);
+    if (member.properties === undefined) return schema;
+    const text = JSON.stringify(schema);
+    if (!ids.has(text)) {
+      const name = pascalCase(`${owner}-${field}-${labelOf(member)}`);
+      let id = name;
+      for (let count = 2; id in schemas; count++) id = `${name}${count}`;
+      ids.set(text, id);
+      schemas[id] = schema;
+    }
+    return { $ref: reference(ids.get(text)!) };
+  };
+  const visit = (value: Json, owner: string, field = ''): Json => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+    return mapValues(value, (part, key) => {
+      if (key === 'oneOf' || key === 'anyOf')
+        return (part as Schemas[]).map((each) => named(each, owner, field));
+      if (key === 'properties') return mapValues(part as Schemas, (each, name) => visit(each, owner, name));
+      return visit(part, owner, field);
+    });
+  };
+  return visit;
+}
+
+/** The word that tells a member from the others: its `kind`, or else the name of its first field. */
+function labelOf({ properties, required }: Schemas): Json {
+  const fields = properties as Record<string, Schemas>;
+  return fields.kind?.const ?? (required as string[] | undefined)?.[0] ?? Object.keys(fields)[0];
+}
+
+const pascalCase = (text: string) => text.replace(/(?:^|-+)(\w)/g, (_, first) => first.toUpperCase());
+
+const mapValues = (object: Schemas, change: (value: Json, key: string) => Json): Schemas =>
+  Object.fromEntries(Object.entries(object).map(([key, value]) => [key, change(value, key)]));
 
 /** Registered schemas whose input form differs from the output form in more than strictness. */
 function inputForms(): Schemas {

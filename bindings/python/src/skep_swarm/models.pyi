@@ -16,6 +16,17 @@ class Address(TypedDict):
     port: int
 
 
+class BuiltImage(TypedDict):
+    sha256: str
+    """
+    The SHA-256 of the pack that has the folder’s content.
+    """
+    image: str
+    """
+    The image that was built from this pack.
+    """
+
+
 class ClusterFileGroupsReady(TypedDict):
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
@@ -278,21 +289,6 @@ class MachinePlacement(TypedDict):
     zone: NotRequired[str]
 
 
-class NetworkSpecLatencyMs(TypedDict):
-    """
-    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
-    """
-
-    minMs: float
-    """
-    Min one-way latency.
-    """
-    maxMs: float
-    """
-    Max one-way latency.
-    """
-
-
 class NetworkSpecLinksDefault(TypedDict):
     """
     Link rates for machines that have no other entry.
@@ -361,6 +357,17 @@ class NetworkSpecLinks(TypedDict):
     bySlot: NotRequired[dict[SlotName, NetworkSpecLinksBySlot]]
     """
     Link rates per slot. An entry replaces all others.
+    """
+
+
+class NetworkSpecLatencyMsMinMs(TypedDict):
+    minMs: float
+    """
+    Min one-way latency.
+    """
+    maxMs: float
+    """
+    Max one-way latency.
     """
 
 
@@ -475,52 +482,44 @@ class ProgramStatus(TypedDict):
     """
 
 
-class ReasonReasonRange(TypedDict):
-    low: float
-    high: float
-    count: int
-    observations: NotRequired[int]
+class ReasonGrowth(TypedDict):
+    kind: Literal['growth']
+    tookMs: NotRequired[float]
 
 
-class ReasonReason(TypedDict):
-    kind: Literal['in-bounds']
-    range: ReasonReasonRange
-    reachedAtMs: NotRequired[float]
-    isLost: NotRequired[bool]
-
-
-class ReasonReason1(TypedDict):
+class ReasonHeld(TypedDict):
     kind: Literal['held']
     every: Literal['value', 'sample']
     count: NotRequired[int]
 
 
-class ReasonReason6(TypedDict):
-    kind: Literal['growth']
-    tookMs: NotRequired[float]
-
-
-class ReasonReason7Range(TypedDict):
+class ReasonInBoundsRange(TypedDict):
     low: float
     high: float
     count: int
     observations: NotRequired[int]
 
 
-class ReasonReason9(TypedDict):
-    kind: Literal['workload']
-    problem: str
-    message: str
-    isReadEmpty: NotRequired[bool]
+class ReasonInBounds(TypedDict):
+    kind: Literal['in-bounds']
+    range: ReasonInBoundsRange
+    reachedAtMs: NotRequired[float]
+    isLost: NotRequired[bool]
 
 
-class ReasonReason10(TypedDict):
+class ReasonInvariant(TypedDict):
+    kind: Literal['invariant']
+    invariant: str
+    detail: str
+
+
+class ReasonMessages(TypedDict):
     kind: Literal['messages']
     problem: Literal['unreached', 'too-few']
     message: str
 
 
-class ReasonReason11(TypedDict):
+class ReasonProgram(TypedDict):
     kind: Literal['program']
     message: str
     cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
@@ -528,10 +527,18 @@ class ReasonReason11(TypedDict):
     crash: NotRequired[str]
 
 
-class ReasonReason13(TypedDict):
-    kind: Literal['invariant']
-    invariant: str
-    detail: str
+class ReasonRecoveryRange(TypedDict):
+    low: float
+    high: float
+    count: int
+    observations: NotRequired[int]
+
+
+class ReasonWorkload(TypedDict):
+    kind: Literal['workload']
+    problem: str
+    message: str
+    isReadEmpty: NotRequired[bool]
 
 
 class RecordedDetail(TypedDict):
@@ -888,7 +895,11 @@ class ClusterFileGroups(TypedDict):
     """
     image: NotRequired[str]
     """
-    The image that runs `command`, or else its own command. On Docker, pull or build it first.
+    The image that runs `command`, or else its own command. On Docker, pull it first.
+    """
+    build: NotRequired[str]
+    """
+    A folder with a Dockerfile, such as `.`. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
     """
     files: NotRequired[list[str]]
     """
@@ -1185,7 +1196,11 @@ class ClusterSpecGroups(TypedDict):
     """
     image: NotRequired[str]
     """
-    The image that runs `command`, or else its own command. On Docker, pull or build it first.
+    The image that runs `command`, or else its own command. On Docker, pull it first.
+    """
+    build: NotRequired[str]
+    """
+    A folder with a Dockerfile, such as `.`. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
     """
     files: NotRequired[list[ClusterSpecGroupsFile]]
     """
@@ -1292,34 +1307,7 @@ class Download(TypedDict):
     """
 
 
-class FaultFault1(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['stop']
-    """
-    Sends SIGTERM to all processes of a program, and SIGKILL after 10 s.
-    """
-    nodes: list[SlotName]
-    """
-    The affected nodes. This fault does not support the control API.
-    """
-    forMs: NotRequired[int]
-    """
-    Time until the program starts again. Without it, the program stays down.
-    """
-    disk: NotRequired[Literal['keep', 'lose']]
-    """
-    Whether the program comes back with its data. By default, it does.
-    """
-
-
-class FaultFault6(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
+class FaultClock(TypedDict):
     kind: Literal['clock']
     """
     Shifts the wall clock. Monotonic time is not affected.
@@ -1338,11 +1326,7 @@ class FaultFault6(TypedDict):
     """
 
 
-class FaultFault7(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
+class FaultDisk(TypedDict):
     kind: Literal['disk']
     """
     Makes the disk full, slow or unreliable.
@@ -1381,11 +1365,7 @@ class FaultFault7(TypedDict):
     """
 
 
-class FaultFault8(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
+class FaultMove(TypedDict):
     kind: Literal['move']
     """
     Gives the node of a program a new IP address. The old one is silent, and the program is not told.
@@ -1402,6 +1382,71 @@ A slot, for instance bootstrap-2, or control-api.
 """
 
 
+FaultPartition = TypedDict(
+    'FaultPartition',
+    {
+        'kind': Literal['partition'],
+        'nodes': list[FaultNode],
+        'from': NotRequired[list[FaultNode]],
+        'way': Literal['both', 'in', 'out'],
+        'forMs': int,
+    },
+)
+
+
+class FaultPause(TypedDict):
+    kind: Literal['pause']
+    """
+    Freezes a machine, or all processes of a program, then resumes them.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    forMs: int
+    """
+    Duration of the fault.
+    """
+
+
+class FaultRestart(TypedDict):
+    kind: Literal['restart']
+    """
+    Kills a program and starts it again, also one that is down. On other nodes, kills the machine and starts the slot's next generation, even if `heal` excludes its role.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    disk: Literal['keep', 'lose']
+    """
+    Whether the node keeps or loses its data.
+    """
+    power: NotRequired[bool]
+    """
+    If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.
+    """
+
+
+class FaultStop(TypedDict):
+    kind: Literal['stop']
+    """
+    Sends SIGTERM to all processes of a program, and SIGKILL after 10 s.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    forMs: NotRequired[int]
+    """
+    Time until the program starts again. Without it, the program stays down.
+    """
+    disk: NotRequired[Literal['keep', 'lose']]
+    """
+    Whether the program comes back with its data. By default, it does.
+    """
+
+
 class MachineId(TypedDict):
     """
     Identifies a machine by its slot and generation.
@@ -1411,22 +1456,7 @@ class MachineId(TypedDict):
     generation: int
 
 
-class NetworkSpecLatencyMs1(TypedDict):
-    """
-    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
-    """
-
-    regions: list[RegionName]
-    """
-    AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
-    """
-    weights: NotRequired[dict[RegionName, int]]
-    """
-    Relative numbers of nodes, such as `{ us-east-1: 3 }`. The other regions have weight 1.
-    """
-
-
-class NetworkSpecTopologyEdges(TypedDict):
+class NetworkSpecEdgesBetween(TypedDict):
     between: list[SlotName]
     """
     The two nodes.
@@ -1437,11 +1467,18 @@ class NetworkSpecTopologyEdges(TypedDict):
     """
 
 
-class NetworkSpecTopology(TypedDict):
+class NetworkSpecLatencyMsRegions(TypedDict):
+    regions: list[RegionName]
     """
-    Says which programs can reach each other. Default: all.
+    AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
+    """
+    weights: NotRequired[dict[RegionName, int]]
+    """
+    Relative numbers of nodes, such as `{ us-east-1: 3 }`. The other regions have weight 1.
     """
 
+
+class NetworkSpecTopologyShape(TypedDict):
     shape: NotRequired[Literal['line', 'ring', 'star']]
     """
     Connects the nodes in order. The first is the centre of a star.
@@ -1450,40 +1487,13 @@ class NetworkSpecTopology(TypedDict):
     """
     The mean degree of a connected random graph.
     """
-    edges: NotRequired[list[list[SlotName] | NetworkSpecTopologyEdges]]
+    edges: NotRequired[list[list[SlotName] | NetworkSpecEdgesBetween]]
     """
     Pairs of nodes.
     """
     groups: NotRequired[list[str]]
     """
     The groups in the graph. Other nodes reach everyone. Default: all programs.
-    """
-
-
-class NetworkSpec(TypedDict):
-    """
-    Permanent latency, loss and link rates.
-    """
-
-    latencyMs: float | NetworkSpecLatencyMs | NetworkSpecLatencyMs1
-    """
-    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
-    """
-    jitterMs: NotRequired[float]
-    """
-    Each message gets an extra random delay between 0 and this value.
-    """
-    lossRate: NotRequired[float]
-    """
-    Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
-    """
-    topology: NotRequired[Literal['line', 'ring', 'star'] | NetworkSpecTopology]
-    """
-    Says which programs can reach each other. Default: all.
-    """
-    links: NotRequired[NetworkSpecLinks]
-    """
-    Rates of the machines' links. A machine without a matching entry has no limit.
     """
 
 
@@ -1529,15 +1539,21 @@ class Node(TypedDict):
     torrents: list[TorrentHolding]
 
 
-class ReasonReason2(TypedDict):
-    kind: Literal['wrong-value']
-    value: float | str
+class ReasonAssertion(TypedDict):
+    kind: Literal['assertion']
+    message: str
+    place: str
+    slot: SlotName
+    atMs: NotRequired[float]
+
+
+class ReasonNoGrowth(TypedDict):
+    kind: Literal['no-growth']
     slot: NotRequired[SlotName]
     atMs: NotRequired[float]
-    observations: NotRequired[int]
 
 
-class ReasonReason3(TypedDict):
+class ReasonNoValue(TypedDict):
     kind: Literal['no-value']
     slots: NotRequired[list[SlotName]]
     atMs: NotRequired[float]
@@ -1545,7 +1561,7 @@ class ReasonReason3(TypedDict):
     otherMetrics: NotRequired[list[str]]
 
 
-class ReasonReason4(TypedDict):
+class ReasonOldValue(TypedDict):
     kind: Literal['old-value']
     slot: SlotName
     atMs: NotRequired[float]
@@ -1554,13 +1570,7 @@ class ReasonReason4(TypedDict):
     hasFinished: bool
 
 
-class ReasonReason5(TypedDict):
-    kind: Literal['no-growth']
-    slot: NotRequired[SlotName]
-    atMs: NotRequired[float]
-
-
-class ReasonReason7Spike(TypedDict):
+class ReasonRecoverySpike(TypedDict):
     kind: Literal['wrong-value']
     value: float | str
     slot: NotRequired[SlotName]
@@ -1568,14 +1578,14 @@ class ReasonReason7Spike(TypedDict):
     observations: NotRequired[int]
 
 
-class ReasonReason7(TypedDict):
+class ReasonRecovery(TypedDict):
     kind: Literal['recovery']
     tookMs: float
-    spike: NotRequired[ReasonReason7Spike]
-    range: NotRequired[ReasonReason7Range]
+    spike: NotRequired[ReasonRecoverySpike]
+    range: NotRequired[ReasonRecoveryRange]
 
 
-class ReasonReason8(TypedDict):
+class ReasonUnknown(TypedDict):
     kind: Literal['unknown']
     why: Literal[
         'silent-nodes',
@@ -1594,30 +1604,12 @@ class ReasonReason8(TypedDict):
     atMs: NotRequired[float]
 
 
-class ReasonReason12(TypedDict):
-    kind: Literal['assertion']
-    message: str
-    place: str
-    slot: SlotName
+class ReasonWrongValue(TypedDict):
+    kind: Literal['wrong-value']
+    value: float | str
+    slot: NotRequired[SlotName]
     atMs: NotRequired[float]
-
-
-Reason: TypeAlias = (
-    ReasonReason
-    | ReasonReason1
-    | ReasonReason2
-    | ReasonReason3
-    | ReasonReason4
-    | ReasonReason5
-    | ReasonReason6
-    | ReasonReason7
-    | ReasonReason8
-    | ReasonReason9
-    | ReasonReason10
-    | ReasonReason11
-    | ReasonReason12
-    | ReasonReason13
-)
+    observations: NotRequired[int]
 
 
 class Redeployment(TypedDict):
@@ -1652,17 +1644,6 @@ class RunRecordExpectationNotes(TypedDict):
 class RunRecordExpectationViolation(TypedDict):
     atMs: float
     slot: NotRequired[SlotName]
-
-
-class RunRecordExpectation(TypedDict):
-    expectation: str
-    outcome: Literal['passed', 'failed', 'not-judged']
-    detail: str
-    reason: NotRequired[Reason]
-    expected: NotRequired[str]
-    notes: NotRequired[RunRecordExpectationNotes]
-    violation: NotRequired[RunRecordExpectationViolation]
-    recovery: NotRequired[RunRecordExpectationRecovery]
 
 
 class RunRecordDownloadFinishedItem(TypedDict):
@@ -1709,54 +1690,6 @@ class RunRecordRedeployment(TypedDict):
     electMs: float
     replaceMs: NotRequired[float]
     joinMs: NotRequired[float]
-
-
-class RunRecord(TypedDict):
-    format: Literal[1]
-    scenario: str
-    seed: str
-    runner: str
-    file: NotRequired[str]
-    warnings: NotRequired[list[str]]
-    image: NotRequired[str]
-    images: NotRequired[dict[str, list[str]]]
-    files: NotRequired[dict[str, str]]
-    versions: RunRecordVersions
-    verdict: Literal['passed', 'failed', 'inconclusive']
-    problem: NotRequired[str]
-    finding: NotRequired[str]
-    interrupted: NotRequired[bool]
-    wasShared: NotRequired[bool]
-    cause: NotRequired[str]
-    expectations: list[RunRecordExpectation]
-    startupMs: NotRequired[float]
-    durationMs: NotRequired[float]
-    metrics: dict[str, float]
-    coverage: NotRequired[dict[str, RunRecordCoverage]]
-    distributions: NotRequired[dict[str, RunRecordDistributions]]
-    assertions: NotRequired[list[RunRecordAssertion]]
-    downloads: list[RunRecordDownload]
-    peers: list[RunRecordPeer]
-    groups: NotRequired[list[RunRecordGroup]]
-    downloadCounts: NotRequired[RunRecordDownloadCounts]
-    edges: NotRequired[list[RunRecordEdge]]
-    shaping: NotRequired[Literal['kernel', 'client']]
-    kernel: NotRequired[KernelFacts]
-    failedStart: NotRequired[RunRecordFailedStart]
-    messages: NotRequired[RunRecordMessages]
-    load: NotRequired[RunRecordLoad]
-    lateness: NotRequired[RunRecordLateness]
-    overflowed: NotRequired[list[SlotName]]
-    logs: NotRequired[list[SlotName]]
-    keptData: NotRequired[list[SlotName]]
-    instances: NotRequired[dict[str, InstanceCounters]]
-    faults: list[RunRecordFault]
-    redeployments: list[RunRecordRedeployment]
-    regions: NotRequired[dict[SlotName, str]]
-    left: NotRequired[list[SlotName]]
-    healing: NotRequired[RunRecordHealing]
-    violations: list[RunRecordViolation]
-    traceHash: NotRequired[str]
 
 
 RunSample = TypedDict(
@@ -1812,6 +1745,152 @@ class Torrent(TypedDict):
     """
 
 
+class FaultCrash(TypedDict):
+    kind: Literal['crash']
+    """
+    Kills a machine, or all processes of a program, immediately.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    forMs: NotRequired[int]
+    """
+    Time until the program starts again. Without it, the program stays down.
+    """
+    disk: NotRequired[Literal['keep', 'lose']]
+    """
+    Whether the program comes back with its data. By default, it does.
+    """
+    power: NotRequired[bool]
+    """
+    If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.
+    """
+
+
+FaultDegrade = TypedDict(
+    'FaultDegrade',
+    {
+        'kind': Literal['degrade'],
+        'nodes': list[FaultNode],
+        'with': NotRequired[list[FaultNode]],
+        'forMs': int,
+        'upBytesPerSecond': NotRequired[float],
+        'downBytesPerSecond': NotRequired[float],
+        'delayMs': NotRequired[float],
+        'jitterMs': NotRequired[float],
+        'lossRate': NotRequired[float],
+        'duplicateRate': NotRequired[float],
+        'reorderRate': NotRequired[float],
+    },
+)
+
+
+class NetworkSpec(TypedDict):
+    """
+    Permanent latency, loss and link rates.
+    """
+
+    latencyMs: float | NetworkSpecLatencyMsMinMs | NetworkSpecLatencyMsRegions
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+    jitterMs: NotRequired[float]
+    """
+    Each message gets an extra random delay between 0 and this value.
+    """
+    lossRate: NotRequired[float]
+    """
+    Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
+    """
+    topology: NotRequired[Literal['line', 'ring', 'star'] | NetworkSpecTopologyShape]
+    """
+    Says which programs can reach each other. Default: all.
+    """
+    links: NotRequired[NetworkSpecLinks]
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+
+Reason: TypeAlias = (
+    ReasonInBounds
+    | ReasonHeld
+    | ReasonWrongValue
+    | ReasonNoValue
+    | ReasonOldValue
+    | ReasonNoGrowth
+    | ReasonGrowth
+    | ReasonRecovery
+    | ReasonUnknown
+    | ReasonWorkload
+    | ReasonMessages
+    | ReasonProgram
+    | ReasonAssertion
+    | ReasonInvariant
+)
+
+
+class RunRecordExpectation(TypedDict):
+    expectation: str
+    outcome: Literal['passed', 'failed', 'not-judged']
+    detail: str
+    reason: NotRequired[Reason]
+    expected: NotRequired[str]
+    notes: NotRequired[RunRecordExpectationNotes]
+    violation: NotRequired[RunRecordExpectationViolation]
+    recovery: NotRequired[RunRecordExpectationRecovery]
+
+
+class RunRecord(TypedDict):
+    format: Literal[1]
+    scenario: str
+    seed: str
+    runner: str
+    file: NotRequired[str]
+    warnings: NotRequired[list[str]]
+    image: NotRequired[str]
+    images: NotRequired[dict[str, list[str]]]
+    files: NotRequired[dict[str, str]]
+    builds: NotRequired[dict[str, str]]
+    versions: RunRecordVersions
+    verdict: Literal['passed', 'failed', 'inconclusive']
+    problem: NotRequired[str]
+    finding: NotRequired[str]
+    interrupted: NotRequired[bool]
+    wasShared: NotRequired[bool]
+    cause: NotRequired[str]
+    expectations: list[RunRecordExpectation]
+    startupMs: NotRequired[float]
+    durationMs: NotRequired[float]
+    metrics: dict[str, float]
+    coverage: NotRequired[dict[str, RunRecordCoverage]]
+    distributions: NotRequired[dict[str, RunRecordDistributions]]
+    assertions: NotRequired[list[RunRecordAssertion]]
+    downloads: list[RunRecordDownload]
+    peers: list[RunRecordPeer]
+    groups: NotRequired[list[RunRecordGroup]]
+    downloadCounts: NotRequired[RunRecordDownloadCounts]
+    edges: NotRequired[list[RunRecordEdge]]
+    shaping: NotRequired[Literal['kernel', 'client']]
+    kernel: NotRequired[KernelFacts]
+    failedStart: NotRequired[RunRecordFailedStart]
+    messages: NotRequired[RunRecordMessages]
+    load: NotRequired[RunRecordLoad]
+    lateness: NotRequired[RunRecordLateness]
+    overflowed: NotRequired[list[SlotName]]
+    logs: NotRequired[list[SlotName]]
+    keptData: NotRequired[list[SlotName]]
+    instances: NotRequired[dict[str, InstanceCounters]]
+    faults: list[RunRecordFault]
+    redeployments: list[RunRecordRedeployment]
+    regions: NotRequired[dict[SlotName, str]]
+    left: NotRequired[list[SlotName]]
+    healing: NotRequired[RunRecordHealing]
+    violations: list[RunRecordViolation]
+    traceHash: NotRequired[str]
+
+
 class ClusterSpec(TypedDict):
     """
     The desired state of a cluster.
@@ -1852,6 +1931,10 @@ class ClusterSpec(TypedDict):
     packs: NotRequired[dict[str, ClusterSpecPacks]]
     """
     The pack of each entry of `files`, as `POST /v1/packs` returns it.
+    """
+    builds: NotRequired[dict[str, BuiltImage]]
+    """
+    The image of each folder that a `build` names.
     """
     directory: NotRequired[str]
     """
@@ -1953,115 +2036,16 @@ class ClusterSpec(TypedDict):
     """
 
 
-class FaultFault(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['crash']
-    """
-    Kills a machine, or all processes of a program, immediately.
-    """
-    nodes: list[FaultNode]
-    """
-    The affected nodes.
-    """
-    forMs: NotRequired[int]
-    """
-    Time until the program starts again. Without it, the program stays down.
-    """
-    disk: NotRequired[Literal['keep', 'lose']]
-    """
-    Whether the program comes back with its data. By default, it does.
-    """
-    power: NotRequired[bool]
-    """
-    If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.
-    """
-
-
-class FaultFault2(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['pause']
-    """
-    Freezes a machine, or all processes of a program, then resumes them.
-    """
-    nodes: list[FaultNode]
-    """
-    The affected nodes.
-    """
-    forMs: int
-    """
-    Duration of the fault.
-    """
-
-
-class FaultFault3(TypedDict):
-    """
-    A fault to inject into a running cluster. Times are in milliseconds.
-    """
-
-    kind: Literal['restart']
-    """
-    Kills a program and starts it again, also one that is down. On other nodes, kills the machine and starts the slot's next generation, even if `heal` excludes its role.
-    """
-    nodes: list[FaultNode]
-    """
-    The affected nodes.
-    """
-    disk: Literal['keep', 'lose']
-    """
-    Whether the node keeps or loses its data.
-    """
-    power: NotRequired[bool]
-    """
-    If true, cuts the power: writes that were not synced are lost, and the node is silent while it is down.
-    """
-
-
-FaultFault4 = TypedDict(
-    'FaultFault4',
-    {
-        'kind': Literal['partition'],
-        'nodes': list[FaultNode],
-        'from': NotRequired[list[FaultNode]],
-        'way': Literal['both', 'in', 'out'],
-        'forMs': int,
-    },
-)
-
-
-FaultFault5 = TypedDict(
-    'FaultFault5',
-    {
-        'kind': Literal['degrade'],
-        'nodes': list[FaultNode],
-        'with': NotRequired[list[FaultNode]],
-        'forMs': int,
-        'upBytesPerSecond': NotRequired[float],
-        'downBytesPerSecond': NotRequired[float],
-        'delayMs': NotRequired[float],
-        'jitterMs': NotRequired[float],
-        'lossRate': NotRequired[float],
-        'duplicateRate': NotRequired[float],
-        'reorderRate': NotRequired[float],
-    },
-)
-
-
 Fault: TypeAlias = (
-    FaultFault
-    | FaultFault1
-    | FaultFault2
-    | FaultFault3
-    | FaultFault4
-    | FaultFault5
-    | FaultFault6
-    | FaultFault7
-    | FaultFault8
+    FaultCrash
+    | FaultStop
+    | FaultPause
+    | FaultRestart
+    | FaultPartition
+    | FaultDegrade
+    | FaultClock
+    | FaultDisk
+    | FaultMove
 )
 """
 A fault to inject into a running cluster. Times are in milliseconds.
