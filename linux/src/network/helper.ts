@@ -13,6 +13,7 @@ import type { KernelTarget, Nat, NetworkHelper } from './target.ts';
 const HELPER_SOCKET = '\0skep-network';
 const RETRY_MS = 20;
 const MAX_TRIES = 2_000;
+const LOOK_UP_EVERY_MS = 30_000;
 
 export interface HelperConnection extends NetworkHelper {
   close(): void;
@@ -29,16 +30,25 @@ export interface OwnNetwork {
 /** Sets up the network of the node in which this process runs. Rejects if the helper or one of its tools fails. */
 export async function connectKernel({ address, exemptHost, nat }: OwnNetwork): Promise<KernelTarget> {
   const helper = await connectHelper();
-  const found = await lookup(exemptHost, { all: true, family: 4 }).catch(() => []);
-  return openKernelNetwork(helper, {
+  const kernel = await openKernelNetwork(helper, {
     system: systemFacts(),
     address,
     device: deviceOf(address),
     exemptHosts: [
-      ...new Set(['127.0.0.1', ...found.map((each) => each.address), ...getServers().filter(isIPv4)]),
+      ...new Set(['127.0.0.1', ...(await addressesOf(exemptHost)), ...getServers().filter(isIPv4)]),
     ],
     nat,
   });
+  // On AWS, a new control API has a new address. A topology could drop its packets, and no command could change that.
+  const exemptAgain = async () => kernel.exempt(await addressesOf(exemptHost));
+  // `kernel.lost` reports a failure.
+  setInterval(() => exemptAgain().catch(() => undefined), LOOK_UP_EVERY_MS).unref();
+  return kernel;
+}
+
+async function addressesOf(host: string): Promise<string[]> {
+  const found = await lookup(host, { all: true, family: 4 }).catch(() => []);
+  return found.map(({ address }) => address);
 }
 
 /** The kernel's version and its algorithm for TCP. */

@@ -42,7 +42,7 @@ const MAX_MTU = 1_500;
 export async function openKernelNetwork(
   helper: NetworkHelper,
   options: KernelOptions,
-): Promise<KernelTarget> {
+): Promise<KernelNetwork> {
   const { output } = await helper.ask({ tool: 'ip', input: `link show dev ${options.device}\n` });
   if (Number(/\bmtu (\d+)/.exec(output)![1]) > MAX_MTU)
     await helper.ask({ tool: 'ip', input: `link set dev ${options.device} mtu ${MAX_MTU}\n` });
@@ -75,7 +75,7 @@ class KernelNetwork implements KernelTarget {
   readonly lost: Promise<Error>;
   readonly #helper: NetworkHelper;
   readonly #device: string;
-  readonly #exemptHosts: readonly string[];
+  #exemptHosts: readonly string[];
   /** Classes are never removed, so that the packets in them still arrive after a fault has ended. */
   readonly #classes: DelayClass[] = [];
   /** Set behind a NAT, where a move changes only the public address. */
@@ -84,7 +84,7 @@ class KernelNetwork implements KernelTarget {
   #address: string;
   #hasPower = true;
   #link: LinkConditions = {};
-  #paths = '[]';
+  #paths: readonly PathConditions[] = [];
   #hasIngress = false;
   #isLossy = false;
   #work = Promise.resolve();
@@ -107,7 +107,16 @@ class KernelNetwork implements KernelTarget {
   setConditions({ link = {}, paths = [] }: Conditions): Promise<void> {
     return this.#inOrder(async () => {
       await this.#setLink(link);
-      await this.#setPaths(paths);
+      if (JSON.stringify(paths) !== JSON.stringify(this.#paths)) await this.#setPaths(paths);
+    });
+  }
+
+  /** Stops the shaping of the traffic with these addresses too. */
+  exempt(hosts: readonly string[]): Promise<void> {
+    return this.#inOrder(async () => {
+      const added = hosts.filter((host) => !this.#exemptHosts.includes(host));
+      this.#exemptHosts = [...this.#exemptHosts, ...added];
+      if (added.length > 0) await this.#setPaths(this.#paths);
     });
   }
 
@@ -164,9 +173,7 @@ class KernelNetwork implements KernelTarget {
   }
 
   async #setPaths(paths: readonly PathConditions[]): Promise<void> {
-    const key = JSON.stringify(paths);
-    if (key === this.#paths) return;
-    this.#paths = key;
+    this.#paths = paths;
     const known = this.#classes.length;
     const rules = pathRules(
       this.#device,
