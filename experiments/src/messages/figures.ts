@@ -45,6 +45,19 @@ export function describeLate(all: readonly Message[]): string | undefined {
   return `${late.length} of the ${missing.length} missing deliveries came late, after up to ${formatMetric(late.at(-1)!, 'ms')}. To count them, increase messages.within.`;
 }
 
+/** Says how many deliveries have an earlier time than their sending. Undefined if none has. */
+export function describeNegative(all: readonly Message[], mayClocksDiffer: boolean): string | undefined {
+  const delays = sorted(
+    all
+      .values()
+      .flatMap(({ sentMs, arrivals }) => arrivals.values().map(({ atMs }) => rounded(atMs - sentMs))),
+  );
+  const { length } = delays.filter((ms) => ms < 0);
+  if (length === 0) return undefined;
+  const clocks = mayClocksDiffer ? ' If the program does that, the clocks of the nodes may differ.' : '';
+  return `The delay is negative for ${length} of ${delays.length} deliveries, down to -${formatMetric(-delays[0]!, 'ms')}, so others may be too short as well. Print the \`sent\` line before sending, and add timeMs to both lines.${clocks}`;
+}
+
 function spreadOf(delays: Float64Array) {
   return {
     reach: countFinite(delays) / delays.length,

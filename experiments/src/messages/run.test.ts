@@ -13,6 +13,7 @@ interface Story extends Partial<MessagesPlan> {
   lines: string[];
   forSeconds?: number;
   faultEndSeconds?: number;
+  clockErrorMs?: number;
 }
 
 /** A message of pub-1, and its delay to app-1, app-2 and so on. */
@@ -28,7 +29,7 @@ const series = (from: number, to: number, delays?: (number | null)[]) =>
 const withoutLast = [0.1, 0.2, 0.3, null];
 
 /** Drives the check as a run does, with a sample each second. */
-function play({ lines, forSeconds = 10, faultEndSeconds, ...plan }: Story) {
+function play({ lines, forSeconds = 10, faultEndSeconds, clockErrorMs = 0, ...plan }: Story) {
   let now = 0;
   const nodes = slots.map((slot) => ({ slot, program: { state: 'ready' } }));
   const listeners: Observer['listeners'] = [];
@@ -61,7 +62,7 @@ function play({ lines, forSeconds = 10, faultEndSeconds, ...plan }: Story) {
       if (kind === 'killed') emit(slot, 'program-stopped', {});
       else if (kind === 'exited') nodes[slots.indexOf(slot)]!.program.state = kind;
       else if (kind === 'silent') reporting.delete(slot);
-      else emit(slot, 'message-log', { text, clockErrorMs: 0 });
+      else emit(slot, 'message-log', { text, clockErrorMs });
     }
     for (const slot of reporting)
       emit(slot, 'message-log', { text: '', clockErrorMs: 0, untilMs: now * 1_000 });
@@ -147,6 +148,13 @@ describe('figures', () => {
     const { run } = play({ lines: message('a', 1, [0.1, 3, 4, null]) });
     expect(run.warnings()).toEqual([
       expect.stringMatching(/^2 of the 3 missing deliveries came late, after up to 4/),
+    ]);
+  });
+
+  it('warns about negative delays, even within the error of the clocks', () => {
+    const { run } = play({ lines: message('a', 1, [-0.002, -0.05, 0.1, 0]), clockErrorMs: 100 });
+    expect(run.warnings()).toEqual([
+      expect.stringMatching(/negative for 2 of 4 deliveries, down to .50 ms.*clocks/),
     ]);
   });
 

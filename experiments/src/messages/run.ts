@@ -10,19 +10,23 @@ import {
   runsProgram,
 } from '@skep/contract';
 import { parseMessageEntries } from '@skep/contract/study/message-log';
-import { countOf } from '@skep/contract/words';
 import type { Collector, Observer } from '../observe/observer.ts';
 import type { RunCheck } from '../observe/run-checks.ts';
 import { InconclusiveRun } from '../subject.ts';
 import { stillUndecided } from '../verdicts/checks.ts';
-import { describeLate, isMeasured, messageMetricsOf, summaryOf, tablesOf } from './figures.ts';
+import {
+  describeLate,
+  describeNegative,
+  isMeasured,
+  messageMetricsOf,
+  summaryOf,
+  tablesOf,
+} from './figures.ts';
 import { Ledger, type Message, READ_LAG_MS } from './ledger.ts';
 import { judgeReach, WANTED_MESSAGES } from './reach.ts';
 
 /** A node whose lines are this far behind at the end has lost some, or prints more than the journal takes. */
 const MAX_BACKLOG_MS = 60_000;
-/** Lines that Skep reads in the wrong order make a delay negative. Up to this much is within the usual error. */
-const USUAL_LAG_MS = 5;
 
 export class MessageRun implements RunCheck {
   readonly #plan: MessagesPlan;
@@ -142,14 +146,8 @@ export class MessageRun implements RunCheck {
   warnings(): string[] {
     // A killed sender may have had no time to print its line.
     const unsent = this.#wasProgramKilled ? this.#ledger.unsentIds(this.#endMs) : undefined;
-    const slackMs = USUAL_LAG_MS + 2 * this.#ledger.clockErrorMs;
-    const early = this.#all.filter(({ sentMs, arrivals }) =>
-      arrivals.values().some(({ atMs }) => atMs < sentMs - slackMs),
-    );
-    const tooShort = `Skep read the \`sent\` line of ${countOf(early.length, 'message')} after a \`received\` line, so some delays are too short. Print it before sending, and add timeMs to both lines.`;
-    return [unsent, early.length === 0 ? undefined : tooShort, describeLate(this.#all)].filter(
-      (text) => text !== undefined,
-    );
+    const negative = describeNegative(this.#all, this.#ledger.clockErrorMs > 0);
+    return [unsent, negative, describeLate(this.#all)].filter((text) => text !== undefined);
   }
 
   metrics(): RunRecord['metrics'] {

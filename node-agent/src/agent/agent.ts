@@ -24,7 +24,7 @@ import { createProgramServices, createServices, type Services } from '../service
 import { policyOf, reputationTable } from '../services/reputation.ts';
 import type { RunningStrategy, StartStrategy, StrategyComponents } from '../strategy/index.ts';
 import type { startAttackingNode } from './attacking-node.ts';
-import { ControlLink } from './control-link.ts';
+import { agentClient, ControlLink } from './control-link.ts';
 import { EventOutbox } from './event-outbox.ts';
 import { serveHealth } from './health.ts';
 import { torrentDetails } from './torrent-details.ts';
@@ -90,7 +90,7 @@ export async function startAgent(components: AgentComponents, config: AgentConfi
 class Machine implements Agent {
   readonly ended: Promise<AgentEnd>;
   readonly #host: Host;
-  /** The Host without injected faults, so that health checks always work. */
+  /** The Host without injected faults, so that health checks and clock probes always work. */
   readonly #healthHost: Host;
   readonly #shapedHost: ShapedHost;
   readonly #controlHost: ShapedHost;
@@ -117,7 +117,7 @@ class Machine implements Agent {
   constructor(components: AgentComponents, config: AgentConfig) {
     const { log, eigenTrust, startAttackingNode, watch = (host) => host } = components;
     this.#healthHost = components.host;
-    // Injected faults affect all traffic except health checks, including calls to the control API.
+    // Injected faults affect all traffic except health checks and clock probes, including calls to the control API.
     this.#shapedHost = new ShapedHost(components.host, {}, config.memoryBytes);
     const host = watch(this.#shapedHost);
     this.#host = host;
@@ -167,6 +167,10 @@ class Machine implements Agent {
       loadSearch,
       lamport: this.#lamport,
       client: () => this.#link.client,
+      controlTime: async (options) => {
+        const direct = agentClient(config.apiUrl, (url, init) => this.#healthHost.http.fetch(url, init));
+        return (await direct.health(options)).wallTimeMs;
+      },
       controlSilentMs: () => this.#link.silentMs,
       reportIntervalMs: () => this.#link.reportIntervalMs,
       state: () => this.#state,

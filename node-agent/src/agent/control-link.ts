@@ -287,12 +287,16 @@ export class ControlLink {
   }
 
   #clientWith(token: string | undefined): AgentClient {
-    return createClient<typeof agentEndpoints>(agentEndpoints, Problem, {
-      baseUrl: this.#options.apiUrl,
-      fetch: (url, init) => this.#stampedFetch(url, init),
-      ...(token === undefined ? {} : { token }),
-    });
+    return agentClient(this.#options.apiUrl, (url, init) => this.#stampedFetch(url, init), token);
   }
+}
+
+export function agentClient(baseUrl: string, fetch: Fetch, token?: string): AgentClient {
+  return createClient<typeof agentEndpoints>(agentEndpoints, Problem, {
+    baseUrl,
+    fetch,
+    ...(token === undefined ? {} : { token }),
+  });
 }
 
 async function savedToken(files: Files, random: Random, path: string): Promise<string> {

@@ -69,6 +69,8 @@ export interface MachineContext extends MachineParts {
   readonly loadSearch: () => Promise<typeof import('@skep/p2p-core/search')>;
   readonly lamport: LamportClock;
   readonly client: () => AgentClient;
+  /** Reads the control API's clock. The call bypasses `controlHost`, whose delays would blur the result. */
+  readonly controlTime: (options: { timeoutMs: number; signal: AbortSignal }) => Promise<number>;
   /** Time since the last response from the control API. */
   readonly controlSilentMs: () => number;
   /** The current report interval, which may be longer than the configured one. */

@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ClockOffset } from './clock-offset.ts';
 
@@ -20,4 +21,22 @@ it.each<[string, Measurement[], number, { remoteMs: number; errorMs: number }]>(
   const offset = new ClockOffset();
   for (const measurement of measurements) offset.measure(...measurement);
   expect({ remoteMs: offset.convert(localMs), errorMs: offset.errorAt(localMs) }).toEqual(expected);
+});
+
+it('keeps the true time within the stated errors, however slow and uneven the probes are', () => {
+  const probes = fc.array(fc.tuple(fc.nat(500), fc.nat(500)), { minLength: 1 });
+  fc.assert(
+    fc.property(probes, fc.integer({ min: -3_000, max: 3_000 }), (trips, skewMs) => {
+      const offset = new ClockOffset();
+      let trueMs = 0;
+      for (const [thereMs, backMs] of trips) {
+        offset.measure(trueMs, trueMs + thereMs + backMs, trueMs + thereMs);
+        trueMs += thereMs + backMs;
+      }
+      // The workload's checks rely on this bound.
+      expect(Math.abs(offset.convert(trueMs) - trueMs)).toBeLessThanOrEqual(offset.errorAt(trueMs));
+      const { timeMs, errorMs } = offset.correct(trueMs, trueMs + skewMs);
+      expect(Math.abs(timeMs - trueMs)).toBeLessThanOrEqual(Math.min(errorMs, Math.abs(skewMs)));
+    }),
+  );
 });

@@ -20,15 +20,13 @@ export class ClockOffset {
   }
 
   /** Measures the offset again and again. Resolves when `signal` aborts. */
-  async follow({ host: { clock }, client }: MachineContext, signal: AbortSignal): Promise<void> {
+  async follow({ host: { clock }, controlTime }: MachineContext, signal: AbortSignal): Promise<void> {
     let checks = 0;
     while (!signal.aborted) {
       const sentMs = clock.now();
-      const answer = await client()
-        .health({ timeoutMs: CHECK_MS, signal })
-        .catch(() => undefined);
-      if (answer !== undefined) {
-        this.measure(sentMs, clock.now(), answer.wallTimeMs);
+      const remoteMs = await controlTime({ timeoutMs: CHECK_MS, signal }).catch(() => undefined);
+      if (remoteMs !== undefined) {
+        this.measure(sentMs, clock.now(), remoteMs);
         checks += 1;
       }
       await sleep(clock, checks < firstChecks.count ? firstChecks.everyMs : CHECK_MS, signal).catch(
@@ -47,6 +45,17 @@ export class ClockOffset {
 
   convert(localMs: number): number {
     return Math.round(localMs + this.#best!.offsetMs);
+  }
+
+  /**
+   * Moves the node's wall time only as far as the measurements prove it wrong. Most clocks are far better than a
+   * measurement on a busy computer, so `convert` would spoil them. `errorMs` is the most by which the result can be wrong.
+   */
+  correct(localMs: number, wallMs: number): { timeMs: number; errorMs: number } {
+    const estimateMs = this.convert(localMs);
+    const marginMs = Math.ceil(this.errorAt(localMs));
+    const timeMs = Math.min(Math.max(wallMs, estimateMs - marginMs), estimateMs + marginMs);
+    return { timeMs, errorMs: marginMs + Math.abs(timeMs - estimateMs) };
   }
 
   /** The most by which `convert` can be wrong about this time. */

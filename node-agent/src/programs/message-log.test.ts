@@ -6,12 +6,20 @@ import { MessageLog } from './message-log.ts';
 
 const NOW_MS = 1_800_000_000_000;
 
-function open(messageClock = 'shared') {
+/** The control API's clock is `aheadMs` ahead. A probe takes `thereMs` to reach it, and `backMs` to return. */
+function open(messageClock = 'shared', { aheadMs = 7_000, thereMs = 0, backMs = 0 } = {}) {
+  let nowMs = -thereMs - backMs;
+  const controlTime = async () => {
+    nowMs += thereMs + backMs;
+    return NOW_MS + nowMs - backMs + aheadMs;
+  };
   const events: { text: string; untilMs?: number; clockErrorMs: number }[] = [];
   const context = {
     config: { messageClock },
-    host: { clock: { now: () => 50, wallTime: () => NOW_MS, setTimer: () => ({ cancel() {} }) } },
-    client: () => ({ health: async () => ({ wallTimeMs: NOW_MS + 7_000 }) }),
+    host: {
+      clock: { now: () => 50 + nowMs, wallTime: () => NOW_MS + nowMs, setTimer: () => ({ cancel() {} }) },
+    },
+    controlTime,
     emit: ({ data }: { data: (typeof events)[number] }) => events.push(data),
   };
   const log = new MessageLog(context as unknown as MachineContext, new AbortController().signal);
@@ -34,8 +42,23 @@ it('waits for the clock of the control API, and then converts its times', async 
   expect(events).toEqual([]);
   await new Promise(setImmediate);
   log.flushIfDue(1);
-  expect(entries()).toMatchObject([{ id: '7', atMs: NOW_MS + 6_980 }]);
-  expect(events).toMatchObject([{ untilMs: NOW_MS + 7_000, clockErrorMs: 1 }]);
+  expect(entries()).toMatchObject([{ id: '7', atMs: NOW_MS + 6_979 }]);
+  expect(events).toMatchObject([{ untilMs: NOW_MS + 6_999, clockErrorMs: 2 }]);
+});
+
+it.each([
+  ['leaves a good clock alone if requests are slow', { aheadMs: 0, thereMs: 200, backMs: 2 }, 0],
+  ['leaves a good clock alone if answers are slow', { aheadMs: 0, thereMs: 2, backMs: 200 }, 0],
+  ['corrects a clock that is 2 s behind', { aheadMs: 2_000, thereMs: 4, backMs: 4 }, 1_995],
+  ['corrects a clock that is 2 s ahead', { aheadMs: -2_000, thereMs: 4, backMs: 4 }, -1_995],
+  ['corrects only the proven part', { aheadMs: 150, thereMs: 0, backMs: 100 }, 49],
+])('%s, and states an error that covers the true time', async (_, probe, correctionMs) => {
+  const { log, events, entries } = open('estimated', probe);
+  await new Promise(setImmediate);
+  log.take({ sent: 7, timeMs: NOW_MS });
+  log.flushIfDue(1);
+  expect(entries()).toMatchObject([{ atMs: NOW_MS + correctionMs }]);
+  expect(events[0]!.clockErrorMs).toBeGreaterThanOrEqual(Math.abs(probe.aheadMs - correctionMs));
 });
 
 it.each([

@@ -77,8 +77,7 @@ export class MessageLog {
     if (offset?.isKnown === false) return;
     const { host, emit } = this.#context;
     const [nowMs, wallMs] = [host.clock.now(), host.clock.wallTime()];
-    const untilMs = offset?.convert(nowMs) ?? wallMs;
-    const clockErrorMs = Math.ceil(offset?.errorAt(nowMs) ?? 0);
+    const { timeMs: untilMs = wallMs, errorMs: clockErrorMs = 0 } = offset?.correct(nowMs, wallMs) ?? {};
     let text = '';
     for (const entry of [...this.#entries, ...this.#received.values()]) {
       const line = formatMessageEntry({ ...entry, atMs: entry.atMs - wallMs + untilMs });
