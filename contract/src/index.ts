@@ -24,6 +24,7 @@ export * from './cluster/identity.ts';
 export * from './cluster/index-nodes.ts';
 export * from './cluster/instance.ts';
 export * from './cluster/kinds.ts';
+export * from './cluster/launch-limits.ts';
 export * from './cluster/node-figures.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/programs.ts';

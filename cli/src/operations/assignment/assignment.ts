@@ -98,7 +98,10 @@ export async function assign(context: Context, source: string, given: RunFlags):
   if (refusal) throw usageError(`${refusal} Remove --jobs.`);
   const estimates = new Map<PlannedVariant, RunEstimate>();
   for (const variant of study.variants.filter(({ name }) => isPicked(name))) {
-    estimates.set(variant, runner.runs.estimate(runSizeOf(variant.plan)));
+    estimates.set(
+      variant,
+      runner.runs.estimate(runSizeOf(variant.plan), Math.min(flags.jobs ?? 1, picked.length)),
+    );
   }
   const name = isSingle ? bundleName({ scenario: study.name, seed, runner: runner.name }) : studyName(study);
   const isNamed = isStudy && given.out === undefined;

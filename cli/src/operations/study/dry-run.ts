@@ -46,16 +46,27 @@ async function planOf(context: Context, assignment: Assignment) {
         dollars: await price(estimate.timeMs),
         dollarsAtLimit: await price(estimate.timeMs - size.durationMs + variant.plan.limitMs),
       };
-      return { name: variant.name, runs: length, nodes: size.nodes, perRun };
+      const reserved = await runner.reservation?.(size, flags);
+      return { name: variant.name, runs: length, nodes: size.nodes, reserved, perRun };
     }),
   );
   type Figure = keyof (typeof variants)[number]['perRun'];
   const total = (key: Figure) => variants.reduce((sum, each) => sum + each.runs * each.perRun[key], 0);
   const largest = (key: Figure) => Math.max(0, ...variants.map(({ perRun }) => perRun[key]));
-  const nodesByRun = variants.flatMap(({ runs, nodes }) => Array<number>(runs).fill(nodes));
-  const largestRuns = nodesByRun.sort((one, other) => other - one).slice(0, jobs);
+  /** The sum of a figure over the runs in which it is largest, as if those went at once. */
+  const atOnce = (figureOf: (variant: (typeof variants)[number]) => number | undefined) =>
+    variants
+      .flatMap((variant) => Array<number>(variant.runs).fill(figureOf(variant) ?? 0))
+      .sort((one, other) => other - one)
+      .slice(0, jobs)
+      .reduce((sum, figure) => sum + figure, 0);
+  const reserved = runner.reservation && {
+    cpus: Number(atOnce(({ reserved }) => reserved?.cpus).toFixed(2)),
+    memoryBytes: atOnce(({ reserved }) => reserved?.memoryBytes) || undefined,
+  };
   const cost = {
-    nodesAtOnce: largestRuns.reduce((sum, nodes) => sum + nodes, 0),
+    nodesAtOnce: atOnce(({ nodes }) => nodes),
+    reserved,
     timeMs: Math.round(Math.max(total('timeMs') / jobs, largest('timeMs'))),
     memoryBytes: Math.round(largest('memoryBytes') * (runner.runs.runStudy ? 1 : jobs)),
     resultBytes: Math.round(total('resultBytes')),
@@ -73,11 +84,13 @@ async function planOf(context: Context, assignment: Assignment) {
   ]);
   const scratch = cost.scratchBytes > 0 ? `, and ${formatBytes(cost.scratchBytes)} of temporary files` : '';
   const money = `about $${cost.dollars.toFixed(2)}, or $${cost.dollarsAtLimit.toFixed(2)} if every run reaches its limit`;
+  const memory = reserved?.memoryBytes ? ` and ${formatBytes(reserved.memoryBytes)}` : '';
   const lines = [
     `${study.name}  ${countOf(todo.length, 'run')} on ${runner.name}, ${jobs} at a time`,
     ...(reused > 0 ? [`  ${folder?.path} already has ${countOf(reused, 'more run')}.`] : []),
     ...formatTable(['VARIANT', 'RUNS', 'NODES', 'TIME PER RUN', 'MEMORY'], rows).map((line) => `  ${line}`),
     ...(runner.abilities.simulates ? [] : [`  nodes         up to ${cost.nodesAtOnce} at a time`]),
+    ...(reserved ? [`  reserved      ${countOf(reserved.cpus, 'vCPU')}${memory} for those nodes`] : []),
     `  time          about ${formatDuration(cost.timeMs)}`,
     `  memory        about ${formatBytes(cost.memoryBytes)} on this computer`,
     `  disk          about ${formatBytes(cost.resultBytes)} of results${scratch}`,

@@ -1,4 +1,5 @@
-import { ClusterSpec, runnerAbilities } from '@skep/contract';
+import { ClusterSpec, launchLimits, runnerAbilities } from '@skep/contract';
+import type { RunSize } from '@skep/experiments';
 import { hasApt, installing } from '@skep/linux/computer';
 import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -87,13 +88,19 @@ export const awsRunner: Runner = {
   requirements: (flags) => [...requirements, ...(flags.runner ? accountRequirements(flags) : [askedByName])],
   abilities: runnerAbilities.aws!,
   platform: () => ({ architecture: async () => undefined }),
-  runs: remoteRuns(AWS_OVERHEAD_MS, sessionOf),
+  runs: remoteRuns(AWS_OVERHEAD_MS, launchMs, sessionOf),
+  reservation: async (size) => ({ cpus: (await import('./cost/run-price.ts')).vcpusOfRun(size) }),
   billing: {
     price: async (...run) => (await import('./cost/run-price.ts')).priceOfRun(...run),
     fleet: 'aws',
   },
   demo: async (context, options) => (await import('./demo-stage.ts')).awsStage(context, options),
 };
+
+/** Peers start through EC2 Fleet, and the other nodes through RunInstances. Each call has its own limit. */
+function launchMs({ nodes, peers }: RunSize): number {
+  return Math.max(peers * launchLimits.ec2FleetEveryMs, (nodes - peers) * launchLimits.ec2RunEveryMs);
+}
 
 async function sessionOf(context: Context, { flags, note }: RunnerOptions) {
   const { AwsSession } = await import('./aws-session.ts');

@@ -27,14 +27,16 @@ export interface Runner {
   readonly clusters?: LastingClusters;
   readonly software?: NodeSoftware;
   readonly billing?: Billing;
+  /** Predicts how much a run's nodes reserve on other computers. */
+  reservation?(size: RunSize, flags: RunnerFlags): Promise<Reservation>;
   /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
   demo?(context: Context, options: StageOptions): Promise<DemoStage>;
 }
 
 /** Runs scenarios for `skep run` and `skep hunt`. The caller saves the data that its listener receives. */
 export interface Runs {
-  /** Predicts the cost of one run. docs/reference/study.md has the measurements behind the estimates. */
-  estimate(size: RunSize): RunEstimate;
+  /** Predicts the cost of one run among `jobs` that go at once. docs/reference/study.md explains the estimates. */
+  estimate(size: RunSize, jobs?: number): RunEstimate;
   /** Performs a single run. */
   run: RunWorker['run'];
   /** Creates workers for a series of runs. Rejects with `CliError` if the runner cannot have that many. */
@@ -87,6 +89,12 @@ export interface RunEstimate {
   readonly memoryBytes: number;
   /** Temporary files on this computer. */
   readonly scratchBytes: number;
+}
+
+export interface Reservation {
+  readonly cpus: number;
+  /** Absent if only the CPUs count against a quota. */
+  readonly memoryBytes?: number;
 }
 
 /** The place where a runner starts other clients. */

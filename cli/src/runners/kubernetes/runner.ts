@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { runnerAbilities } from '@skep/contract';
+import { launchLimits, runnerAbilities } from '@skep/contract';
 import { execInContainer } from '@skep/control-api/containers';
 import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../../basics/context.ts';
@@ -14,6 +14,8 @@ import { remoteRuns } from '../shared/remote/remote-runner.ts';
 const abilities = runnerAbilities.kubernetes!;
 /** Time to start and to delete pods whose image is already on the Kubernetes nodes. */
 const KUBERNETES_OVERHEAD_MS = 20_000;
+/** Time until a new pod has its address, which ends its launch. This is an assumption, not a measurement. */
+const POD_LAUNCH_MS = 10_000;
 
 export const kubernetesRunner: Runner = {
   name: 'kubernetes',
@@ -49,7 +51,12 @@ export const kubernetesRunner: Runner = {
       return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
     },
   },
-  runs: remoteRuns(KUBERNETES_OVERHEAD_MS, sessionOf),
+  runs: remoteRuns(
+    KUBERNETES_OVERHEAD_MS,
+    ({ nodes }) => (nodes * POD_LAUNCH_MS) / launchLimits.podsAtOnce,
+    sessionOf,
+  ),
+  reservation: async (size, flags) => (await import('./requests.ts')).requestsOf(size, flags),
   async demo(context, options) {
     const session = await sessionOf(context, options);
     return {

@@ -18,6 +18,7 @@ import {
   type LaunchOutcome,
   ListAnswer,
   type ListedInstance,
+  launchLimits,
   type MachineOrder,
   type NodeSubnet,
   runnerAbilities,
@@ -74,12 +75,6 @@ interface Known {
 const BATCH_DELAY_MS = 5;
 /** Max launches per Lambda call. Further launches go into parallel calls. */
 const MAX_LAUNCH_BATCH = 25;
-/**
- * EC2 allows two RunInstances calls and five CreateFleet calls per second:
- * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
- */
-const RUN_EVERY_MS = 500;
-const FLEET_EVERY_MS = 200;
 const MAX_STOP_BATCH = 100;
 /** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
 const STOP_WAIT_MS = 8_000;
@@ -137,8 +132,8 @@ export class AwsLauncher implements Launcher {
         { clock, keyOf: ({ machine }) => machine.token, runBatch: (requests) => this.#launchAll(requests) },
         { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_LAUNCH_BATCH, everyMs },
       );
-    this.#runs = launches(RUN_EVERY_MS);
-    this.#fleets = launches(FLEET_EVERY_MS);
+    this.#runs = launches(launchLimits.ec2RunEveryMs);
+    this.#fleets = launches(launchLimits.ec2FleetEveryMs);
     this.#stops = new Batcher(
       { clock, keyOf: ({ token }) => token, runBatch: (machines) => this.#stopAll(machines) },
       { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_STOP_BATCH },

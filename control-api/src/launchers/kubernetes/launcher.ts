@@ -9,7 +9,7 @@
  * Generations share neither an address nor a disk, so `stop` may give up on a pod whose Kubernetes node is
  * dead. docs/explanation/healing.md states the guarantee.
  */
-import { runnerAbilities } from '@skep/contract';
+import { launchLimits, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import {
@@ -77,7 +77,7 @@ const SHORT_LINE_BYTES = 16;
 
 export class KubernetesLauncher implements Launcher {
   readonly abilities = runnerAbilities.kubernetes;
-  readonly maxConcurrency = 64;
+  readonly maxConcurrency = launchLimits.podsAtOnce;
   readonly #host: Host;
   readonly #options: KubernetesLauncherOptions;
   readonly #fenceMs: number;

@@ -57,11 +57,18 @@ const earlyEviction = ['unreachable', 'not-ready'].map((state) => ({
   tolerationSeconds: 0,
 }));
 
-export function memoryBytesOf({ pod }: PodParts): number {
-  const [, amount, prefix, isBinary] = memorySize.exec(pod.resources.limits.memory!)!;
+export const networkRequests = { cpu: '10m', memory: '16Mi' };
+
+/** The number behind a quantity of Kubernetes, such as `50m` or `512Mi`. */
+export function amountOf(quantity: string): number {
+  if (quantity.endsWith('m')) return Number.parseFloat(quantity) / 1000;
+  const [, amount = quantity, prefix, isBinary] = memorySize.exec(quantity) ?? [];
   const power = prefix === undefined ? 0 : 'KMGT'.indexOf(prefix.toUpperCase()) + 1;
-  return Math.round(Number(amount) * (isBinary ? 1024 : 1000) ** power);
+  return Number(amount) * (isBinary ? 1024 : 1000) ** power;
 }
+
+export const memoryBytesOf = ({ pod }: PodParts): number =>
+  Math.round(amountOf(pod.resources.limits.memory!));
 
 /** Kubernetes deletes the object together with the secret `ownerUid`, which belongs to the release. */
 export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid: string) {
@@ -130,7 +137,7 @@ export function podOf(
     command: networkHelperCommand,
     workingDir: '/',
     resources: {
-      requests: { cpu: '10m', memory: '16Mi' },
+      requests: networkRequests,
       limits: { cpu: resources.limits.cpu, memory: '128Mi' },
     },
     securityContext: {

@@ -4,7 +4,7 @@ import { usageError } from '../../../basics/failure.ts';
 import type { RegionFlags } from '../../interface/flags.ts';
 import { priceRegion } from '../flags.ts';
 import { costOf } from './cost.ts';
-import { deploymentSize } from './deployment-size.ts';
+import { deploymentDefaults, deploymentSize } from './deployment-size.ts';
 import { priceTable } from './price-table.ts';
 
 /** US dollars for a run's nodes, their traffic and their share of the deployment. Throws `CliError` without a price. */
@@ -24,4 +24,11 @@ export function priceOfRun(
   const deployment =
     costOf(priceTable, { ...size, nodes: [], contentBytes: 0 }).perHour * (timeMs / 3_600_000);
   return costOf(priceTable, size).untilEnd - paid.untilEnd - deployment * (1 - 1 / jobs);
+}
+
+/** The vCPUs of a run's nodes. A `large` instance has two, and so do all smaller ones of the burstable families. */
+export function vcpusOfRun({ plan, nodes }: RunSize): number {
+  const type = plan.cluster.placement?.instanceTypes?.[0] ?? deploymentDefaults.instanceTypes.arm64;
+  const [family = '', size = ''] = type.split('.');
+  return nodes * Math.max(family.startsWith('t') ? 2 : 1, 2 * (priceTable.sizes[size] ?? 0));
 }

@@ -1,4 +1,5 @@
 import { MAX_JOBS } from '@skep/contract';
+import type { RunSize } from '@skep/experiments';
 import type { Context } from '../../../basics/context.ts';
 import { usageError } from '../../../basics/failure.ts';
 import type { RunnerOptions } from '../../interface/run-options.ts';
@@ -8,10 +9,13 @@ import type { RemoteSession } from './remote-runs.ts';
 type Open = (context: Context, options: RunnerOptions) => Promise<RemoteSession>;
 const load = () => import('./remote-runs.ts');
 
-/** The runs of a runner whose control API performs them. Starting and deleting a cluster takes `overheadMs`. */
-export const remoteRuns = (overheadMs: number, open: Open): Runs => ({
-  estimate: ({ durationMs }) => ({
-    timeMs: overheadMs + durationMs,
+/**
+ * The runs of a runner whose control API performs them. Starting and deleting one machine takes `overheadMs`.
+ * The launcher needs `launchMs` for all machines of a run, and the runs that go at once share it.
+ */
+export const remoteRuns = (overheadMs: number, launchMs: (size: RunSize) => number, open: Open): Runs => ({
+  estimate: (size, jobs = 1) => ({
+    timeMs: overheadMs + jobs * launchMs(size) + size.durationMs,
     memoryBytes: 150 * 2 ** 20,
     scratchBytes: 0,
   }),
