@@ -1,6 +1,7 @@
 export * from './api/agent-endpoints.ts';
 export * from './api/api-client.ts';
 export * from './api/api-error.ts';
+export * from './api/build-endpoints.ts';
 export * from './api/client.ts';
 export * from './api/endpoint.ts';
 export * from './api/endpoints.ts';

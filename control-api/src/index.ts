@@ -16,6 +16,7 @@ export { Heartbeat } from './healing/heartbeat.ts';
 export type { FileComponents } from './http/handler-types.ts';
 export { EngineError } from './launchers/docker/engine-error.ts';
 export { createPages } from './page/pages.ts';
+export type { ImageBuilder } from './ports/image-builder.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';
 export type { PackStore } from './ports/packs.ts';

@@ -19,6 +19,7 @@ import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
 import { createLogs, deploymentLogs, grantLogs, redirectAutoDeleteLogs } from './deployment-logs.ts';
 import { Functions } from './functions.ts';
+import { GroupBuilder } from './group-builder.ts';
 import { ImageBuilder } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
@@ -130,6 +131,8 @@ export class Cluster extends Construct {
   readonly network: INetwork;
   /** Undefined with a prebuilt image. */
   readonly imageBuilder: ImageBuilder | undefined;
+  /** Builds the images of groups with `build`. Undefined with a prebuilt image, which makes a stack without CodeBuild. */
+  readonly groupBuilder: GroupBuilder | undefined;
   readonly logGroup: logs.ILogGroup;
   readonly functions: Functions;
   readonly fleet: NodeFleet;
@@ -146,6 +149,8 @@ export class Cluster extends Construct {
     const spec =
       cluster === false ? undefined : { ...cluster, name: cluster.name ?? deploymentName.toLowerCase() };
     checkNames(deploymentName, spec?.name);
+    const refusal = spec && contract.deploymentRefusal(spec);
+    if (refusal !== undefined) throw new Error(refusal);
     if (spec !== undefined && props.replace === spec.name)
       throw new Error(
         `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,
@@ -187,6 +192,7 @@ export class Cluster extends Construct {
       this.image = image;
     }
     const repository = this.imageBuilder?.repository ?? repositoryOf(this, this.image);
+    const build = this.imageBuilder && this.functions.get('build');
 
     const host = { architecture, machineImage };
     this.fleet = new NodeFleet(this, 'Fleet', {
@@ -209,14 +215,18 @@ export class Cluster extends Construct {
       logGroup,
       deploy: this.functions.get('deploy'),
       teardown: this.functions.get('teardown'),
+      build,
       lifecycle,
       nodeSecurityGroup: this.fleet.securityGroup,
       instanceType: props.controlInstanceType,
       ...(props.domain === undefined ? {} : { domain: props.domain }),
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
+    const bucket = this.controlPlane.state.bundles;
+    this.groupBuilder = build && new GroupBuilder(this, 'Groups', { architecture, logGroup, bucket, build });
+    this.groupBuilder?.repository.grantPull(this.fleet.role);
     redirectAutoDeleteLogs(this, logGroup);
-    this.controlPlane.state.bundles.node.addDependency(logsCreation);
+    bucket.node.addDependency(logsCreation);
     this.fleet.allowControlFrom(this.controlPlane.securityGroup);
     this.controlPlane.group.node.addDependency(...preparations);
     this.controlPlane.door?.loadBalancer.node.addDependency(...preparations);
@@ -243,7 +253,7 @@ export class Cluster extends Construct {
 
   /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
   #addOutputs(
-    { spotRoles = [], onDemandFallback = false }: ClusterProps,
+    { spotRoles = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE }: ClusterProps,
     clusterName: string | undefined,
   ): void {
     const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
@@ -263,6 +273,7 @@ export class Cluster extends Construct {
       ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
       ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
       ...Object.fromEntries(functions.all.map((each) => [`${each.node.id}Function`, each.functionName])),
+      Architecture: architecture === 'arm64' ? 'arm64' : 'amd64',
       NodeInstanceType: fleet.instanceType.toString(),
       Spot: spotRoles.join(',') || 'false',
       OnDemandFallback: String(onDemandFallback),

@@ -33,6 +33,11 @@ export interface ControlPlaneProps extends ContainerHostProps {
   readonly deploy: lambda.IFunction;
   readonly teardown: lambda.IFunction;
   /**
+   * The function that builds the images of groups.
+   * @default - the control API refuses builds
+   */
+  readonly build?: lambda.IFunction | undefined;
+  /**
    * Custom resource handler. It deletes the control API's DNS record, which would block deleting the zone.
    */
   readonly lifecycle: lambda.IFunction;
@@ -83,7 +88,7 @@ export class ControlPlane extends Construct {
   constructor(scope: Construct, id: string, props: ControlPlaneProps) {
     super(scope, id);
     const stack = Stack.of(this);
-    const { network, deploy, teardown, logGroup, deploymentName = stack.stackName } = props;
+    const { network, deploy, teardown, build, logGroup, deploymentName = stack.stackName } = props;
     const zoneName = `${deploymentName.toLowerCase()}.internal`;
     this.name = `control.${zoneName}`;
     this.state = new ControlState(this, 'State');
@@ -120,7 +125,7 @@ export class ControlPlane extends Construct {
     if (logGroup !== undefined) grantLogs(this.role, logGroup, LOG_STREAM);
     this.state.grantUse(this.role);
     this.events.grantConsume(this.role);
-    grantInvoke(this.role, [deploy, teardown]);
+    grantInvoke(this.role, [deploy, teardown, ...(build ? [build] : [])]);
     this.role.addToPolicy(this.#recordChangeStatement('UPSERT'));
 
     const host = containerHost({
@@ -152,6 +157,7 @@ export class ControlPlane extends Construct {
             SKEP_LOCAL_LISTEN: `127.0.0.1:${LOCAL_PORT}`,
             // Users who connect through the load balancer need the web pages.
             ...(props.domain === undefined ? {} : { SKEP_PAGES_OVER_TLS: '1' }),
+            ...(build && { SKEP_BUILD_FUNCTION: build.functionName }),
             SKEP_HOSTED_ZONE: this.hostedZone.hostedZoneId,
             SKEP_STATE_DIRECTORY: '/data',
             SKEP_RESULTS_BUCKET: this.state.bundles.bucketName,

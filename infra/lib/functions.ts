@@ -30,7 +30,7 @@ const runtime = lambda.Runtime.NODEJS_24_X;
 const maxTimeout = Duration.minutes(15);
 
 const descriptions: Record<FunctionName, { readonly description: string; readonly timeout: Duration }> = {
-  build: { description: 'Builds the container image unless it already exists', timeout: maxTimeout },
+  build: { description: 'Builds container images unless they already exist', timeout: maxTimeout },
   deploy: { description: 'Launches machines', timeout: maxTimeout },
   'run-tests': { description: 'Runs self-tests on every node', timeout: maxTimeout },
   teardown: { description: 'Terminates machines', timeout: maxTimeout },

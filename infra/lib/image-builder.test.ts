@@ -7,8 +7,9 @@ import { Stack } from 'aws-cdk-lib';
 import { Match, Template } from 'aws-cdk-lib/assertions';
 import { afterAll, describe, expect, it } from 'vitest';
 import { newApp } from '../testing/synthesis.ts';
+import { readBuildSpec } from './build-project.ts';
 import { deploymentLogs } from './deployment-logs.ts';
-import { ImageBuilder, type ImageBuilderProps, readBuildSpec } from './image-builder.ts';
+import { ImageBuilder, type ImageBuilderProps } from './image-builder.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'skep-source-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));

@@ -67,6 +67,10 @@ export const BuildEnvironment = z.object({
   /** URI of the ECR repository: `registry/name`. */
   SKEP_REPOSITORY: text.regex(/^[^/]+\/.+$/, 'must be a repository URI (registry/name)'),
 });
+export const GroupBuildEnvironment = z.object({
+  /** The project and the repository for the images of groups, and the nodes' architecture. */
+  SKEP_GROUP_BUILDS: json(z.object({ project: text, repository: text, architecture: text })),
+});
 
 /** Throws an Error that names every variable that is missing or wrong. */
 export function readEnvironment<T extends z.ZodType>(

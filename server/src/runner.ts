@@ -2,7 +2,7 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, NodeSubnet } from '@skep/contract';
-import type { Launcher } from '@skep/control-api';
+import type { ImageBuilder, Launcher } from '@skep/control-api';
 import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
 import { ProcessLauncher } from '@skep/control-api/launchers/process';
 import { formatAddress, type Host } from '@skep/host';
@@ -15,6 +15,10 @@ import type { Installation } from './old-clusters.ts';
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
+  /** Absent if the runner cannot build the images of groups. */
+  readonly imageBuilder?: ImageBuilder | undefined;
+  /** True if the nodes may have another architecture than the control API. */
+  readonly mixesArchitectures?: boolean;
   /** Overrides the join timeout for machines that start more slowly than processes or containers. */
   readonly joinTimeoutMs?: number;
   /** See `ExperimentOptions.slowMachines`. */
@@ -157,17 +161,25 @@ async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Run
     },
   );
   const installation = () => ({ id: launcher.installation, oldClusters });
-  return { launcher, slowMachines: true, installation, start: () => launcher.start() };
+  return {
+    launcher,
+    slowMachines: true,
+    mixesArchitectures: true,
+    installation,
+    start: () => launcher.start(),
+  };
 }
 
 async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Promise<Runner> {
-  const [{ LambdaClient }, { SQSClient }, { AwsLauncher }] = await Promise.all([
+  const [{ LambdaClient }, { SQSClient }, { AwsLauncher }, { awsImageBuilder }] = await Promise.all([
     import('@aws-sdk/client-lambda'),
     import('@aws-sdk/client-sqs'),
     import('@skep/control-api/launchers/aws'),
+    import('@skep/control-api/launchers/aws-image-builder'),
   ]);
+  const lambda = new LambdaClient();
   const launcher = new AwsLauncher(
-    { clock, lambda: new LambdaClient(), sqs: new SQSClient() },
+    { clock, lambda, sqs: new SQSClient() },
     {
       deployFunction: required(env, 'SKEP_DEPLOY_FUNCTION'),
       teardownFunction: required(env, 'SKEP_TEARDOWN_FUNCTION'),
@@ -177,7 +189,14 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
       onError,
     },
   );
-  return { launcher, joinTimeoutMs: INSTANCE_JOIN_MS, slowMachines: true, start: async () => undefined };
+  const imageBuilder = env.SKEP_BUILD_FUNCTION ? awsImageBuilder(lambda, env.SKEP_BUILD_FUNCTION) : undefined;
+  return {
+    launcher,
+    imageBuilder,
+    joinTimeoutMs: INSTANCE_JOIN_MS,
+    slowMachines: true,
+    start: async () => undefined,
+  };
 }
 
 /** Returns the IPv4 ranges of this computer's network interfaces. */

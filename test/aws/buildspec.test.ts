@@ -7,7 +7,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';
-import { readBuildSpec } from '@skep/infra/image-builder';
+import { readBuildSpec } from '@skep/infra/build-project';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BASE_IMAGE, productImage } from '../containers/image.ts';
 import { dockerSocket } from '../containers/socket.ts';

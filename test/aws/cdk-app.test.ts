@@ -136,7 +136,10 @@ describe('the app', () => {
 
   it('defines the stack outputs that the CLI reads', () => {
     const template = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
-    const values = Object.keys(template.Outputs).map((name) => [name, 'some text']);
+    const values = Object.entries<{ Value: unknown }>(template.Outputs).map(([name, { Value }]) => [
+      name,
+      typeof Value === 'string' ? Value : 'some text',
+    ]);
     expect(() => stackOutputs('Bees', Object.fromEntries(values))).not.toThrow();
   });
 });

@@ -41,6 +41,7 @@ export async function createOutputsStack(
     ControlGroup: 'none',
     SourceHash: 'none',
     BundlesBucket: 'none',
+    Architecture: 'arm64',
     NodeInstanceType: 't4g.small',
     Spot: 'false',
     OnDemandFallback: 'false',

@@ -22,9 +22,12 @@ export const packed = new Map<string, Uint8Array<ArrayBuffer>>();
 
 /** Uploads those of the packs from `packFiles` that the control API lacks. */
 export async function sendPacks(api: ApiClient, packs: Packs = {}, signal?: AbortSignal) {
-  for (const { id } of Object.values(packs)) {
-    const call = { timeoutMs: 300_000, signal };
-    const { isStored } = await api.hasPack({ ...call, params: { pack: id } });
-    if (!isStored) await api.storePack({ ...call, body: packed.get(id)! });
-  }
+  for (const { id } of Object.values(packs)) await sendPack(api, id, signal);
+}
+
+/** Uploads one pack of `packed`, unless the control API has it. */
+export async function sendPack(api: ApiClient, id: string, signal?: AbortSignal) {
+  const call = { timeoutMs: 300_000, signal };
+  const { isStored } = await api.hasPack({ ...call, params: { pack: id } });
+  if (!isStored) await api.storePack({ ...call, body: packed.get(id)! });
 }

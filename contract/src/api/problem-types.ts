@@ -19,6 +19,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'files-not-possible': [409, 'This file operation is not possible here'],
   'clusters-not-possible': [409, 'Clusters are not possible here'],
   'runs-not-possible': [409, 'Runs are not possible here'],
+  'builds-not-possible': [409, 'Builds are not possible here'],
   'study-running': [409, 'The study has not ended'],
   'study-exists': [409, 'The study exists'],
   'no-results': [409, 'There are no results'],
@@ -39,6 +40,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'store-unavailable': [503, 'The store is unavailable'],
   'node-silent': [504, 'The node did not answer'],
   'index-unavailable': [503, 'The index is unavailable'],
+  'builder-unavailable': [503, 'The builder of images is unavailable'],
   'no-free-address': [503, 'No free address'],
 };
 

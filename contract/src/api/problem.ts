@@ -20,6 +20,8 @@ export const ProblemCode = z.enum([
   'files-not-possible',
   'clusters-not-possible',
   'runs-not-possible',
+  'builds-not-possible',
+  'builder-unavailable',
   'study-exists',
   'study-running',
   'no-results',

@@ -1,9 +1,11 @@
 /** The endpoints with which the dashboard signs in and watches a cluster. */
 import * as z from 'zod';
+import { Architecture } from '../cluster/builds.ts';
 import { LeaseView, NodeView } from '../cluster/cluster.ts';
 import { ClusterName, InfoHash, SlotName } from '../cluster/identity.ts';
 import { Sample } from '../cluster/samples.ts';
 import { Link, NodePieces } from '../cluster/swarm-detail.ts';
+import { RunnerName } from '../study/runner-name.ts';
 import { endpoint } from './endpoint.ts';
 
 export const Session = z
@@ -11,6 +13,8 @@ export const Session = z
     role: z.enum(['admin', 'viewer']),
     hasSeedbox: z.boolean().describe('True for `skep ui`, which has downloads instead of clusters.'),
     hasStudies: z.boolean(),
+    runner: RunnerName.optional().describe('The runner of this server’s clusters.'),
+    architecture: Architecture.optional().describe('The architecture of the nodes, if the server knows it.'),
   })
   .meta({ id: 'Session', description: 'What the caller may do, and what this server offers.' });
 export type Session = z.infer<typeof Session>;

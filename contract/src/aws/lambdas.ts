@@ -10,8 +10,9 @@
  */
 import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
+import { BuildView, LogCursor } from '../cluster/builds.ts';
 import { ClusterSpec, MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
-import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
+import { ClusterName, ClusterUid, Generation, Sha256, SlotName } from '../cluster/identity.ts';
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
 
@@ -217,6 +218,20 @@ export const BuildAnswer = z.object({
 });
 export type BuildAnswer = z.infer<typeof BuildAnswer>;
 
+/** The requests of the `build` function about the images of groups. `pack` is the id of a pack in the bucket. */
+export const GroupBuildRequest = z.discriminatedUnion('action', [
+  /** Builds the pack's image unless it exists or is being built. */
+  z.strictObject({ action: z.literal('start'), pack: Sha256 }),
+  /** Returns the pack's image or its latest build. Starts nothing. */
+  z.strictObject({ action: z.literal('find'), pack: Sha256 }),
+  /** Returns a `BuildLogPage` of the pack's latest build. */
+  z.strictObject({ action: z.literal('log'), pack: Sha256, from: LogCursor.optional() }),
+  /** Stops the running build of the pack. Without `pack`, stops those of all packs. */
+  z.strictObject({ action: z.literal('stop'), pack: Sha256.optional() }),
+]);
+export type GroupBuildRequest = z.infer<typeof GroupBuildRequest>;
+export const GroupBuildAnswer = z.object({ build: BuildView.optional() });
+
 export const RunTestsRequest = z.strictObject({
   cluster: ClusterName,
   /** Runs instead of the built-in checks. */
@@ -307,7 +322,10 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
    * which makes CloudFormation create a new one.
    */
   z.object({ Kind: z.literal('balancer-name') }),
-  /** Creation waits for the build and returns the attribute `Image` (`repository@sha256:…`). */
+  /**
+   * Creation waits for the build and returns the attribute `Image` (`repository@sha256:…`).
+   * Deletion stops the builds of groups, before CloudFormation deletes their repository.
+   */
   z.object({ Kind: z.literal('image'), SourceHash: BuildRequest.shape.sourceHash, Build: z.string() }),
   /** Deletion removes the control API's DNS record, which would block deletion of the hosted zone. */
   z.object({ Kind: z.literal('name'), HostedZone: z.string(), Name: z.string() }),

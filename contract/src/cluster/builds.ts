@@ -24,8 +24,33 @@ export const Builds = z
   .describe('The image of each folder that a `build` names.');
 export type Builds = z.infer<typeof Builds>;
 
+export const BuildView = z
+  .object({
+    sha256: Sha256.describe('The id of the pack.'),
+    state: z.enum(['building', 'built', 'failed']),
+    image: ImageName.optional().describe('Present in the state `built`.'),
+    message: z.string().optional().describe('The phase of a running build, or the reason for a failure.'),
+  })
+  .meta({ id: 'Build' });
+export type BuildView = z.infer<typeof BuildView>;
+
+export const LogCursor = z.string().regex(/^[!-~]{1,500}$/, 'use the `next` of the previous response');
+
+export const BuildLogPage = z
+  .object({
+    lines: z.array(z.string()).describe('Empty if there are no further lines yet.'),
+    next: LogCursor.optional().describe('Pass it as `from` to get the following lines.'),
+  })
+  .meta({ id: 'BuildLog' });
+export type BuildLogPage = z.infer<typeof BuildLogPage>;
+
+interface GroupCode {
+  readonly build?: string | undefined;
+  readonly files?: readonly string[] | undefined;
+}
+
 interface WithBuilds {
-  readonly groups?: Readonly<Record<string, { readonly build?: string | undefined }>> | undefined;
+  readonly groups?: Readonly<Record<string, GroupCode>> | undefined;
 }
 
 /** The folders that the groups name in `build`. */
@@ -47,4 +72,17 @@ export function buildsRefusal(
     `The request has no image for \`build: ${missing}\`. Start it with the skep command, which builds the image. ` +
     'On AWS, you can also call POST /v1/builds, and pass the result in `builds`.'
   );
+}
+
+/** Explains why a stack cannot declare this cluster. CloudFormation cannot send it anything from the user's computer. */
+export function deploymentRefusal({ groups = {} }: WithBuilds): string | undefined {
+  for (const [name, group] of Object.entries(groups)) {
+    const field = (['build', 'files'] as const).find((each) => group[each]?.length);
+    if (field === undefined) continue;
+    return (
+      `A deployment cannot send the \`${field}\` of the group ${name}. Deploy with --context cluster=false. ` +
+      'Then use `skep run FILE --runner aws`, or `skep aws connect` and `skep up FILE --api URL`.'
+    );
+  }
+  return undefined;
 }

@@ -118,6 +118,8 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     losesDisks: true,
     placesMachines: true,
     usesStack: true,
+    // An instance has five minutes to boot, and one that fails is replaced.
+    startMs: 900_000,
     orphanMs: 600_000,
     // Docker's awslogs driver sends every five seconds, and CloudWatch does not show a line at once.
     logDelayMs: 10_000,

@@ -5,8 +5,8 @@ import { type EndpointName, endpoints } from '../api/endpoints.ts';
 export const tags = [
   {
     name: 'Experiments',
-    description: 'Run scenarios and studies, send their files, and read their results.',
-    resources: ['studies', 'runs', 'scenarios', 'packs'],
+    description: 'Run scenarios and studies, send their files, build their images, and read their results.',
+    resources: ['studies', 'runs', 'scenarios', 'packs', 'builds'],
   },
   {
     name: 'Clusters',

@@ -12,6 +12,7 @@ import type { Faults } from '../clusters/faults.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import type { Healing } from '../healing/healing.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
+import type { ImageBuilder } from '../ports/image-builder.ts';
 import type { Journal } from '../ports/journal.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { PackStore } from '../ports/packs.ts';
@@ -76,6 +77,7 @@ export interface FileComponents {
   readonly gateway?: Gateway;
   readonly uploads?: Uploads;
   readonly packs?: PackStore;
+  readonly imageBuilder?: ImageBuilder | undefined;
   /** The folder that `~` stands for at the start of a path. */
   readonly homeFolder?: string;
 }

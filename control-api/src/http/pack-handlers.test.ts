@@ -7,10 +7,12 @@ it('gives a node the packs of its own cluster only, and refuses a cluster whose 
     1,
     {},
     {
-      has: async (id) => id !== absent,
-      add: async () => ({}),
-      read: async (id) => new Response(id).body!,
-      prune: async () => undefined,
+      packs: {
+        has: async (id) => id !== absent,
+        add: async () => ({}),
+        read: async (id) => new Response(id).body!,
+        prune: async () => undefined,
+      },
     },
   );
   Object.assign(world.launcher, { abilities: { runsPrograms: true } });

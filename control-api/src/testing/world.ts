@@ -9,8 +9,8 @@ import {
   type SelfTestReport,
 } from '@skep/contract';
 import { type ControlApi, type ControlApiOptions, createControlApi } from '../control-api.ts';
+import type { FileComponents } from '../http/handler-types.ts';
 import type { LaunchRequest } from '../ports/launcher.ts';
-import type { PackStore } from '../ports/packs.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { MemoryLauncher } from './memory-launcher.ts';
 import { createVirtualHost } from './virtual-host.ts';
@@ -19,14 +19,18 @@ export const ADMIN_TOKEN = 'admin-token-of-the-tests';
 export const VIEWER_TOKEN = 'viewer-token-of-the-tests';
 const remote = { host: '127.0.0.1', port: 1 };
 
-export async function createWorld(seed = 1, options: Partial<ControlApiOptions> = {}, packs?: PackStore) {
+export async function createWorld(
+  seed = 1,
+  options: Partial<ControlApiOptions> = {},
+  files: FileComponents = {},
+) {
   const virtual = createVirtualHost(seed);
   const store = new MemoryStore();
   const launcher = new MemoryLauncher();
   const errors: string[] = [];
   const start = async (): Promise<ControlApi> => {
     const api = await createControlApi(
-      { host: virtual.host, store, journal: store, launcher, packs },
+      { host: virtual.host, store, journal: store, launcher, ...files },
       {
         adminToken: ADMIN_TOKEN,
         viewerToken: VIEWER_TOKEN,

@@ -2,16 +2,21 @@
  * Builds one image per source hash. Uses the image in the repository if there is one, otherwise joins a
  * running build, otherwise starts a build. An idempotency token merges concurrent starts.
  */
-import { type CloudWatchLogsClient, GetLogEventsCommand } from '@aws-sdk/client-cloudwatch-logs';
+import {
+  type CloudWatchLogsClient,
+  GetLogEventsCommand,
+  ResourceNotFoundException,
+} from '@aws-sdk/client-cloudwatch-logs';
 import {
   BatchGetBuildsCommand,
   type Build,
   type CodeBuildClient,
   ListBuildsForProjectCommand,
   StartBuildCommand,
+  StopBuildCommand,
 } from '@aws-sdk/client-codebuild';
 import { DescribeImagesCommand, type ECRClient, ImageNotFoundException } from '@aws-sdk/client-ecr';
-import { type BuildAnswer, type BuildRequest, buildVariables } from '@skep/contract';
+import { type BuildAnswer, type BuildLogPage, type BuildRequest, buildVariables } from '@skep/contract';
 import type { Clock, Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
@@ -29,6 +34,8 @@ export interface BuildOptions {
   readonly project: string;
   /** URI of the repository, without a tag. */
   readonly repository: string;
+  /** True if callers read the log themselves. The message of a failure then does not quote it. */
+  readonly isLogRead?: boolean;
 }
 
 const POLL_MS = 3_000;
@@ -37,6 +44,7 @@ const MAX_RECENT_BUILDS = 50;
 /** Limits on the log excerpt, which must fit into CloudFormation's failure reason. */
 const LOG_TAIL_LINES = 30;
 const LOG_TAIL_CHARACTERS = 600;
+const LOG_PAGE_LINES = 2_000;
 
 export class ImageBuilds {
   readonly #components: BuildComponents;
@@ -64,6 +72,42 @@ export class ImageBuilds {
     return this.#answer(sourceHash, build);
   }
 
+  /** Like `build`, but starts nothing. Returns undefined if the source has neither an image nor a recent build. */
+  async find(sourceHash: string): Promise<BuildAnswer | undefined> {
+    const image = await this.#image(sourceHash);
+    if (image !== undefined) return { state: 'built', image };
+    const [latest] = await this.#recentBuilds(sourceHash);
+    return latest && this.#answer(sourceHash, latest);
+  }
+
+  /** Returns the lines of the source's latest build that follow the cursor `from`. */
+  async log(sourceHash: string, from: string | undefined): Promise<BuildLogPage> {
+    const [latest] = await this.#recentBuilds(sourceHash);
+    const { groupName: logGroupName, streamName: logStreamName } = latest?.logs ?? {};
+    if (!logGroupName || !logStreamName) return { lines: [] };
+    const page = { startFromHead: true, nextToken: from, limit: LOG_PAGE_LINES };
+    try {
+      const { events = [], nextForwardToken } = await this.#components.logs.send(
+        new GetLogEventsCommand({ logGroupName, logStreamName, ...page }),
+      );
+      return {
+        lines: events.flatMap(({ message = '' }) => message.trimEnd().split('\n')),
+        next: nextForwardToken,
+      };
+    } catch (error) {
+      // CodeBuild names the stream before it creates it.
+      if (error instanceof ResourceNotFoundException) return { lines: [] };
+      throw error;
+    }
+  }
+
+  /** Stops the running builds of one source, or of all. */
+  async stop(sourceHash?: string): Promise<void> {
+    for (const { id, buildStatus } of await this.#recentBuilds(sourceHash)) {
+      if (buildStatus === 'IN_PROGRESS') await this.#components.codeBuild.send(new StopBuildCommand({ id }));
+    }
+  }
+
   async #answer(sourceHash: string, build: Build): Promise<BuildAnswer> {
     const buildInfo = {
       buildId: build.id,
@@ -89,7 +133,7 @@ export class ImageBuilds {
    */
   async #logTail({ logs }: Build): Promise<string> {
     const { groupName: logGroupName, streamName: logStreamName } = logs ?? {};
-    if (logGroupName === undefined || logStreamName === undefined) return '';
+    if (this.#options.isLogRead || logGroupName === undefined || logStreamName === undefined) return '';
     const request = new GetLogEventsCommand({ logGroupName, logStreamName, limit: LOG_TAIL_LINES });
     const { events = [] } = await this.#components.logs.send(request).catch(() => ({ events: [] }));
     const text = events.map(({ message = '' }) => message.trimEnd()).join('\n');
@@ -114,8 +158,9 @@ export class ImageBuilds {
     }
   }
 
-  async #joinOrStart(sourceHash: string): Promise<Build> {
-    const { codeBuild, compute } = this.#components;
+  /** Lists the builds of one source or of all, newest first. */
+  async #recentBuilds(sourceHash?: string): Promise<Build[]> {
+    const { codeBuild } = this.#components;
     const { project } = this.#options;
     const { ids = [] } = await codeBuild.send(
       new ListBuildsForProjectCommand({ projectName: project, sortOrder: 'DESCENDING' }),
@@ -123,7 +168,16 @@ export class ImageBuilds {
     const recentIds = ids.slice(0, MAX_RECENT_BUILDS);
     const { builds = [] } =
       recentIds.length === 0 ? {} : await codeBuild.send(new BatchGetBuildsCommand({ ids: recentIds }));
-    const same = builds.filter((build) => sourceOf(build) === sourceHash);
+    // BatchGetBuilds does not promise to keep the order of the ids.
+    return recentIds
+      .flatMap((id) => builds.find((build) => build.id === id) ?? [])
+      .filter((build) => sourceHash === undefined || sourceOf(build) === sourceHash);
+  }
+
+  async #joinOrStart(sourceHash: string): Promise<Build> {
+    const { codeBuild, compute } = this.#components;
+    const { project } = this.#options;
+    const same = await this.#recentBuilds(sourceHash);
     const running = same.find(({ buildStatus }) => buildStatus === 'IN_PROGRESS');
     if (running !== undefined) return running;
     // Callers that saw the same builds share a token. A failed build changes the token, which allows a retry.

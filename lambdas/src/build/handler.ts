@@ -2,28 +2,46 @@
 import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { CodeBuildClient } from '@aws-sdk/client-codebuild';
 import { ECRClient } from '@aws-sdk/client-ecr';
-import { BuildAnswer, BuildRequest } from '@skep/contract';
+import { BuildAnswer, BuildRequest, GroupBuildRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
-import { BuildEnvironment, readEnvironment } from '../environment.ts';
+import { BuildEnvironment, GroupBuildEnvironment, readEnvironment } from '../environment.ts';
 import { type LambdaContext, once, readRequest, waitWithin } from '../lambda.ts';
 import { ImageBuilds } from './build.ts';
+import { serveGroupBuild } from './group-builds.ts';
 
-const builds = once(() => {
-  const { SKEP_PROJECT, SKEP_REPOSITORY } = readEnvironment(BuildEnvironment, process.env);
+const components = once(() => {
   const { clock, compute } = createNodeHost();
-  return new ImageBuilds(
-    {
-      clock,
-      compute,
-      codeBuild: new CodeBuildClient(),
-      ecr: new ECRClient(),
-      logs: new CloudWatchLogsClient(),
-    },
-    { project: SKEP_PROJECT, repository: SKEP_REPOSITORY },
-  );
+  return {
+    clock,
+    compute,
+    codeBuild: new CodeBuildClient(),
+    ecr: new ECRClient(),
+    logs: new CloudWatchLogsClient(),
+  };
 });
 
-export async function handler(event: unknown, context: LambdaContext): Promise<BuildAnswer> {
+export async function handler(event: unknown, context: LambdaContext): Promise<object> {
+  const isForGroup = Object.hasOwn(Object(event), 'action');
+  return isForGroup ? buildForGroup(readRequest(GroupBuildRequest, event)) : buildSkep(event, context);
+}
+
+async function buildSkep(event: unknown, context: LambdaContext): Promise<BuildAnswer> {
   const { sourceHash, waitMs } = readRequest(BuildRequest, event);
-  return BuildAnswer.parse(await builds().build({ sourceHash, waitMs: waitWithin(context, waitMs) }));
+  const { SKEP_PROJECT: project, SKEP_REPOSITORY: repository } = readEnvironment(
+    BuildEnvironment,
+    process.env,
+  );
+  const builds = new ImageBuilds(components(), { project, repository });
+  return BuildAnswer.parse(await builds.build({ sourceHash, waitMs: waitWithin(context, waitMs) }));
+}
+
+async function buildForGroup(request: GroupBuildRequest): Promise<object> {
+  // An update to a prebuilt image removes the variable first, and then asks us to stop the builds.
+  if (request.action === 'stop' && process.env.SKEP_GROUP_BUILDS === undefined) return {};
+  const { architecture, ...options } = readEnvironment(GroupBuildEnvironment, process.env).SKEP_GROUP_BUILDS;
+  return serveGroupBuild(
+    new ImageBuilds(components(), { ...options, isLogRead: true }),
+    architecture,
+    request,
+  );
 }

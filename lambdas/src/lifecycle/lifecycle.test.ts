@@ -351,12 +351,14 @@ describe('the image resource', () => {
     expect(answer).toMatchObject({ Status: 'FAILED', Reason: 'npm ci: disk full' });
   });
 
-  it('leaves the image in the repository on deletion', async () => {
-    const { calls, answer } = await serve(
-      { RequestType: 'Delete', ResourceProperties: image },
-      () => undefined,
-    );
-    expect(calls).toEqual([]);
+  it('only stops the builds of groups on deletion', async () => {
+    const deletion = {
+      RequestType: 'Delete',
+      PhysicalResourceId: 'skep-Image',
+      ResourceProperties: image,
+    } as const;
+    const { calls, answer } = await serve(deletion, () => ({}));
+    expect(calls).toEqual([{ name: 'build-function', request: { action: 'stop' } }]);
     expect(answer.Status).toBe('SUCCESS');
   });
 });

@@ -6,6 +6,7 @@ import {
   BuildAnswer,
   ClusterSpec,
   ClustersAnswer,
+  GroupBuildAnswer,
   LifecycleProperties,
   PingAnswer,
   StandUpAnswer,
@@ -126,7 +127,7 @@ async function isRollback({ parts }: LifecycleComponents, event: LifecycleEvent)
   return event.RequestType === 'Update' && (await parts.isRollingBack(event.StackId).catch(() => false));
 }
 
-/** An image needs no action, because it is deleted with its repository. */
+/** CloudFormation deletes the images with their repositories, but it would not stop a running build. */
 async function deleteResource(
   components: LifecycleComponents,
   { StackId, PhysicalResourceId = NOT_CREATED }: LifecycleEvent,
@@ -136,6 +137,8 @@ async function deleteResource(
   if (data.Kind === 'name') await components.names.remove(data.HostedZone, data.Name);
   if (data.Kind === 'logs') await components.parts.deleteLogGroup(data.Name, StackId);
   if (PhysicalResourceId === NOT_CREATED) return;
+  if (data.Kind === 'image')
+    await call(components, deadlineMs, data.Build, { action: 'stop' }, GroupBuildAnswer);
   if (data.Kind === 'control-api')
     await tearDown(components, data.Teardown, { scope: 'deployment' }, deadlineMs);
   if (data.Kind === 'cluster')

@@ -1,4 +1,4 @@
-import { clusterRefusal, filesOf, runnerAbilities } from '@skep/contract';
+import { clusterRefusal, deploymentRefusal, runnerAbilities } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../basics/arguments.ts';
@@ -55,9 +55,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const { spec, setup, givenName } = await readSpec(context, specPath);
   if (setup !== undefined)
     throw usageError('A deployment runs no setup. Run it yourself, and remove the field.');
-  if (filesOf(spec).length > 0)
-    throw usageError('A deployment sends no `files`. Deploy without them, then use `skep run --runner aws`.');
-  const refusal = clusterRefusal(spec, runnerAbilities.aws);
+  const refusal = deploymentRefusal(spec) ?? clusterRefusal(spec, runnerAbilities.aws);
   if (refusal !== undefined) throw usageError(refusal);
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;

@@ -31,7 +31,7 @@ export function upCommand(perform: Perform): Command {
     .option('--download-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
     .option(
       '--timeout <seconds>',
-      'maximum time to wait for all nodes to start (default: 120, or 1200 on kubernetes)',
+      'maximum time to wait for all nodes to start (default: 120, or 1200 on kubernetes and 900 on AWS)',
       parseInteger(1, 86_400),
     )
     .addHelpText('after', `\nOptions override the values in the spec file.\n${EXIT_CODE_HELP}`)

@@ -8,10 +8,13 @@ import {
   hasPrograms,
   type NodeView,
   prefixOf,
+  runnerAbilities,
+  type Session,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { refusalCheck } from '../../api/refusals.ts';
+import { buildRemotely } from '../../api/remote-build.ts';
 import { sendPacks } from '../../api/upload.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -21,9 +24,9 @@ import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
-import { localPlatform } from '../../runners/interface/platform.ts';
+import { localPlatform, type Platform } from '../../runners/interface/platform.ts';
 import { chosenRunner, runnersFor } from '../../runners/registry.ts';
-import { type ApiFlags, type Connection, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
+import { type ApiFlags, type Connection, isOwnApi, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
 import { readRunner } from '../daemon/daemon.ts';
 import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
@@ -49,27 +52,31 @@ export interface UpFlags extends ApiFlags, RunnerFlags {
 
 /** Starts a cluster, with a control API if needed, and prints their addresses. */
 export async function up(context: Context, specPath: string | undefined, flags: UpFlags): Promise<void> {
-  const { runner = 'process' } = flags;
-  const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
+  // A new control API starts only after the build, so that a failed build leaves nothing behind.
+  const given = flags.api === undefined ? undefined : await connectOrStart(context, flags);
+  const session = await given?.connection.api.getSession({});
   // A control API that already runs keeps its runner.
   const running = readRunner(stateDirectory(context.env));
-  const actual = flags.runner ?? running?.name ?? runner;
-  const chosen = runnersFor('up').find(({ name }) => name === actual);
+  const runner = session?.runner ?? flags.runner ?? running?.name ?? 'process';
+  const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
   // A wrong option must show before a long build.
-  if (flags.api === undefined) chosenRunner('up', flags);
+  if (given === undefined) chosenRunner('up', flags);
   if (specPath !== undefined) {
     const { context: kubeContext, namespace } = running?.kubernetes ?? {};
+    const chosen = runnersFor('up').find(({ name }) => name === runner);
     const platform =
-      chosen?.platform(context, { context: kubeContext, namespace, ...flags }) ?? localPlatform;
+      given && !isOwnApi(context, given.connection.url)
+        ? platformOfApi(context, given, session!)
+        : (chosen?.platform(context, { context: kubeContext, namespace, ...flags }) ?? localPlatform);
     const plan: CodePlan = { cluster: spec, setup };
-    const code = await prepareCode(context, { file: specPath, plans: [plan], runner: actual, platform });
+    const code = await prepareCode(context, { file: specPath, plans: [plan], runner, platform });
     await code.buildImages();
     Object.assign(spec, plan.packs && { packs: plan.packs }, plan.builds && { builds: plan.builds });
   }
-  const target = await connectOrStart(context, flags);
+  const target = given ?? (await connectOrStart(context, flags));
   const { connection } = target;
   const wanted = specPath === undefined ? overridesOf(flags) : spec;
-  const { startMs = START_MS } = chosen?.abilities ?? {};
+  const { startMs = START_MS } = runnerAbilities[runner] ?? {};
   const cluster = await bringUp(
     context,
     target,
@@ -84,6 +91,19 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   );
   context.output.line(`control API  ${connection.url}`);
   context.output.line(`dashboard    ${page}`);
+}
+
+/** The nodes of a control API on another computer. It must build their images itself. */
+function platformOfApi(
+  context: Context,
+  { cleanupApi }: Target,
+  { runner = '', architecture }: Session,
+): Platform {
+  const buildImage: Platform['buildImage'] = (...build) => buildRemotely(context, cleanupApi, ...build);
+  return {
+    architecture: async () => architecture,
+    ...(runnerAbilities[runner]?.runsImages && { buildImage }),
+  };
 }
 
 /**

@@ -4,7 +4,8 @@ import { hasApt, installing } from '@skep/linux/computer';
 import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
 import { isInstalled } from '../../basics/programs.ts';
-import type { AwsFlags } from '../interface/flags.ts';
+import type { AwsFlags, RunnerFlags, StackFlags } from '../interface/flags.ts';
+import type { Platform } from '../interface/platform.ts';
 import { type Requirement, succeeds } from '../interface/requirement.ts';
 import type { RunnerOptions } from '../interface/run-options.ts';
 import type { Runner } from '../interface/runner.ts';
@@ -12,6 +13,7 @@ import { remoteRuns } from '../shared/remote/remote-runner.ts';
 import { AwsAccount } from './account.ts';
 import { type AccountCheck, accountChecks } from './account-checks.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
+import { resolveDeployment } from './deployment.ts';
 import { DEFAULT_STACK } from './flags.ts';
 
 /** Time to boot and to terminate EC2 instances. This is an assumption, not a measurement. */
@@ -87,7 +89,7 @@ export const awsRunner: Runner = {
   nodeIs: 'an EC2 instance',
   requirements: (flags) => [...requirements, ...(flags.runner ? accountRequirements(flags) : [askedByName])],
   abilities: runnerAbilities.aws!,
-  platform: () => ({ architecture: async () => undefined }),
+  platform: platformOf,
   runs: remoteRuns(AWS_OVERHEAD_MS, launchMs, sessionOf),
   reservation: async (size) => ({ cpus: (await import('./cost/run-price.ts')).vcpusOfRun(size) }),
   billing: {
@@ -102,7 +104,29 @@ function launchMs({ nodes, peers }: RunSize): number {
   return Math.max(peers * launchLimits.ec2FleetEveryMs, (nodes - peers) * launchLimits.ec2RunEveryMs);
 }
 
-async function sessionOf(context: Context, { flags, note }: RunnerOptions) {
+function platformOf(context: Context, flags: RunnerFlags & Partial<StackFlags>): Platform {
+  return {
+    async architecture() {
+      const { account, stack } = await resolveDeployment(context, {
+        ...flags,
+        stack: flags.stack ?? DEFAULT_STACK,
+      });
+      return (await account.outputs(stack)).Architecture;
+    },
+    async buildImage(source, architecture) {
+      const { buildRemotely } = await import('../../api/remote-build.ts');
+      const session = await sessionOf(context, { flags, note: (text) => context.output.note(text) });
+      try {
+        await session.start();
+        return await buildRemotely(context, session.api, source, architecture);
+      } finally {
+        await session.end(context.interrupts.hurry);
+      }
+    },
+  };
+}
+
+async function sessionOf(context: Context, { flags, note }: Pick<RunnerOptions, 'flags' | 'note'>) {
   const { AwsSession } = await import('./aws-session.ts');
   const { stack = DEFAULT_STACK } = flags;
   const options = { flags: { ...flags, stack }, cluster: 'run', ownStack: stack, context: {}, note };

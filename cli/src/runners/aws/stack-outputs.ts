@@ -1,4 +1,5 @@
 /** Validates the stack outputs that infra/ defines. They come from the CDK CLI or from CloudFormation. */
+import { Architecture } from '@skep/contract';
 import * as z from 'zod';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -22,6 +23,8 @@ export const StackOutputs = z.object({
   SourceHash: text.optional(),
   /** Name of the bucket for bundles and content. */
   BundlesBucket: text,
+  /** The architecture of all instances. */
+  Architecture: Architecture.optional(),
   /** The instance type of nodes whose cluster lists none. */
   NodeInstanceType: text.optional(),
   /** The context values `spot` and `onDemandFallback`. */

@@ -1,0 +1,59 @@
+/** The handlers of /v1/builds. They pass each request to the `ImageBuilder` port. */
+import type { buildEndpoints } from '@skep/contract';
+import { times } from '@skep/contract/scenario/units';
+import { sleep } from '@skep/host/timing';
+import { ProblemError } from '../decisions/problem-error.ts';
+import type { ImageBuilder } from '../ports/image-builder.ts';
+import { badRequest } from '../seedbox/sources.ts';
+import type { HandlerComponents, Handlers } from './handler-types.ts';
+
+const POLL_MS = 2_000;
+const MAX_WAIT_MS = 3_600_000;
+const PREBUILT_STACK =
+  'This deployment uses a prebuilt image, so it has no CodeBuild project for `build`. ' +
+  'Deploy it without the option image, or give the group an `image`.';
+const OTHER_RUNNER =
+  'Only a control API on AWS builds images. Elsewhere the skep command builds them: ' +
+  'use it with --runner instead of --api, or give the group an `image`.';
+
+function unavailable(cause: Error): never {
+  throw new ProblemError({ code: 'builder-unavailable', detail: cause.message }, { cause });
+}
+
+export function createBuildHandlers({
+  host: { clock },
+  imageBuilder,
+  packs,
+  features,
+}: HandlerComponents): Pick<Handlers, keyof typeof buildEndpoints> {
+  const builder = (): ImageBuilder => {
+    if (imageBuilder !== undefined) return imageBuilder;
+    const detail = features.runner === 'aws' ? PREBUILT_STACK : OTHER_RUNNER;
+    throw new ProblemError({ code: 'builds-not-possible', detail });
+  };
+  const find = async (pack: string) => {
+    const build = await builder().find(pack).catch(unavailable);
+    if (build !== undefined) return build;
+    const detail = `Pack ${pack} has no build. Start one with POST /v1/builds.`;
+    throw new ProblemError({ code: 'not-found', detail });
+  };
+  return {
+    async createBuild({ body: { pack } }) {
+      const available = builder();
+      if (!(await packs?.has(pack)))
+        throw badRequest(`The control API does not have the pack ${pack}. Send it to POST /v1/packs.`);
+      return available.start(pack).catch(unavailable);
+    },
+    async getBuild({ params: { pack }, query: { wait = '0s' }, request }) {
+      const deadlineMs = clock.now() + Math.min(times.parse(wait), MAX_WAIT_MS);
+      for (;;) {
+        const build = await find(pack);
+        const leftMs = deadlineMs - clock.now();
+        if (build.state !== 'building' || leftMs <= 0 || request.signal.aborted) return build;
+        await sleep(clock, Math.min(POLL_MS, leftMs));
+      }
+    },
+    getBuildLog: async ({ params, query }) => builder().log(params.pack, query.from).catch(unavailable),
+    stopBuild: async ({ params }) => void (await builder().stop(params.pack).catch(unavailable)),
+  };
+}
