@@ -8,7 +8,7 @@ import { EC2Client, RegisterImageCommand } from '@aws-sdk/client-ec2';
 import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
 import Docker from 'dockerode';
 import { type Emulator, freePort } from './emulator.ts';
-import type { BuildEnvironment } from './front/builds.ts';
+import type { BuildJob } from './front/builds.ts';
 import { type Front, startFront } from './front/front.ts';
 import { startMiniStack } from './ministack.ts';
 import { createVpcNetwork } from './vpc-network.ts';
@@ -17,7 +17,7 @@ export interface AccountOptions {
   /** Container image to register as the AMI. */
   readonly instanceImage: string;
   /** Runs in place of each CodeBuild build. */
-  readonly build?: (environment: BuildEnvironment, registry: string) => Promise<void>;
+  readonly build?: (job: BuildJob) => Promise<void>;
   /** Receives background errors. */
   readonly onError?: (message: string) => void;
 }
@@ -82,7 +82,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
         gateway: network.gateway,
         label,
         onError,
-        build: (environment) => build(environment, `127.0.0.1:${port}`),
+        build,
       },
     );
     stops.push(front.stop);

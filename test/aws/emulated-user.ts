@@ -11,7 +11,8 @@ import { IAMClient, ListRolesCommand } from '@aws-sdk/client-iam';
 import { tagKeys } from '@skep/contract';
 import { productImage } from '../containers/image.ts';
 import { type Account, startAccount } from './account.ts';
-import type { BuildEnvironment } from './front/builds.ts';
+import { localRepository, runBuildspec } from './buildspec-runner.ts';
+import type { BuildJob } from './front/builds.ts';
 import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
@@ -27,7 +28,7 @@ export interface EmulatedUser {
   readonly context: readonly string[];
   /** Local URL of the control API. It keeps working when the instance is replaced. */
   readonly controlUrl: string;
-  /** The services that have a service-linked role now, and those that had one at the start of each image build. */
+  /** The services that have a service-linked role now, and those that had one at the start of each build of Skep's image. */
   serviceLinkedRoles(): Promise<{ now: string[]; atBuilds: string[][] }>;
   /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;
@@ -44,18 +45,17 @@ const root = join(import.meta.dirname, '../..');
 /** The control API's loopback port on its instance. */
 const CONTROL_PORT = 7701;
 
-/** All instances run `image`, even if a deployment uploads other source code. */
+/** All instances run `image` as Skep's image, even if a deployment uploads other source code. */
 export async function emulatedUser(image = productImage()): Promise<EmulatedUser> {
   const stopping = new AbortController();
-  const pushes: Promise<void>[] = [];
   const atBuilds: string[][] = [];
   const account: Account = await startAccount({
     instanceImage: buildInstanceImage(image),
-    build: async (environment, registry) => {
+    build: async (job) => {
+      const isForGroup = 'SKEP_PACKS' in job.environment;
+      if (isForGroup) return runBuildspec(job, account.environment);
       atBuilds.push(await linkedServices(account));
-      const push = pushImage(image, environment, registry, stopping.signal);
-      pushes.push(push);
-      await push;
+      await pushImage(image, job, account);
     },
     onError: (message) => {
       if (!stopping.signal.aborted) console.error(message);
@@ -100,8 +100,6 @@ export async function emulatedUser(image = productImage()): Promise<EmulatedUser
     controlInstance,
     async stop() {
       stopping.abort();
-      // Each push removes its temporary tag when it ends.
-      await Promise.allSettled(pushes);
       await session.close();
       rmSync(directory, { recursive: true, force: true });
       return account.stop();
@@ -114,16 +112,10 @@ async function linkedServices(account: Account): Promise<string[]> {
   return Roles.flatMap(({ Path = '' }) => /^\/aws-service-role\/(.+)\/$/.exec(Path)?.[1] ?? []);
 }
 
-/** Replaces the CodeBuild build: pushes a prebuilt image with the requested tag. */
-async function pushImage(
-  image: string,
-  environment: BuildEnvironment,
-  registry: string,
-  signal: AbortSignal,
-): Promise<void> {
-  signal.throwIfAborted();
-  const { SKEP_REPOSITORY = '', SKEP_IMAGE_TAG } = environment;
-  const pushed = `${registry}/${SKEP_REPOSITORY.split('/').slice(1).join('/')}:${SKEP_IMAGE_TAG}`;
+/** Replaces the build of Skep's own image: pushes the prebuilt image with the requested tag. */
+async function pushImage(image: string, job: BuildJob, account: Account): Promise<void> {
+  const { signal, environment } = job;
+  const pushed = `${localRepository(job, account.environment)}:${environment.SKEP_IMAGE_TAG}`;
   await execute('docker', ['tag', image, pushed]);
   try {
     await execute('docker', ['push', '--quiet', pushed], { signal });

@@ -111,13 +111,38 @@ def _create_service_linked_role(original: Action, error: Callable[..., Response]
     return create
 
 
+def _project_create(original: Create, projects: dict[str, Properties]) -> Create:
+    """Keeps LogsConfig: https://docs.aws.amazon.com/codebuild/latest/APIReference/API_CloudWatchLogsConfig.html"""
+
+    def create(logical_id: str, properties: Properties, stack_name: str) -> Created:
+        created = original(logical_id, properties, stack_name)
+        projects[created[0]]["cloudWatchLogs"] = properties.get("LogsConfig", {}).get("CloudWatchLogs")
+        return created
+
+    return create
+
+
+def _build_record(original: Callable[..., Properties]) -> Callable[..., Properties]:
+    """Adds the project's role and log stream to a build, as AWS does."""
+
+    def build_record(project: Properties, build_id: str, *rest: object) -> Properties:
+        build = {**original(project, build_id, *rest), "serviceRole": project["serviceRole"]}
+        logs = project.get("cloudWatchLogs")
+        if logs:
+            stream = f"{logs['StreamName']}/{build_id.split(':')[1]}"
+            build["logs"] = {"groupName": logs["GroupName"], "streamName": stream}
+        return build
+
+    return build_record
+
+
 def _patch() -> None:
     from ministack.core import lambda_runtime
 
     # The services import this function by name, so replace it before they load.
     lambda_runtime.execution_credentials = _execution_credentials(lambda_runtime.execution_credentials)
 
-    from ministack.services import ec2, iam, s3
+    from ministack.services import codebuild, ec2, iam, s3
     from ministack.services.cloudformation import provisioners
 
     handlers = provisioners._RESOURCE_HANDLERS
@@ -131,6 +156,9 @@ def _patch() -> None:
     provisioners._sm_secret_string = _secret_string(provisioners._sm_secret_string)
     bucket = handlers["AWS::S3::Bucket"]
     bucket["create"] = _bucket_create(bucket["create"], s3._bucket_tags)
+    project = handlers["AWS::CodeBuild::Project"]
+    project["create"] = _project_create(project["create"], codebuild._projects)
+    codebuild._make_build_record = _build_record(codebuild._make_build_record)
     action = "CreateServiceLinkedRole"
     iam._IAM_HANDLERS[action] = _create_service_linked_role(iam._IAM_HANDLERS[action], iam._error)
 

@@ -81,7 +81,9 @@ export class Actions {
       case 'secretsmanager':
         return [on(`secret:${input.SecretId}`)];
       case 'codebuild':
-        return (input.ids ?? [input.projectName]).map((id: string) => on(`project/${id.split(':')[0]}`));
+        return (input.ids ?? [input.id ?? input.projectName]).map((id: string) =>
+          on(`project/${id.split(':')[0]}`),
+        );
       case 'ecr':
         return [input.repositoryName === undefined ? { action } : on(`repository/${input.repositoryName}`)];
       case 'logs': {

@@ -34,7 +34,7 @@ import { productImage } from '../../containers/image.ts';
 import { type Account, startAccount } from '../account.ts';
 import { buildInstanceImage } from '../instance/image.ts';
 import { openSession } from '../session.ts';
-import type { BuildEnvironment } from './builds.ts';
+import type { BuildJob } from './builds.ts';
 import { GROUP_TAG } from './scaling-groups.ts';
 import { type TemplateOptions, testTemplate } from './test-stack.ts';
 
@@ -51,13 +51,13 @@ describe('the front proxy (needs a Docker engine and test/aws/install-emulators)
     credentials: { accessKeyId: string; secretAccessKey: string };
   };
   let ec2: EC2Client;
-  const builds: { environment: BuildEnvironment; settle: PromiseWithResolvers<void> }[] = [];
+  const builds: { environment: BuildJob['environment']; settle: PromiseWithResolvers<void> }[] = [];
   const docker = new Docker();
 
   beforeAll(async () => {
     account = await startAccount({
       instanceImage: buildInstanceImage(productImage()),
-      build: (environment) => {
+      build: ({ environment }) => {
         const settle = Promise.withResolvers<void>();
         builds.push({ environment, settle });
         return settle.promise;
@@ -322,7 +322,7 @@ exec node -e '
       expect(await status(good.id!)).toBe('IN_PROGRESS');
       builds[0]!.settle.resolve();
       builds[1]!.settle.reject(new Error('no space'));
-      await until('the builds to finish', async () => (await status(good.id!)) !== 'IN_PROGRESS');
+      await until('the builds to finish', () => !account.front.builds.statuses().includes('IN_PROGRESS'));
       expect([await status(good.id!), await status(bad.id!)]).toEqual(['SUCCEEDED', 'FAILED']);
     },
     TEST_MS,

@@ -4,13 +4,14 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
+import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { EventBridgeClient } from '@aws-sdk/client-eventbridge';
 import { IAMClient } from '@aws-sdk/client-iam';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { SQSClient } from '@aws-sdk/client-sqs';
 import type Docker from 'dockerode';
-import { type BuildEnvironment, Builds } from './builds.ts';
+import { type BuildJob, Builds } from './builds.ts';
 import { Ec2 } from './ec2.ts';
 import { DockerGuests } from './guests.ts';
 import { Instances, SERVER_ERROR } from './instances.ts';
@@ -37,7 +38,7 @@ export interface FrontOptions {
   /** Docker label for the instances' containers. */
   readonly label: string;
   /** Runs in place of each CodeBuild build. */
-  readonly build: (environment: BuildEnvironment) => Promise<void>;
+  readonly build: (job: BuildJob) => Promise<void>;
   /** Receives background errors. */
   readonly onError: (message: string) => void;
 }
@@ -45,6 +46,7 @@ export interface FrontOptions {
 export interface Front {
   readonly instances: Instances;
   readonly permissions: Permissions;
+  readonly builds: Builds;
   /** Terminates all instances and closes the servers. */
   stop(): Promise<void>;
 }
@@ -89,10 +91,11 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   const groups = new ScalingGroups({ autoScaling, instances });
   const iam = new IAMClient(client);
   const permissions = new Permissions({ iam, instances, records, autoScaling }, { region, account });
+  const builds = new Builds({ work: options.build, logs: new CloudWatchLogsClient(client) });
   const proxy = new MiniStackProxy(
     {
       ec2: new Ec2({ instances }, { account }),
-      builds: new Builds({ work: options.build }, { onError }),
+      builds,
       groups,
       permissions,
     },
@@ -114,9 +117,11 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   return {
     instances,
     permissions,
+    builds,
     stop: async () => {
       stopping.abort();
       await reconciling;
+      await builds.stop();
       await instances.stop();
       await changes.idle();
       await Promise.all([proxy.close(), linkLocal.close()]);

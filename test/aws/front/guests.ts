@@ -56,7 +56,14 @@ export class DockerGuests implements Guests {
       Env: Object.entries(environment).map(([key, value]) => `${key}=${value}`),
       Labels: { [label]: name },
       // The user data of a program sets firewall rules and a value in /proc/sys/net.
-      HostConfig: { NetworkMode: network, Dns: [RESOLVER_ADDRESS], CapAdd: ['NET_ADMIN'], ReadonlyPaths: [] },
+      // The fake Docker needs mounts and a namespace to run a group's image.
+      HostConfig: {
+        NetworkMode: network,
+        Dns: [RESOLVER_ADDRESS],
+        CapAdd: ['NET_ADMIN', 'SYS_ADMIN'],
+        SecurityOpt: ['apparmor=unconfined'],
+        ReadonlyPaths: [],
+      },
       NetworkingConfig: {
         EndpointsConfig: {
           [network]: {

@@ -87,7 +87,9 @@ export class MiniStackProxy {
   /** Returns the function that patches MiniStack's response to a call, if the response needs one. */
   #correctionOf({ service, operation, body }: Call): ((answer: string) => string) | undefined {
     if (service === 'autoscaling') return (answer) => this.#groups.corrected(answer);
+    if (service === 'cloudformation') return withOwnArchitecture;
     if (service !== 'codebuild') return undefined;
+    if (operation === 'StopBuild') this.#builds.stopBuild(JSON.parse(body).id);
     if (operation === 'StartBuild')
       return (answer) => JSON.stringify(this.#builds.startBuild(JSON.parse(body), JSON.parse(answer)));
     if (operation === 'BatchGetBuilds')
@@ -118,6 +120,12 @@ export class MiniStackProxy {
     const [answer] = (await once(upstreamRequest, 'response')) as [IncomingMessage];
     return answer;
   }
+}
+
+/** Guests run on this computer's processor, whatever their instance type. A stack's output must say so, for SKEP_ARCH. */
+function withOwnArchitecture(answer: string): string {
+  const own = process.arch === 'arm64' ? 'arm64' : 'amd64';
+  return answer.replace(/(?<=<OutputKey>Architecture<\/OutputKey>\s*<OutputValue>)\w+/g, own);
 }
 
 /** Reads the service name from the SigV4 credential scope. A pull from the registry has no signature. */

@@ -12,7 +12,7 @@ RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/systemctl.ts /usr/local/bin/systemctl \
   && ln -s /opt/instance/poweroff /usr/local/bin/poweroff \
   && mkdir -p /run/systemd/system
-# The fake Docker can run only this image and checks its id on pull.
+# The fake Docker recognises this image by its id, and does not unpack it.
 ARG PRODUCT_IMAGE_ID
 RUN echo "${PRODUCT_IMAGE_ID}" > /opt/instance/product-image-id
 HEALTHCHECK NONE

@@ -2,33 +2,60 @@
 /**
  * Fake Docker CLI for emulated instances, which have no Docker engine.
  * - `login` saves the password, which `pull` needs.
- * - `pull` checks that the digest refers to the image that this instance was built from.
+ * - `pull` unpacks an image from ECR, unless it is Skep's image, whose files this instance already has.
+ * - `image inspect` prints an image's command.
  * - `run` starts the image's program directly, with its user and environment and only the added
- *   capabilities. Mounts become symbolic links.
+ *   capabilities. For Skep's image, mounts become symbolic links. Another image gets its own root folder and
+ *   process namespace, with real mounts.
  * - `rm --force` kills the program.
  *
- * Files, memory, processes and the host name are not isolated. Tests with a real engine cover that.
+ * Skep's containers are not isolated, and no container has limits or its own host name. Tests with a real engine cover that.
  */
-import { spawn } from 'node:child_process';
-import { chownSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync, spawn } from 'node:child_process';
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { applyLayer } from './layers.ts';
 
 interface ImageConfig {
-  readonly Env: readonly string[];
+  readonly Env: readonly string[] | null;
   readonly User: string;
   readonly WorkingDir: string;
-  readonly Entrypoint: readonly string[];
-  readonly Cmd: readonly string[];
+  readonly Entrypoint: readonly string[] | null;
+  readonly Cmd: readonly string[] | null;
+  /** The folder with the image's files. Absent for Skep's image. */
+  readonly root?: string;
+}
+
+interface Mount {
+  readonly source: string;
+  readonly target: string;
+}
+
+interface Manifest {
+  readonly config: { readonly digest: string };
+  readonly layers: readonly { readonly digest: string }[];
 }
 
 const STATE = '/run/emulated-docker';
+const IMAGES = '/var/lib/emulated-docker';
+const DEFAULT_PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 const MANIFEST_TYPE = 'application/vnd.docker.distribution.manifest.v2+json';
 
 const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
 else if (command === 'login') writeFileSync(loginFile(rest.at(-1)!), readFileSync(0, 'utf8').trim());
 else if (command === 'run') await run(rest);
+else if (command === 'image' && rest[0] === 'inspect') printCommand(rest.at(-1)!);
 else if (command === 'rm') remove(rest.at(-1)!);
 else fail(`the fake docker does not support ${command}`);
 
@@ -37,25 +64,39 @@ function withoutConfig(args: string[]): string[] {
 }
 
 async function pull(reference: string): Promise<void> {
-  const [name, digest] = reference.split('@');
-  const [registry, ...repository] = name!.split('/');
-  const password = readFileSync(loginFile(registry!), 'utf8');
+  const [, registry, repository, version = 'latest'] =
+    /^([^/]+)\/([^:@]+)(?:[:@](.+))?$/.exec(reference) ?? [];
+  if (!registry?.includes('.ecr.')) fail(`${reference}: an emulated instance can pull only from ECR`);
+  const password = readFileSync(loginFile(registry), 'utf8');
   const fromRegistry = async (kind: string, of: string) => {
     const authorization = `Basic ${Buffer.from(`AWS:${password}`).toString('base64')}`;
-    const url = `${process.env.AWS_ENDPOINT_URL}/v2/${repository.join('/')}/${kind}/${of}`;
+    const url = `${process.env.AWS_ENDPOINT_URL}/v2/${repository}/${kind}/${of}`;
     const answer = await fetch(url, { headers: { authorization, accept: MANIFEST_TYPE } });
-    if (!answer.ok) return fail(`${reference}: the registry returned ${answer.status} for its ${kind}`);
-    return answer.json() as Promise<unknown>;
+    if (!answer.ok) fail(`${reference}: the registry returned ${answer.status} for its ${kind}`);
+    return answer;
   };
-  const manifest = (await fromRegistry('manifests', digest!)) as { config: { digest: string } };
-  const held = readFileSync('/opt/instance/product-image-id', 'utf8').trim();
-  if (manifest.config.digest !== held) {
-    fail(`${reference} is the image ${manifest.config.digest}, but this instance can run ${held} only`);
+  const manifest = (await (await fromRegistry('manifests', version)).json()) as Manifest;
+  const id = manifest.config.digest;
+  const { config } = (await (await fromRegistry('blobs', id)).json()) as { config: ImageConfig };
+  const isSkep = id === readFileSync('/opt/instance/product-image-id', 'utf8').trim();
+  const root = isSkep ? undefined : join(IMAGES, id.replace('sha256:', ''));
+  if (root !== undefined) {
+    for (const { digest } of manifest.layers)
+      await applyLayer((await fromRegistry('blobs', digest)).body!, root);
   }
-  const { config } = (await fromRegistry('blobs', held)) as { config: ImageConfig };
   mkdirSync(STATE, { recursive: true });
-  writeFileSync(imageFile(reference), JSON.stringify(config));
+  writeFileSync(imageFile(reference), JSON.stringify({ ...config, root }));
   console.log(reference);
+}
+
+function readImage(reference: string): ImageConfig {
+  return JSON.parse(readFileSync(imageFile(reference), 'utf8'));
+}
+
+/** Ignores the format, and prints the one that the user data asks for: each word of the command, and a NUL after it. */
+function printCommand(reference: string): void {
+  const { Entrypoint, Cmd } = readImage(reference);
+  console.log([...(Entrypoint ?? []), ...(Cmd ?? []), ''].join('\0'));
 }
 
 async function run(args: string[]): Promise<void> {
@@ -63,10 +104,10 @@ async function run(args: string[]): Promise<void> {
   const one = { type: 'string' } as const;
   const many = { type: 'string', multiple: true } as const;
   const unconfined = { pull: one, network: one, tmpfs: many, ulimit: many, memory: one, 'pids-limit': one };
-  const ignored = { hostname: one, 'no-healthcheck': flag };
+  const ignored = { hostname: one, 'no-healthcheck': flag, rm: flag };
   const logging = { 'log-driver': one, 'log-opt': many };
   const confinement = { 'read-only': flag, 'cap-drop': many, 'cap-add': many, 'security-opt': many };
-  const at = args.findIndex((arg) => arg.includes('@sha256:'));
+  const at = args.findIndex((arg) => existsSync(imageFile(arg)));
   const reference = args[at]!;
   const { values } = parseArgs({
     args: args.slice(0, at),
@@ -81,31 +122,53 @@ async function run(args: string[]): Promise<void> {
       mount: many,
       user: one,
       workdir: one,
+      entrypoint: one,
       detach: flag,
     },
   });
-  const image = JSON.parse(readFileSync(imageFile(reference), 'utf8')) as ImageConfig;
-  for (const mount of values.mount ?? []) link(mount);
+  const image = readImage(reference);
+  const mounts = (values.mount ?? []).map(mountOf);
+  if (image.root === undefined) for (const mount of mounts) link(mount);
+  else bindInto(image.root, mounts);
   const command = args.slice(at + 1);
   const given = values['env-file'] === undefined ? [] : readFileSync(values['env-file'], 'utf8').split('\n');
-  const environment = [...image.Env, ...given.filter(Boolean), ...(values.env ?? []), ...emulated()];
-  const [uid, gid = '0'] = (values.user ?? image.User).split(':');
+  const environment = [
+    DEFAULT_PATH,
+    ...(image.Env ?? []),
+    ...given.filter(Boolean),
+    ...(values.env ?? []),
+    ...emulated(),
+  ];
+  const [uid = '0', gid = '0'] = (values.user ?? image.User).split(':');
   const capabilities = ['-all', ...(values['cap-add'] ?? []).map((name) => `+${name.toLowerCase()}`)];
+  const workdir = values.workdir ?? (image.WorkingDir || '/');
+  // unshare needs root's capabilities to enter the image. It loses them when it changes the user.
+  const entering =
+    image.root === undefined
+      ? ['--reuid', uid, '--regid', gid, '--inh-caps=-all', `--bounding-set=${capabilities}`, '--']
+      : [
+          '--',
+          '/usr/bin/unshare',
+          '--pid',
+          '--fork',
+          '--mount-proc',
+          `--root=${image.root}`,
+          `--wd=${workdir}`,
+          `--setuid=${uid}`,
+          `--setgid=${gid}`,
+        ];
+  const entrypoint = values.entrypoint === undefined ? (image.Entrypoint ?? []) : [values.entrypoint];
+  const defaultCommand = values.entrypoint === undefined ? (image.Cmd ?? []) : [];
   const child = spawn(
-    'setpriv',
+    '/usr/bin/setpriv',
     [
-      ...['--reuid', uid!, '--regid', gid!, '--clear-groups', '--no-new-privs'],
-      ...[
-        '--inh-caps=-all',
-        `--bounding-set=${capabilities}`,
-        '--pdeathsig',
-        values.detach ? 'clear' : 'KILL',
-        '--',
-      ],
-      ...[...image.Entrypoint, ...(command.length > 0 ? command : image.Cmd)],
+      ...['--clear-groups', '--no-new-privs', '--pdeathsig', values.detach ? 'clear' : 'KILL'],
+      ...entering,
+      ...entrypoint,
+      ...(command.length > 0 ? command : defaultCommand),
     ],
     {
-      cwd: values.workdir ?? image.WorkingDir,
+      cwd: image.root ?? workdir,
       env: Object.fromEntries(environment.map(variable)),
       // Start a new process group, so that `rm` can kill all of it.
       detached: true,
@@ -135,13 +198,35 @@ function variable(text: string): [string, string] {
   return [text.slice(0, at), text.slice(at + 1)];
 }
 
-function link(mount: string): void {
-  const { source, target } = Object.fromEntries(mount.split(',').map(variable)) as Record<string, string>;
+function mountOf(option: string): Mount {
+  const { type, source, target } = Object.fromEntries(option.split(',').map(variable)) as Record<
+    string,
+    string
+  >;
+  // The only volume holds a folder of Skep's image, and the instance has that folder at the same path.
+  return { source: type === 'volume' ? target! : source!, target: target! };
+}
+
+function bindInto(root: string, mounts: readonly Mount[]): void {
+  // `link` lets the agent write the names of the nodes into the guest's own /etc/hosts.
+  const ofGuest = ['/dev', '/etc/resolv.conf', '/etc/hosts'].map((path) => ({ source: path, target: path }));
+  mkdirSync(join(root, 'proc'), { recursive: true });
+  for (const { source, target } of [...mounts, ...ofGuest]) {
+    const place = join(root, target);
+    const isFolder = statSync(source).isDirectory();
+    mkdirSync(isFolder ? place : dirname(place), { recursive: true });
+    if (!isFolder && !existsSync(place)) writeFileSync(place, '');
+    execFileSync('mount', ['--rbind', source, place]);
+  }
+}
+
+function link({ source, target }: Mount): void {
+  if (source === target) return;
   // The guest's own /etc/hosts is a mount point, which no link can replace.
-  if (target === '/etc/hosts') chownSync(target, statSync(source!).uid, 0);
+  if (target === '/etc/hosts') chownSync(target, statSync(source).uid, 0);
   else {
-    rmSync(target!, { recursive: true, force: true });
-    symlinkSync(source!, target!);
+    rmSync(target, { recursive: true, force: true });
+    symlinkSync(source, target);
   }
 }
 
@@ -156,7 +241,7 @@ function remove(name: string): void {
 }
 
 function imageFile(reference: string): string {
-  return join(STATE, `${reference.split('@sha256:')[1]}.json`);
+  return join(STATE, `${encodeURIComponent(reference)}.json`);
 }
 
 function loginFile(registry: string): string {

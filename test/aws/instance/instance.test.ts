@@ -31,6 +31,7 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
     // Skip main.ts to test the fakes in isolation.
     execFileSync('docker', [
       ...['run', '--detach', '--network', 'host', '--name', name],
+      ...['--cap-add', 'SYS_ADMIN', '--security-opt', 'apparmor=unconfined'],
       ...['--env', `AWS_ENDPOINT_URL=${ministack.url}`, '--env', 'AWS_REGION=eu-central-1'],
       ...['--entrypoint', 'tini', instanceImage, '--', 'sleep', 'infinity'],
     ]);
@@ -63,15 +64,11 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
   }
 
   it(
-    'pulls only the image that it was built from',
+    'pulls only the images that the registry has',
     () => {
       expect(run('docker', 'pull', '--quiet', product)).toMatchObject({
         status: 0,
         stdout: `${product}\n`,
-      });
-      expect(run('docker', 'pull', other)).toMatchObject({
-        status: 1,
-        stderr: expect.stringContaining('this instance can run sha256:'),
       });
       const unknown = product.replace(/[0-9a-f]{4}$/, '0000');
       expect(run('docker', 'pull', unknown)).toMatchObject({
@@ -99,6 +96,23 @@ describe('an emulated instance (needs a Docker engine and test/aws/install-emula
       expect([user, variables]).toEqual(['10001', '1 2 production']);
       expect(capabilities).toMatch(/CapBnd:\s+0+$/);
       expect(shell('cat /srv/data/file').stdout).toBe('kept\n');
+    },
+    TEST_MS,
+  );
+
+  it(
+    'runs another image with its own files and processes',
+    () => {
+      expect(run('docker', 'pull', other)).toMatchObject({ status: 0 });
+      expect(run('docker', 'image', 'inspect', '--format', 'ignored', other).stdout).toBe(
+        '/bin/sh\0-c\0node\0\n',
+      );
+      const script = 'echo $$ $(id -u); ls -d /skep /.skep/busybox; grep CapEff /proc/self/status';
+      const { stdout, stderr } = run(
+        ...['docker', 'run', '--user', '10001:10001', '--mount', 'type=volume,source=tools,target=/.skep'],
+        ...['--entrypoint', 'sh', other, '-c', script],
+      );
+      expect(stdout, stderr).toMatch(/^1 10001\n\/.skep\/busybox\nCapEff:\s+0+\n$/);
     },
     TEST_MS,
   );
