@@ -62,6 +62,18 @@ describe('tags', () => {
     });
   });
 
+  it('of the stack’s `tags` property reach launched instances and volumes', { tags: ['slow'] }, () => {
+    const tagged = Template.fromStack(skepStack({ tags: { team: 'bees' } }));
+    tagged.allResourcesProperties('AWS::EC2::LaunchTemplate', {
+      LaunchTemplateData: {
+        TagSpecifications: ['instance', 'volume'].map((ResourceType) => ({
+          ResourceType,
+          Tags: Match.arrayWith([{ Key: 'team', Value: 'bees' }]),
+        })),
+      },
+    });
+  });
+
   it('are on launched instances and volumes', () => {
     template.allResourcesProperties('AWS::EC2::LaunchTemplate', {
       LaunchTemplateData: {
@@ -179,6 +191,7 @@ describe('options', () => {
   it('replace CodeBuild by a prebuilt image, which nodes and the control API may pull', () => {
     chosen.resourceCountIs('AWS::CodeBuild::Project', 0);
     chosen.resourceCountIs('Custom::SkepImage', 0);
+    expect(JSON.stringify(chosen)).not.toContain('SKEP_BUILD_FUNCTION');
     chosen.hasResourceProperties('AWS::Lambda::Function', {
       Environment: { Variables: { SKEP_IMAGE: image } },
     });
@@ -272,6 +285,13 @@ describe('the cluster resource', () => {
 
 describe('the image', () => {
   const [id] = Object.entries(resources).find(([, { Type }]) => Type === 'Custom::SkepImage')!;
+
+  it('is deleted, which stops the builds of groups, before their project and repository', () => {
+    const needed = new Set([id]);
+    for (const each of needed) for (const other of dependenciesOf(resources, each)) needed.add(other);
+    expect([...needed].join()).toMatch(/ClusterGroupsProject/);
+    expect([...needed].join()).toMatch(/ClusterGroupsRepository/);
+  });
 
   it('is built before the resources that use it', () => {
     template.hasResourceProperties('Custom::SkepImage', {
@@ -370,6 +390,11 @@ describe('validation', () => {
     [{ controlInstanceType: new ec2.InstanceType('t3.small') }, 't3.small is x86_64'],
     [{ image: 'registry.example/skep:latest' }, 'has no registry or no digest'],
     [{ budgetUsd: 50 }, 'Set alertEmail'],
+    [
+      { cluster: { groups: { app: { build: '.' } } } },
+      /`build` of the group app.*skep run FILE --runner aws/,
+    ],
+    [{ cluster: { groups: { app: { command: './app', files: ['app'] } } } }, '`files` of the group app'],
     [{ expiresAt: 'soon' }, 'expiresAt is not a valid time: soon'],
   ])('rejects %j at synthesis', (props, message) => {
     expect(() => skepStack(props)).toThrow(message);

@@ -2,13 +2,15 @@
  * Tags on all resources of a deployment, including launched instances and volumes. IAM policies and the
  * `reap` function rely on them. A test compares the keys with the contract's `tagKeys`.
  */
-import { Aws, Tags } from 'aws-cdk-lib';
+import { Aws, Stack, Tags } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 
 export const DEPLOYMENT_TAG = 'skep:cluster';
 export const STACK_TAG = 'skep:stack';
 /** Set at launch on a machine's resources. The control API's instance does not have it. */
 export const MACHINE_TAG = 'skep:token';
+/** Below the default priority of `Tags.of`, so that it can override a tag of the stack's `tags` property. */
+const STACK_TAG_PRIORITY = 50;
 
 /**
  * Tags all taggable resources below `scope`. The expiry time is not a tag: a new time would change the launch
@@ -16,6 +18,9 @@ export const MACHINE_TAG = 'skep:token';
  */
 export function tagDeployment(scope: Construct, name: string): void {
   const tags = Tags.of(scope);
+  // CloudFormation puts the stack's own tags on a launch template, but not on the instances that it launches.
+  for (const [key, value] of Object.entries(Stack.of(scope).tags.tagValues()))
+    tags.add(key, value, { priority: STACK_TAG_PRIORITY });
   tags.add(DEPLOYMENT_TAG, name);
   tags.add(STACK_TAG, Aws.STACK_ID);
 }
