@@ -3,8 +3,8 @@
  * that address alone does not protect it, because Linux also accepts packets for it from other interfaces.
  */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { BlockList, connect, createServer, type Server, type Socket } from 'node:net';
-import { networkInterfaces } from 'node:os';
 
 const VPC_PREFIX_LENGTH = 16;
 
@@ -14,8 +14,12 @@ export function isLocalCaller(address: string, gateway: string): boolean {
   vpc.addSubnet(gateway, VPC_PREFIX_LENGTH);
   if (vpc.check(address)) return true;
   // Docker's masquerading can give this computer's own calls the address of another interface.
-  const interfaces = Object.values(networkInterfaces()).flat();
-  return interfaces.some((each) => each?.address === address);
+  return ownAddresses().includes(address);
+}
+
+/** Reads the kernel's routes, because `os.networkInterfaces` omits interfaces without a link, such as an idle docker0. */
+function ownAddresses(): string[] {
+  return readFileSync('/proc/net/fib_trie', 'utf8').match(/[\d.]+(?=\n\s+\/32 host LOCAL)/g) ?? [];
 }
 
 /** Closes each connection from another computer before the server reads from it. */
