@@ -38,7 +38,7 @@ export function grantLogs(
 export function createLogs(
   scope: Construct,
   group: logs.ILogGroup,
-  lifecycle: lambda.IFunction,
+  lifecycle: lambda.Function,
   deploymentName: string,
 ): CustomResource {
   const resources = [arnOf(group), `${arnOf(group)}:*`];
@@ -55,6 +55,7 @@ export function createLogs(
   ]) {
     lifecycle.addToRolePolicy(new iam.PolicyStatement(statement));
   }
+  lifecycle.addEnvironment('SKEP_LOG_GROUP', group.logGroupName);
   return lifecycleResource(scope, 'Logs', 'Custom::SkepLogs', lifecycle, {
     Kind: 'logs',
     Name: group.logGroupName,

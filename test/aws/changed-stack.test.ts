@@ -81,7 +81,10 @@ afterAll(async () => {
 describe('a deployed stack', { timeout: STEP_MS }, () => {
   it('refuses a forgotten spec, and the name of a cluster from REST', async () => {
     const before = user.machines();
-    await expect(deploy()).rejects.toThrow('add -c replace=first');
+    const { stderr } = await deploy().catch((error) => error);
+    // After the reason, the CDK adds only a link to the log and a hint about CloudTrail.
+    expect(stderr).toMatch(/Logs from \S+\n.*add -c replace=first\.\n.*\n\s*.*\s*$/);
+    expect(stderr).not.toContain('Source Location');
     await expect(deploy(spec('rest'), 'replace=first')).rejects.toThrow('this stack did not create it');
     await expectClusters('first', 'rest');
     expect(user.machines()).toEqual(before);

@@ -1,7 +1,11 @@
 /** Entry point of the `lifecycle` function, which CloudFormation calls. See lifecycle.ts. */
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { CloudFormationClient } from '@aws-sdk/client-cloudformation';
-import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
+import {
+  CloudWatchLogsClient,
+  CreateLogStreamCommand,
+  PutLogEventsCommand,
+} from '@aws-sdk/client-cloudwatch-logs';
 import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { IAMClient } from '@aws-sdk/client-iam';
 import { LambdaClient } from '@aws-sdk/client-lambda';
@@ -13,23 +17,31 @@ import { LifecycleEvent, serveLifecycle } from './lifecycle.ts';
 import { PrivateNames } from './private-names.ts';
 import { stackParts } from './stack-parts.ts';
 
-/** Time reserved for the last call to return and for responding to CloudFormation, including retries. */
+/** Time reserved for the last call to return, for logging a failure and for responding to CloudFormation, including retries. */
 const RESERVED_MS = 45_000;
 
 export async function handler(event: unknown, context: LambdaContext): Promise<void> {
   const { clock, random, http } = createNodeHost();
   const functions = new AwsFunctions({ lambda: new LambdaClient() });
   const names = new PrivateNames({ route53: new Route53Client() });
+  const logs = new CloudWatchLogsClient();
   const parts = stackParts({
     autoScaling: new AutoScalingClient(),
     balancing: new ElasticLoadBalancingV2Client(),
     cloudFormation: new CloudFormationClient(),
     iam: new IAMClient(),
-    logs: new CloudWatchLogsClient(),
+    logs,
   });
+  async function writeLog(logStreamName: string, message: string): Promise<void> {
+    const stream = { logGroupName: process.env.SKEP_LOG_GROUP, logStreamName };
+    await logs.send(new CreateLogStreamCommand(stream));
+    await logs.send(
+      new PutLogEventsCommand({ ...stream, logEvents: [{ timestamp: clock.wallTime(), message }] }),
+    );
+  }
   const withinMs = Math.max(0, context.getRemainingTimeInMillis() - RESERVED_MS);
   await serveLifecycle(
-    { clock, random, http, functions, names, parts },
+    { clock, random, http, functions, names, parts, writeLog },
     readRequest(LifecycleEvent, event),
     withinMs,
   );

@@ -34,6 +34,7 @@ async function serve(
     refusals = 0,
     listed = [] as (string | undefined)[],
     parts = { isRollingBack: async () => false } as Partial<StackParts>,
+    writeLog = (_stream: string, _line: string): Promise<void> => Promise.reject(new Error('no log group')),
   } = {},
 ) {
   const { host, advance } = createVirtualHost();
@@ -65,7 +66,7 @@ async function serve(
     },
   };
   const served = serveLifecycle(
-    { clock: host.clock, random: host.random, http, functions, names, parts: parts as StackParts },
+    { clock: host.clock, random: host.random, http, functions, names, parts: parts as StackParts, writeLog },
     {
       RequestType: 'Create',
       ResponseURL: 'https://cloudformation-custom-resource-response.s3.amazonaws.com/place?signature=1',
@@ -364,6 +365,15 @@ describe('the image resource', () => {
 });
 
 describe('the response to CloudFormation', () => {
+  it('names a log stream that has only the reason for a failure', async () => {
+    const written: string[][] = [];
+    const writeLog = async (...entry: string[]) => void written.push(entry);
+    const fail = () => ({ state: 'failed', message: 'No space.' });
+    const { answer } = await serve({ ResourceProperties: image }, fail, { writeLog });
+    expect(written).toEqual([['failures/request-1', 'No space.']]);
+    expect(answer.Reason).toBe('No space. CloudWatch Log Stream: failures/request-1');
+  });
+
   it('is sent before the function times out, even if a call hangs', async () => {
     const { answer, tookMs } = await serve({}, () => new Promise(() => undefined), { withinMs: 100_000 });
     expect(answer).toMatchObject({

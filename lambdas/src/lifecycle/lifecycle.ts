@@ -43,6 +43,8 @@ export interface LifecycleComponents {
   readonly functions: Pick<AwsFunctions, 'call'>;
   readonly names: Pick<PrivateNames, 'remove'>;
   readonly parts: StackParts;
+  /** Writes one line to a new stream of the deployment's log group. */
+  writeLog(stream: string, line: string): Promise<void>;
 }
 
 /** Resource attributes, available through `Fn::GetAtt`. `Id` also becomes the resource's id. */
@@ -86,7 +88,10 @@ export async function serveLifecycle(
     };
   } catch (error) {
     const { message } = error as Error;
-    answer = { Status: 'FAILED', Reason: message.slice(0, MAX_REASON_LENGTH) };
+    answer = {
+      Status: 'FAILED',
+      Reason: await logFailure(components, event, message.slice(0, MAX_REASON_LENGTH)),
+    };
   }
   const { StackId, RequestId, LogicalResourceId } = event;
   const firstId = answer.Status === 'SUCCESS' ? `skep-${LogicalResourceId}` : NOT_CREATED;
@@ -98,6 +103,23 @@ export async function serveLifecycle(
     // CloudFormation treats a new id as a replacement and deletes the old resource.
     PhysicalResourceId: answer.Data?.Id ?? event.PhysicalResourceId ?? firstId,
   });
+}
+
+/**
+ * Writes the reason to a log stream of its own, and returns it with the stream's name. After a failure, the CDK CLI prints
+ * the stream that the reason names in these words. Without one, it prints 50 unrelated lines of the whole log group.
+ */
+function logFailure(
+  { clock, writeLog }: LifecycleComponents,
+  { RequestId }: LifecycleEvent,
+  reason: string,
+): Promise<string> {
+  const stream = `failures/${RequestId}`;
+  // A slow or missing log must not keep CloudFormation from getting its response.
+  return withTimeout(clock, 0, writeLog(stream, reason)).then(
+    () => `${reason} CloudWatch Log Stream: ${stream}`,
+    () => reason,
+  );
 }
 
 async function handleEvent(

@@ -28,6 +28,9 @@ export const noProgress: CdkProgress = {
 const eventLine =
   /^\S+ \| +(?<done>\d+)(?:\/(?<total>\d+))? \| [^|]+ \| (?<status>[A-Z_]+) +\| (?<type>[\w:]+) +\| (?<id>\S+)(?: \([^)]+\))?(?: (?<reason>.+?))? *$/;
 
+/** The `lifecycle` function adds this to a reason. That stream only repeats the reason. */
+const streamForCdk = /\.? CloudWatch Log Stream: failures\/\S+/;
+
 export function advanceProgress(progress: CdkProgress, line: string): CdkProgress {
   const event = eventLine.exec(line)?.groups;
   if (event === undefined) {
@@ -47,7 +50,8 @@ export function advanceProgress(progress: CdkProgress, line: string): CdkProgres
       finished.add(id);
     }
   }
-  const failures = status.endsWith('_FAILED') && reason !== undefined ? [`${id}: ${reason}`] : [];
+  const failures =
+    status.endsWith('_FAILED') && reason !== undefined ? [`${id}: ${reason.replace(streamForCdk, '')}`] : [];
   return {
     phase: 'resources',
     done: Math.max(progress.done, Number(done)),
