@@ -15,6 +15,7 @@ import { createDht } from '@skep/p2p-core/discovery/dht';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { runRumours } from '../cli/rumours.ts';
+import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
@@ -117,11 +118,11 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
   );
 
   it(
-    'the acceptance run deploys in a new region, extends, expires, replaces the leader and runs a study',
+    'the acceptance run deploys in a new region, extends, expires, replaces the leader, and runs a study and a program',
     async () => {
       const { verification } = user.account.front.instances;
       verification.isPending = true;
-      acceptance = startAcceptance('--pause');
+      acceptance = startAcceptance('--pause', '--base-image', BASE_IMAGE);
       const { finished, output, report } = acceptance;
       const isWaiting = () => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED);
       await Promise.race([finished, expect.poll(isWaiting, { timeout: STEP_MS }).toBe(true)]);
@@ -131,7 +132,7 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
         expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
       ]);
       expect(report(), output()).toMatch(
-        /Extend the time to live \| passed.*Let it expire \| passed.*Run a study \| passed/s,
+        /Extend the time to live \| passed.*Let it expire \| passed.*Run a study \| passed.*with a topology \| passed/s,
       );
       expect(report(), report()).not.toContain('| failed |');
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
@@ -453,6 +454,7 @@ describe('a deployment (needs a Docker engine and test/aws/install-emulators)', 
   it('has judged calls of each function, of the control API and of the nodes', () => {
     const callers = [...user.account.front.permissions.callers].join();
     const functions = ['Build', 'Deploy', 'RunTests', 'Teardown', 'Watchdog', 'Reap', 'Lifecycle'];
-    for (const name of [...functions, 'ControlPlane', 'Fleet']) expect(callers).toContain(`${name}Role`);
+    for (const name of [...functions, 'ControlPlane', 'Fleet', 'Groups'])
+      expect(callers).toContain(`${name}Role`);
   });
 });

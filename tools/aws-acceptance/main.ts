@@ -29,6 +29,7 @@ import { requireSessionManager } from 'skep/runners/aws/session-manager';
 import { STACK_ID } from 'skep/runners/aws/stack-change';
 import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
 import { type Running, startCli } from 'skep/testing';
+import { writeProgram } from './program.ts';
 import { Report } from './report.ts';
 import { stackLogs } from './stack-logs.ts';
 
@@ -39,6 +40,7 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
   --context KEY=VALUE               option for skep aws deploy; repeatable
   --instance-type TYPE              default: c7g.medium, or c7a.medium for x86_64; both have one vCPU.
                                     On AWS's Free plan: t4g.small, or t3.small for x86_64
+  --base-image IMAGE                image with Node 24 for the program that it builds (default: from ECR Public)
   --report FILE                     default: aws-acceptance.md
   --pause                           wait for Enter before destroying the stack
   --yes                             do not ask for confirmation`;
@@ -65,6 +67,7 @@ const { values: flags } = parseArgs({
     stack: { type: 'string', default: `SkepAcceptance-${randomBytes(3).toString('hex')}` },
     context: { type: 'string', multiple: true, default: [] },
     'instance-type': { type: 'string' },
+    'base-image': { type: 'string', default: 'public.ecr.aws/docker/library/node:24-slim' },
     report: { type: 'string', default: 'aws-acceptance.md' },
     pause: { type: 'boolean' },
     yes: { type: 'boolean' },
@@ -240,6 +243,12 @@ async function exercise(
   });
   await step('Run a study', () =>
     skep(['run', scenario, '--runner', 'aws', ...inStack, '--repeats', '2', '--fresh']),
+  );
+  // A stack with a prebuilt image has no CodeBuild.
+  if (outputs.SourceHash === undefined)
+    return report.log('The stack cannot build, so the program is left out.');
+  await step('Build and run a program with a topology', () =>
+    skep(['run', writeProgram(join(state, 'program'), flags['base-image']), '--runner', 'aws', ...inStack]),
   );
 }
 
