@@ -24,7 +24,7 @@ const functionRoles = ['Build', 'Deploy', 'RunTests', 'Teardown', 'Watchdog', 'R
 );
 const MACHINE_ROLE = 'FleetRole';
 const CONTROL_ROLE = 'ControlPlaneRole';
-const everyRole = [...functionRoles, MACHINE_ROLE, CONTROL_ROLE, 'ImageRole'];
+const everyRole = [...functionRoles, MACHINE_ROLE, CONTROL_ROLE, 'ImageRole', 'GroupsRole'];
 
 const ec2 = (kind: string, id: string) => `arn:aws:ec2:${REGION}:${ACCOUNT}:${kind}/${id}`;
 const instance = ec2('instance', 'i-0123456789abcdef0');
@@ -211,7 +211,7 @@ describe('a machine', () => {
   const principal = permissions.of(MACHINE_ROLE);
 
   it('may pull its image and accept Session Manager sessions', async () => {
-    const repository = permissions.named('AWS::ECR::Repository', 'Repository');
+    const repository = permissions.named('AWS::ECR::Repository', 'ImageRepository');
     const needed = [
       { action: 'ecr:GetAuthorizationToken' },
       { action: 'ecr:BatchGetImage', resource: repository },
@@ -243,7 +243,7 @@ describe('a machine', () => {
 describe('the control API', () => {
   const principal = permissions.of(CONTROL_ROLE);
   const bucket = permissions.named('AWS::S3::Bucket', 'Bundles');
-  it('may use its table, secrets, queue and DNS record, and invoke deploy and teardown', async () => {
+  it('may use its table, secrets, queue and DNS record, and invoke deploy, teardown and build', async () => {
     const queue = permissions.named('AWS::SQS::Queue', 'Queue');
     const needed: Request[] = [
       rows('cluster/0123/'),
@@ -265,13 +265,20 @@ describe('the control API', () => {
       setName('control.bees.internal', 'A'),
       invoke('Deploy'),
       invoke('Teardown'),
+      invoke('Build'),
     ];
     expect(await allowed(principal, needed)).toEqual(needed.map(() => true));
   });
 
   it.each([
     ['invoke reap', invoke('Reap')],
-    ['invoke build', invoke('Build')],
+    [
+      'start a build itself',
+      {
+        action: 'codebuild:StartBuild',
+        resource: permissions.named('AWS::CodeBuild::Project', 'GroupsProject'),
+      },
+    ],
     ['delete other files', { action: 's3:DeleteObject', resource: `${bucket}/run/bundle.json` }],
     ['list other files', { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'demo/' } }],
     ['read other files', { action: 's3:GetObject', resource: `${bucket}/run/bundle.json` }],
@@ -299,6 +306,67 @@ describe('the control API', () => {
 
   it('has no EC2, Auto Scaling or IAM permissions', () => {
     expect(principal.actions.filter((action) => /^(ec2|autoscaling|iam):/.test(action))).toEqual([]);
+  });
+});
+
+describe('the build of a group’s image', () => {
+  const principal = permissions.of('GroupsRole');
+  const bucket = permissions.named('AWS::S3::Bucket', 'Bundles');
+  const own = permissions.named('AWS::ECR::Repository', 'GroupsRepository');
+  const ofSkep = permissions.named('AWS::ECR::Repository', 'ImageRepository');
+  const pack = `${bucket}/studies/packs/${'a'.repeat(64)}/files.tgz`;
+  const stream = (name: string) =>
+    `arn:aws:logs:${REGION}:${ACCOUNT}:log-group:/skep/${DEPLOYMENT}:log-stream:${name}`;
+  const push = [
+    'BatchCheckLayerAvailability',
+    'InitiateLayerUpload',
+    'UploadLayerPart',
+    'CompleteLayerUpload',
+    'PutImage',
+  ];
+
+  it('may read a pack, push to its own repository and write its log', async () => {
+    const needed = [
+      { action: 's3:GetObject', resource: pack },
+      { action: 'ecr:GetAuthorizationToken' },
+      ...push.map((action) => ({ action: `ecr:${action}`, resource: own })),
+      { action: 'logs:CreateLogStream', resource: stream('group-build/1') },
+      { action: 'logs:PutLogEvents', resource: stream('group-build/1') },
+    ];
+    expect(await allowed(principal, needed)).toEqual(needed.map(() => true));
+  });
+
+  it.each([
+    ['ecr:PutImage', ofSkep],
+    ['ecr:BatchDeleteImage', ofSkep],
+    ['ecr:PutImage', `arn:aws:ecr:${REGION}:${ACCOUNT}:repository/skep-groups/etcd`],
+    ['secretsmanager:GetSecretValue', permissions.named('AWS::SecretsManager::Secret', 'AdminToken')],
+    ['secretsmanager:GetSecretValue', permissions.named('AWS::SecretsManager::Secret', 'Identity')],
+    ['dynamodb:GetItem', permissions.named('AWS::DynamoDB::Table', 'Table')],
+    ['s3:ListBucket', bucket],
+    ['s3:PutObject', pack],
+    ['s3:GetObject', `${bucket}/studies/jobs/a.json`],
+    ['s3:GetObject', `${bucket}/demo/a`],
+    ['logs:PutLogEvents', stream('build/1')],
+    ['logs:GetLogEvents', stream('control-api')],
+  ])('may not %s on %s', async (action, resource) => {
+    expect(await principal.may({ action, resource })).toBe(false);
+  });
+
+  it('has no access to other services', () => {
+    expect(new Set(principal.actions.map((action) => action.split(':')[0]))).toEqual(
+      new Set(['ecr', 'logs', 's3']),
+    );
+  });
+
+  it('makes images that only the nodes may pull, and only the build function may start or stop it', async () => {
+    expect(await allowedRoles({ action: 'ecr:BatchGetImage', resource: own })).toEqual([
+      MACHINE_ROLE,
+      'GroupsRole',
+    ]);
+    const resource = permissions.named('AWS::CodeBuild::Project', 'GroupsProject');
+    for (const action of ['codebuild:StartBuild', 'codebuild:StopBuild'])
+      expect(await allowedRoles({ action, resource })).toEqual(['FunctionsBuildRole']);
   });
 });
 
@@ -355,14 +423,23 @@ describe('function roles', () => {
     [
       'build may start its own project but no other',
       'FunctionsBuildRole',
-      { action: 'codebuild:StartBuild', resource: permissions.named('AWS::CodeBuild::Project', 'Project') },
+      {
+        action: 'codebuild:StartBuild',
+        resource: permissions.named('AWS::CodeBuild::Project', 'ImageProject'),
+      },
       { action: 'codebuild:StartBuild', resource: `arn:aws:codebuild:${REGION}:${ACCOUNT}:project/other` },
     ],
     [
       'build may list images but not delete them',
       'FunctionsBuildRole',
-      { action: 'ecr:DescribeImages', resource: permissions.named('AWS::ECR::Repository', 'Repository') },
-      { action: 'ecr:BatchDeleteImage', resource: permissions.named('AWS::ECR::Repository', 'Repository') },
+      {
+        action: 'ecr:DescribeImages',
+        resource: permissions.named('AWS::ECR::Repository', 'ImageRepository'),
+      },
+      {
+        action: 'ecr:BatchDeleteImage',
+        resource: permissions.named('AWS::ECR::Repository', 'ImageRepository'),
+      },
     ],
     [
       'reap may describe its stack but not delete it',

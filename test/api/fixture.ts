@@ -11,6 +11,7 @@ import * as the from '@skep/contract/openapi/schema-examples';
 import {
   type ControlApiComponents,
   createControlApi,
+  type ImageBuilder,
   LaunchError,
   MemoryStore,
   type PackStore,
@@ -35,6 +36,12 @@ const packs: PackStore = {
   add: async () => ({ 'app.py': pack }),
   read: async () => new Response(examples.getPack.response).body!,
   prune: async () => undefined,
+};
+const imageBuilder: ImageBuilder = {
+  start: async () => examples.createBuild.response,
+  find: async (id) => (id === pack.id ? examples.getBuild.response : undefined),
+  log: async () => examples.getBuildLog.response,
+  stop: async () => undefined,
 };
 
 export interface Fixture {
@@ -100,7 +107,11 @@ async function populate(
   });
   const seedboxApi = await start(home, { seedbox });
   const host = world.createHost({ address: '10.0.0.1' });
-  const clusterApi = await start(host, { studies, gateway: new Gateway(host, '/gateway', onError) });
+  const clusterApi = await start(host, {
+    studies,
+    imageBuilder,
+    gateway: new Gateway(host, '/gateway', onError),
+  });
 
   const idle = Object.assign(new MemoryLauncher(), { abilities: { runsPrograms: true } });
   const programApi = await start(world.createHost({ address: '10.0.0.3' }), { launcher: idle });

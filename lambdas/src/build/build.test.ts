@@ -94,6 +94,7 @@ function world(
     { project: 'skep', repository: REPOSITORY },
   );
   return {
+    images,
     pushed,
     builds,
     commands,
@@ -158,6 +159,17 @@ describe('ImageBuilds', () => {
         'the build skep:1 failed: status FAILED in phase BUILD; its log ends with: stream-1: no space left; exit status 1 of docker build; its log is /skep/builds',
     });
     expect(await build(60_000)).toMatchObject({ state: 'failed', buildId: 'skep:2' });
+    expect(builds).toHaveLength(2);
+  });
+
+  it('finds the latest build of a source without starting one', async () => {
+    const { build, builds, images } = world({ status: 'FAILED', afterMs: 5_000, pushes: false });
+    expect(await images.find('abc')).toBeUndefined();
+    await build(60_000);
+    expect(await images.find('abc')).toMatchObject({ state: 'failed', buildId: 'skep:1' });
+    await build();
+    expect(await images.find('abc')).toMatchObject({ state: 'building', buildId: 'skep:2' });
+    expect(await images.log('abc', undefined)).toEqual({ lines: ['stream-2: no space left'] });
     expect(builds).toHaveLength(2);
   });
 
