@@ -56,4 +56,8 @@ function recordsIn(out: string, target: string) {
     .map((path) => recordOf(readFileSync(path, 'utf8')));
 }
 
-const recordOf = (text: string) => RunRecord.safeParse(jsonOf(text)).data;
+/** Leaves out `file`, because only the local copy of a single run knows the scenario's path. */
+function recordOf(text: string) {
+  const record = RunRecord.safeParse(jsonOf(text)).data;
+  return record && { ...record, file: undefined };
+}
