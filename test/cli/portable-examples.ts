@@ -2,19 +2,18 @@
  * The examples that every runner must pass with the same file. A test changes only counts, times and the base image,
  * because it cannot pull the public one.
  */
-import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { BASE_IMAGE, productImage } from '../containers/image.ts';
+import { BASE_IMAGE } from '../containers/image.ts';
 
 /** Runs the `skep` command, and adds the options of a runner. */
 export type RunSkep = (args: string[]) => Promise<{ code: number | null; stdout: string; stderr: string }>;
 
 /** Copies an example into a temporary folder, and returns that. Its Dockerfile gets the tests' base image. */
-export function copyOfExample(name: string): string {
+function copyOfExample(name: string): string {
   const copy = mkdtempSync(join(tmpdir(), `skep-${name}-`));
   onTestFinished(() => rmSync(copy, { recursive: true }));
   cpSync(join(import.meta.dirname, '../../examples', name), copy, { recursive: true });
@@ -22,12 +21,6 @@ export function copyOfExample(name: string): string {
   if (existsSync(dockerfile))
     writeFileSync(dockerfile, readFileSync(dockerfile, 'utf8').replace('debian:bookworm-slim', BASE_IMAGE));
   return copy;
-}
-
-/** Fills Docker's cache of layers. Here, only a build in the computer's own network can download packages. */
-export function warmLayers(folder: string): void {
-  productImage();
-  execFileSync('docker', ['build', '--quiet', '--network=host', '--label=skep.test=image', folder]);
 }
 
 async function expectPass(run: RunSkep, file: string) {
@@ -39,7 +32,6 @@ async function expectPass(run: RunSkep, file: string) {
 /** Runs the README's Redis scenario once, and returns its record. */
 export async function runRedis(run: RunSkep, { builds }: { builds: boolean }) {
   const folder = copyOfExample('redis-sentinel');
-  if (builds) warmLayers(folder);
   const record = await expectPass(run, join(folder, 'hunt.yaml'));
   expect(record.metrics.acknowledged).toBeGreaterThan(0);
   expect(record.builds).toEqual(builds ? { '.': expect.stringMatching(/^[0-9a-f]{64}$/) } : undefined);
