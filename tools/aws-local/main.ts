@@ -23,7 +23,12 @@ and also the AWS CLI if that is missing. With SKEP_OFFLINE=1, it pulls no image.
 const WELCOME = `
 The emulated account is ready. It costs nothing, and "exit" removes it.
 Instances run the code as it is now. After you change that code, start a new session.
-Paste these steps one at a time. They are also in tools/aws-local/tour.sh.
+
+To run your own scenario:
+  npx skep aws deploy --context cluster=false
+  npx skep run YOUR.yaml --runner aws
+
+For a tour, paste these steps one at a time. They are also in tools/aws-local/tour.sh.
 `;
 
 /** The reason of an abort is the name of a signal. */

@@ -119,7 +119,11 @@ export async function requireAccount(
   const checks = await checkAll(context, requirements, CHECK_MS);
   for (const line of checkLines(checks)) context.output.note(line);
   const lacking = checks.filter((each) => !isReady(each)).map(({ name }) => name);
-  if (lacking.length === 0) return;
+  if (lacking.length === 0) {
+    if (checks.some(({ state }) => state === 'unknown'))
+      context.output.note('Skep could not check what is marked "unknown", and goes on without it.');
+    return;
+  }
   throw new CliError(
     'account-not-ready',
     exitCodes.refused,
