@@ -12,6 +12,7 @@ export const builtFiles = [
   'skep-exec.py',
   'skep-guard.sh',
   'skep-network-helper',
+  'skep-process-group.py',
   'start.sh',
   'swagger-ui-bundle.js',
   'swagger-ui.css',

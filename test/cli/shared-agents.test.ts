@@ -106,6 +106,22 @@ it.each([
   await expectAllGone();
 });
 
+it.each([
+  [3, '0 own'],
+  [10, '10 shared'],
+])('gives %d programs on one core the nice value and the session "%s"', async (count, expected) => {
+  // A session that began outside the node has the ID 0.
+  const session = '$([ "$(ps -o sid= $$)" -eq 0 ] && echo shared || echo own)';
+  const checks = `kill -0 -$$ && grep -q 'SigIgn:.0*$' /proc/self/status && [ -z "$LC_CTYPE" ]`;
+  const before = `${checks} && echo $(nice) ${session} >${folder}/priority-$SKEP_SLOT`;
+  const file = scenario(count, { before, app: { env: { LANG: 'C' } }, fields: { for: '1s' } });
+  const run = startCli(['run', file, '--out', at('out')], at('state'), {}, ['taskset', '--cpu-list', '0']);
+  const { code, stdout, stderr } = await run.finished;
+  expect(code, stdout + stderr).toBe(0);
+  const found = globSync(at('priority-*')).map((path) => readFileSync(path, 'utf8').trim());
+  expect(found).toEqual(Array(count).fill(expected));
+});
+
 it('refuses a cluster that exceeds a limit of the kernel', async () => {
   const args = ['run', scenario(50, { fields: { for: '1s' } }), '--out', at('out')];
   const { code, stderr } = await startCli(args, at('state'), {}, ['prlimit', '--nofile=256']).finished;

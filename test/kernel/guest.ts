@@ -21,7 +21,7 @@ const MODULES = [
   'nfnetlink_queue x_tables nft_compat xt_mark xt_NFQUEUE nf_defrag_ipv4 nf_defrag_ipv6 nf_conntrack nft_ct',
 ].join(' ');
 /** BusyBox lacks these programs, or some of the options that Skep gives them. */
-const TOOLS = 'sh env grep mount chrt setsid python3 ip tc nft iptables-restore unshare nsenter setpriv';
+const TOOLS = 'sh env grep mount chrt nice setsid python3 ip tc nft iptables-restore unshare nsenter setpriv';
 
 const shell = (script: string, cwd?: string) =>
   execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });

@@ -57,7 +57,7 @@ export async function serveHolders(args: readonly string[], { run, onLost }: Hol
     const holder = await acceptHolder(socket);
     if (holder === undefined) return;
     const helper = await helperIn(holder);
-    await run(heldNode(holder, helper, names)).finally(() => helper.close());
+    await run(heldNode(holder, helper, names, () => nodes.size)).finally(() => helper.close());
   }
 
   const nodes = new Set<Promise<void>>();
@@ -77,10 +77,15 @@ export async function serveHolders(args: readonly string[], { run, onLost }: Hol
   await Promise.all(nodes);
 }
 
-function heldNode(holder: Holder, helper: HelperConnection, names: NameServer): HeldNode {
+function heldNode(
+  holder: Holder,
+  helper: HelperConnection,
+  names: NameServer,
+  countNodes: () => number,
+): HeldNode {
   return {
     ...holder,
-    access: (options) => accessTo(holder, options),
+    access: (options) => accessTo(holder, options, countNodes),
     openNetwork: (address, nat) =>
       openKernelNetwork(helper, {
         system: systemFacts(),

@@ -4,14 +4,13 @@
  * One connection ties it to its agent, so that each ends with the other. The holder sends the line `PID LINK FOLDER`
  * when the node is ready, and another line for each SIGTERM. It exits with 0 if the agent sends `ok` before it closes.
  */
-import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { identifyProcess, type ProcessIdentity } from '@skep/host/process-identity';
-import { toolsPath } from '../computer/tools.ts';
+import { pathOfTool as tool } from '../computer/tools.ts';
 import type { NodeAccess } from '../programs/programs.ts';
 import { namespacesOf, pathIn } from './enter.ts';
+import { schedulingFor } from './priority.ts';
 
 export interface Holder {
   readonly process: ProcessIdentity;
@@ -58,18 +57,11 @@ export async function acceptHolder(socket: Socket): Promise<Holder | undefined> 
   };
 }
 
-/** A tool needs its whole path, because a group's `env` can replace PATH. */
-function tool(name: string): string {
-  const paths = toolsPath()
-    .split(delimiter)
-    .map((folder) => join(folder, name));
-  return paths.find((path) => existsSync(path)) ?? name;
-}
-
-/** Runs commands in the holder's namespaces, and finds the files in its mounts. */
+/** Runs commands in the holder's namespaces, and finds the files in its mounts. `countNodes` counts all holders. */
 export function accessTo(
   holder: Holder,
   { dataDirectory, needsRoot }: { dataDirectory: string; needsRoot: boolean },
+  countNodes: () => number,
 ): NodeAccess {
   const dataInNode = pathIn(holder.process.pid, dataDirectory);
   /** Another process could get the ID of a holder that has ended. */
@@ -88,8 +80,11 @@ export function accessTo(
       const dropRights = needsRoot
         ? [tool('setpriv'), '--bounding-set=-net_admin', tool('env'), `--chdir=${folder}`]
         : [tool('nsenter'), '--target=1', '--user', '--preserve-credentials', `--wd=${folder}`];
-      // A program leads its process group, so that `kill -- -$$` works.
-      return [...asAdmin(), ...dropRights, tool('setsid')];
+      const scheduling = schedulingFor(countNodes());
+      return {
+        enter: [...asAdmin(), ...dropRights, ...scheduling.lead],
+        lowerPriority: scheduling.lowerPriority,
+      };
     },
     pathOf(path) {
       if (!path.startsWith(`${dataDirectory}/`)) return path;

@@ -92,6 +92,9 @@ export function guardedPrograms(shell: Shell): Programs {
 export function localPrograms(user?: string, access?: NodeAccess): Programs {
   const pathOf = (path: string) => access?.pathOf(path) ?? path;
   const exists = (path: string) => existsSync(pathOf(path));
+  // Inside a node, `access` decides which session and which process group a command gets.
+  const startLine = ([command, ...args]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
+    spawn(command!, args, { cwd, env, detached: access === undefined });
   const programs = guardedPrograms({
     isLocal: access === undefined,
     makeDirectory: (path) => mkdir(pathOf(path), { recursive: true }),
@@ -108,10 +111,10 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
       const folders = file.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
       if (!folders.some((folder) => exists(resolve(cwd, folder, file))))
         throw new ProgramNotFound(command, env.PATH === given.PATH ? given.PATH : undefined);
-      line.push(...(user === undefined ? [] : asUser(user)), file, ...args);
-      return access === undefined
-        ? startLine(line, cwd, env)
-        : startLine([...access.asProgram(cwd), ...line], '/', env);
+      const { enter = [], lowerPriority = [] } = access?.asProgram(cwd) ?? {};
+      // The script sets the mark first. With a low priority, it would be starved by the guards that search for that mark.
+      line.push(...lowerPriority, ...(user === undefined ? [] : asUser(user)), file, ...args);
+      return startLine([...enter, ...line], access ? '/' : cwd, env);
     },
   });
   if (access === undefined) return programs;
@@ -120,9 +123,6 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
 }
 
 const newMarkValue = () => randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
-
-const startLine = ([command, ...args]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
-  spawn(command!, args, { cwd, env, detached: true });
 
 export const nodePrograms = localPrograms();
 

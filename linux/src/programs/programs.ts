@@ -72,8 +72,8 @@ export interface ProcessUsage {
 export interface NodeAccess {
   /** The start of a command line that runs a tool of Skep's in the node, with the right to mount. */
   asAdmin(): string[];
-  /** The start of a command line that runs a user's command in this folder of the node. */
-  asProgram(folder: string): string[];
+  /** Two starts of command lines, which together run a user's command in this folder of the node. */
+  asProgram(folder: string): { readonly enter: readonly string[]; readonly lowerPriority: readonly string[] };
   /** The path at which the agent sees a file of the node. */
   pathOf(path: string): string;
 }

@@ -115,4 +115,10 @@ done
 # SIGSTOP comes first, so that no process can react to the death of another.
 freeze_known
 tries=0
-while send STOP KILL; [ -n "$pids" ] && [ $((tries += 1)) -lt 200 ]; do :; done
+while send STOP; [ -n "$pids" ] && [ $((tries += 1)) -lt 200 ]; do
+  # Children come first. When its leader ends, the kernel may send SIGHUP and SIGCONT to a stopped process group.
+  children_first=''
+  for pid in $pids; do children_first="$pid $children_first"; done
+  # shellcheck disable=SC2086 # Each ID is an argument.
+  kill -s KILL $children_first 2>/dev/null
+done
