@@ -34,3 +34,12 @@ test('a study gets each warning once, with the figures of the worst run', () => 
     expect.stringMatching(/in 2 of 4 runs.* 1 ms late at the median, and 63 ms at p99/),
   ]);
 });
+
+test.each([
+  ['process', false, true],
+  ['process', true, false],
+  ['docker', false, false],
+])('late packets on %s, with isRoot %s, lead to the advice to be root: %s', (runner, isRoot, isAdvised) => {
+  const run = { ...late(20, 15, 31), runner, load: { busyShare: 0.5, memoryShare: 0, isRoot } };
+  expect(loadWarnings([run])[0]!.includes('root')).toBe(isAdvised);
+});

@@ -10,7 +10,7 @@ const MAX_LATE_MS = 10;
 /** With fewer packets, one short stall would decide the p99. The median decides about the warning then. */
 const MIN_PACKETS_FOR_P99 = 500;
 
-type Run = Pick<RunRecord, 'load' | 'lateness' | 'durationMs'>;
+type Run = Pick<RunRecord, 'load' | 'lateness' | 'durationMs'> & { readonly runner?: string };
 
 /** Whether the computer was so busy that it may have delayed the programs. */
 export const isOverload = ({ busyShare }: RunLoad): boolean => busyShare > OVERLOAD_SHARE;
@@ -72,7 +72,7 @@ function overloadWarning(runs: readonly Run[]): string[] {
   const waiting =
     worst.waitShare === undefined ? '' : `, and processes waited for one for ${percent(worst.waitShare)}`;
   return [
-    `The computer was overloaded${inRuns(loads.length, runs)} its cores were busy for ` +
+    `The computer was overloaded${inRuns(loads.length, runs)} the cores that Skep may use were busy for ` +
       `${percent(worst.busyShare)} of the time${waiting}. Measured times may be too long. ` +
       'Stop other work, or use fewer nodes or more cores.',
   ];
@@ -86,10 +86,11 @@ function latenessWarning(runs: readonly Run[]): string[] {
     );
   const [worst] = late.toSorted((one, other) => other.p99Ms - one.p99Ms);
   if (worst === undefined) return [];
+  const mayUseRoot = runs.some(({ runner, load }) => runner === 'process' && !load?.isRoot);
   return [
     `Packets took longer than the scenario says${inRuns(late.length, runs)} they were ${worst.medianMs} ms ` +
       `late at the median, and ${worst.p99Ms} ms at p99. Use less traffic, more cores or a kernel with netem.` +
-      ' On processes, running as root helps too.',
+      (mayUseRoot ? ' Running as root helps too.' : ''),
   ];
 }
 

@@ -9,7 +9,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   contract: ['host', 'p2p-core'],
   'node-agent': ['host', 'linux', 'p2p-core', 'contract'],
   'control-api': ['host', 'linux', 'p2p-core', 'contract'],
-  experiments: ['host', 'p2p-core', 'contract'],
+  experiments: ['host', 'linux', 'p2p-core', 'contract'],
   dashboard: ['contract'],
   server: ['host', 'contract', 'control-api', 'experiments'],
   // The simulator must create nodes through the agent, as production does, so it may not import p2p-core.

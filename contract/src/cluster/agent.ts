@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { Conditions } from '../faults/conditions.ts';
-import { AppliedFaults, FaultId, MAX_FAULTS } from '../faults/fault-id.ts';
+import { AppliedFaults, FaultAges, FaultId, MAX_FAULTS } from '../faults/fault-id.ts';
 import { AttackCommand, AttackConfig } from './attackers.ts';
 import { ClientName, KernelFacts, RunningClient } from './clients.ts';
 import { TorrentSettings } from './cluster.ts';
@@ -160,6 +160,7 @@ export const Report = z
     dhtNodes: z.int().min(0),
     index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
+    faultAgesMs: FaultAges.optional(),
     kernel: KernelFacts.optional(),
     traffic: NodeTraffic.optional(),
     instance: InstanceCounters.optional(),

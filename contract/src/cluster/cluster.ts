@@ -1,7 +1,7 @@
 /** The desired state of a cluster (its spec) and its current state (the views). */
 
 import * as z from 'zod';
-import { AppliedFaults } from '../faults/fault-id.ts';
+import { AppliedFaults, FaultAges } from '../faults/fault-id.ts';
 import { NetworkSpec } from '../faults/network.ts';
 import { Builds } from './builds.ts';
 import { KernelFacts, RunningClient, Shaping } from './clients.ts';
@@ -283,6 +283,7 @@ export const NodeView = z
     dhtNodes: z.int().optional(),
     index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
+    faultAgesMs: FaultAges.optional(),
     kernel: KernelFacts.optional(),
     traffic: NodeTraffic.optional(),
     instance: InstanceCounters.optional(),
@@ -325,6 +326,9 @@ export const NewNode = z
       .describe('The group that a peer joins. By default, it is an ordinary BitTorrent peer.'),
     /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
     bootstrap: z.array(SlotName).min(1).optional(),
+    startsWith: SlotName.optional().describe(
+      'A peer that was just added. The programs of both wait until both have machines, so each knows the other at its start.',
+    ),
   })
   .refine(({ role, bootstrap }) => role !== 'bootstrap' || bootstrap === undefined, {
     path: ['bootstrap'],

@@ -141,6 +141,25 @@ export const FaultRecord = z.strictObject({
 });
 export type FaultRecord = z.infer<typeof FaultRecord>;
 
+/** A summary names the actions that were later than this. */
+export const MAX_LATE_MS = 1_000;
+
+/** One action of the timeline, or one part of a churn. */
+export const ActionRecord = z.strictObject({
+  /** Its place in the scenario, such as `timeline.2`. */
+  entry: z.string(),
+  /** The kind of a fault, the name of another action, or `arrival` or `departure`. */
+  action: z.string(),
+  plannedMs: RunTimeMs,
+  /** When it happened. For a fault, this is when the last of its nodes had it. */
+  atMs: RunTimeMs,
+  /** The difference of the two, without the waits that the docs promise. */
+  lateMs: z.number(),
+  /** Set for a fault. See `FaultRecord`. */
+  forMs: z.number().optional(),
+});
+export type ActionRecord = z.infer<typeof ActionRecord>;
+
 /**
  * The replacement of one machine. The steps follow each other from `atMs`. Unfinished steps are absent.
  * If the new machine is replaced before it serves, the record lasts until one of its successors serves.
@@ -202,14 +221,15 @@ export type Verdict = z.infer<typeof Verdict>;
 /** `skipped` counts the nodes whose value does not count, for example because a fault has taken them down. */
 const Coverage = z.strictObject({ withValue: z.int(), nodes: z.int(), skipped: z.int().optional() });
 
-/** The load of the whole computer during a run's timeline, including that of other work. */
+/** The load of the computer during a run's timeline, including that of other work. */
 const RunLoad = z.strictObject({
-  /** The share of the time for which the cores were busy. */
+  /** The share of the time for which the cores that Skep may use were busy, or that of a CPU quota if it is higher. */
   busyShare: z.number(),
   /** The share of the time for which some process waited for a core. Absent if the kernel does not count it. */
   waitShare: z.number().optional(),
   /** The share of the memory that was free before the run, and that it then took. */
   memoryShare: z.number(),
+  isRoot: z.boolean().optional(),
 });
 export type RunLoad = z.infer<typeof RunLoad>;
 
@@ -260,6 +280,8 @@ export const RunRecord = z
     assertions: z
       .array(z.strictObject({ message: z.string(), place: z.string(), hasHeld: z.boolean() }))
       .optional(),
+    /** In the order in which Skep performed them. */
+    actions: z.array(ActionRecord).optional(),
     downloads: z.array(DownloadSummary),
     peers: z.array(PeerRecord),
     groups: z.array(GroupRecord).optional(),

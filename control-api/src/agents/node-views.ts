@@ -39,7 +39,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.kernel && { kernel: report.kernel }),
     ...(report?.traffic && { traffic: report.traffic }),
     ...(report?.instance && { instance: report.instance }),
-    ...(report?.appliedFaults && { appliedFaults: report.appliedFaults }),
+    ...faultsIn(report),
     ...(report?.ring === undefined || slot.role !== 'bootstrap'
       ? {}
       : { ringRole: report.ring.role, term: report.ring.term }),
@@ -76,4 +76,8 @@ export function nodeViews(state: ClusterState, liveness: Liveness, now: number):
   return [...state.slots.values()]
     .sort(inSlotOrder(state))
     .map((slot) => nodeView(state, slot, liveness, now));
+}
+
+function faultsIn({ appliedFaults, faultAgesMs }: Pick<NodeView, 'appliedFaults' | 'faultAgesMs'> = {}) {
+  return { ...(appliedFaults && { appliedFaults }), ...(faultAgesMs && { faultAgesMs }) };
 }

@@ -3,16 +3,23 @@ import { isBehindNat } from '@skep/contract';
 import { expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, serving, T0 } from '../testing/serving-cluster.ts';
+import { currentMachine, put } from './decision.ts';
 import { decideAddNode } from './healing/ring-change.ts';
 import { decideChangeProgram, programCommands } from './programs.ts';
 
 const programs = { store: { count: 3, command: 'v1' }, client: { command: 'client' } };
 
-function decideJoin(state: ClusterRecord, group?: string) {
+function decideJoin(state: ClusterRecord, group?: string, startsWith?: string) {
   const listen = { host: `127.88.0.${state.slots.size}`, port: 100 };
-  return decideAddNode(state, { role: 'peer', group }, { listen, ringPort: 101, healthPort: 102 }, T0);
+  return decideAddNode(
+    state,
+    { role: 'peer', group, startsWith },
+    { listen, ringPort: 101, healthPort: 102 },
+    T0,
+  );
 }
-const join = (state: ClusterRecord, group?: string) => apply(state, decideJoin(state, group));
+const join = (state: ClusterRecord, group?: string, startsWith?: string) =>
+  apply(state, decideJoin(state, group, startsWith));
 
 it('adds nodes only to the named group', () => {
   const state = serving({ peers: 4, groups: programs });
@@ -42,4 +49,38 @@ it('starts a new node like the node of its group that was upgraded last', () => 
   expect(commandAfterJoin('store')).toMatchObject({ command: 'v2', env: { MODE: 'fast' } });
   expect(commandAfterJoin('client')).toMatchObject({ command: 'client' });
   expect(programCommands(state, state.slots.get('store-1')!)).toMatchObject([{ command: 'v1' }]);
+});
+
+function advance(state: ClusterRecord, slot: string, to: 'joined' | 'serving'): void {
+  state.apply(put.machine({ ...currentMachine(state, state.slots.get(slot)!), state: to, name: slot }));
+}
+const mayStart = (state: ClusterRecord, slot: string) =>
+  programCommands(state, state.slots.get(slot)!).length > 0;
+
+it('lets a node that joins wait for its own join, and for no other', () => {
+  const state = serving({ peers: 4, groups: programs });
+  join(state, 'store');
+  join(state, 'store');
+  join(state, 'store', 'store-5');
+  join(state, 'store');
+  advance(state, 'store-5', 'joined');
+  expect(mayStart(state, 'store-5')).toBe(false);
+  const { peerEpoch } = state;
+  advance(state, 'store-6', 'joined');
+  // store-4 and store-7 are still launching.
+  expect([mayStart(state, 'store-5'), mayStart(state, 'store-6')]).toEqual([true, true]);
+  expect(state.peerEpoch).toBeGreaterThan(peerEpoch);
+});
+
+it('lets a node with `after` wait for the earlier nodes of that group only', () => {
+  const state = serving({
+    peers: 4,
+    groups: { ...programs, client: { command: 'client', after: ['store'] } },
+  });
+  for (const group of ['store', 'client', 'store']) join(state, group);
+  advance(state, 'client-2', 'joined');
+  advance(state, 'store-4', 'joined');
+  expect(mayStart(state, 'client-2')).toBe(false);
+  advance(state, 'store-4', 'serving');
+  expect(mayStart(state, 'client-2')).toBe(true);
 });

@@ -68,6 +68,8 @@ export interface SlotRow {
   readonly generation: number;
   /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */
   readonly bootstrap?: readonly string[];
+  /** Set if the peer has joined together with earlier ones: the ordinal of the first of them. */
+  readonly joinedWith?: number;
   /** The settings in which the slot's program differs from its group. */
   readonly program?: ProgramChange;
   /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */

@@ -5,7 +5,14 @@ import { LoadMeter } from './load-meter.ts';
 /** The load after phases of 10 s each. Processes wait for half of the time for which the cores are busy. */
 function loadAfter(...phases: [phase: ExperimentProgress['phase'], busyShare: number][]) {
   const times = { busyMs: 0, totalMs: 0 };
-  const meter = new LoadMeter(() => ({ ...times, waitMs: times.busyMs / 2 }));
+  const meter = new LoadMeter(() => ({
+    atMs: times.totalMs,
+    limits: [
+      { usedMs: 0, allowedMs: times.totalMs },
+      { usedMs: times.busyMs, allowedMs: times.totalMs },
+    ],
+    waitMs: times.busyMs / 2,
+  }));
   for (const [phase, busyShare] of phases) {
     meter.observe(phase);
     times.totalMs += 10_000;

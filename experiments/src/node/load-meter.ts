@@ -1,23 +1,21 @@
-/** Measures the load of this computer. It reads only the kernel's totals, so more nodes do not make it slower. */
+/** Measures the load of the cores that Skep may use. It reads only the kernel's totals, so more nodes do not make it slower. */
 import { readFileSync } from 'node:fs';
-import { cpus } from 'node:os';
 import type { RunLoad } from '@skep/contract';
+import { type ProcessorUse, processorUse } from '@skep/linux/computer';
 import type { ExperimentProgress } from '../experiment.ts';
 
-/** The times of an average core since the computer started. */
 interface ProcessorTimes {
-  readonly busyMs: number;
-  readonly totalMs: number;
+  readonly atMs: number;
+  /** The use of each limit on processor time. */
+  readonly limits: readonly ProcessorUse[];
   readonly waitMs: number | undefined;
 }
 
-function processorTimes(): ProcessorTimes {
-  const cores = cpus().map(({ times }) => times);
-  const perCore = (values: number[]) => values.reduce((sum, value) => sum + value / cores.length, 0);
-  const totalMs = perCore(cores.flatMap(Object.values));
-  const idleMs = perCore(cores.map(({ idle }) => idle));
-  return { busyMs: totalMs - idleMs, totalMs, waitMs: readWaitMs() };
-}
+const processorTimes = (): ProcessorTimes => ({
+  atMs: performance.now(),
+  limits: processorUse(),
+  waitMs: readWaitMs(),
+});
 
 /** The time for which some process has waited for a core. Not every kernel counts it. */
 function readWaitMs(): number | undefined {
@@ -64,13 +62,17 @@ export class LoadMeter {
   get load(): RunLoad {
     const from = this.#from;
     const to = this.#to ?? this.#readTimes();
-    const totalMs = to.totalMs - from.totalMs;
+    const shares = to.limits.map((end, at) => {
+      const start = from.limits[at] ?? end;
+      return shareOf(end.usedMs - start.usedMs, end.allowedMs - start.allowedMs);
+    });
     const load: RunLoad = {
-      busyShare: shareOf(to.busyMs - from.busyMs, totalMs),
+      busyShare: Math.max(...shares),
       memoryShare: shareOf(this.#freeBytes - this.#leastBytes, this.#freeBytes),
+      isRoot: process.getuid?.() === 0,
     };
     if (from.waitMs !== undefined && to.waitMs !== undefined)
-      load.waitShare = shareOf(to.waitMs - from.waitMs, totalMs);
+      load.waitShare = shareOf(to.waitMs - from.waitMs, to.atMs - from.atMs);
     return load;
   }
 }

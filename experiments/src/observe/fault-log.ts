@@ -83,6 +83,10 @@ export class LoggedFault {
 
 export class FaultLog {
   readonly #faults: LoggedFault[] = [];
+  /** When the control API accepted each fault, by its id. */
+  readonly #acceptedMs = new Map<string, number>();
+  /** When each node applied a network fault, by the fault's id and the slot. */
+  readonly #appliedMs = new Map<string, number>();
 
   /** In the order of their start. */
   get all(): readonly LoggedFault[] {
@@ -118,6 +122,7 @@ export class FaultLog {
 
   /** Call this for each event of the journal, with the time at which it happened. */
   takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
+    if (kind === 'fault-injected') this.#acceptedMs.set(data.fault, atMs);
     if (kind === 'fault-ended' && data.cancelled) {
       const cancelled = this.#faults.find(({ id }) => id === data.fault);
       for (const node of cancelled?.fault.nodes ?? []) cancelled!.shorten(node, atMs);
@@ -127,6 +132,28 @@ export class FaultLog {
     // A program comes back late if its fault took effect late.
     if (kind === 'program-started' || kind === 'program-resumed')
       this.lastProcessFault(slot, atMs)?.extend(slot, atMs);
+  }
+
+  /** Call this with each view of the cluster. */
+  observe(nodes: readonly NodeView[], nowMs: number): void {
+    for (const { slot, generation, faultAgesMs = {}, heardAgoMs = 0 } of nodes) {
+      for (const [id, ageMs] of Object.entries(faultAgesMs)) {
+        const key = `${id} ${slot}@${generation}`;
+        // The way of a report makes the time seem later, so the earliest result is the best.
+        this.#appliedMs.set(key, Math.min(this.#appliedMs.get(key) ?? Infinity, nowMs - heardAgoMs - ageMs));
+      }
+    }
+  }
+
+  /** When the fault had reached all of its nodes, as far as the control API and the nodes have told. */
+  effectMsOf(logged: LoggedFault): number {
+    const { id = '', atMs, fault, generations } = logged;
+    // After SIGTERM, a program may take seconds to end. That time is its own.
+    const isImmediate = fault.kind === 'crash' || fault.kind === 'pause';
+    const times = [...generations].map(([slot, generation]) =>
+      isImmediate ? logged.startOn(slot) : (this.#appliedMs.get(`${id} ${slot}@${generation}`) ?? atMs),
+    );
+    return Math.max(atMs, this.#acceptedMs.get(id) ?? atMs, ...times);
   }
 
   /** The latest crash, stop, pause or restart of a node that began by this time. */

@@ -144,6 +144,7 @@ export class Observer {
       this.traffic.observe(view.nodes);
       this.instances.observe(view.nodes);
       this.lateness.observe(view.nodes);
+      this.faults.observe(view.nodes, atMs);
       this.healing.observe(view, atMs);
       if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;
       else this.#indexedSinceMs = undefined;

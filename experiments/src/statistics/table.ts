@@ -2,6 +2,7 @@
 import { studyFiles } from '@skep/contract';
 import type { PlannedRun } from '../study/plan.ts';
 import type { FinishedRun } from '../study/results.ts';
+import { describeLateActions } from '../timeline/action-log.ts';
 import { coverageOf, metricNamesOf, metricOf } from './values.ts';
 
 type Cell = string | number | boolean | null;
@@ -18,6 +19,7 @@ export function rowsOf(finished: readonly FinishedRun[]): Row[] {
     finished.some(({ record }) => metricOf(record, name) !== undefined),
   );
   const partial = [...new Set(finished.flatMap(({ record }) => Object.keys(record.coverage ?? {})))];
+  const hasLateActions = finished.some(({ record }) => describeLateActions(record) !== undefined);
   return finished.map(({ run, record }) => {
     const counts = record.verdict !== 'inconclusive';
     const head = { run: run.number, variant: run.variant.name };
@@ -28,6 +30,7 @@ export function rowsOf(finished: readonly FinishedRun[]): Row[] {
       verdict: record.verdict,
       ...Object.fromEntries(metrics.map((name) => [name, counts ? cellOf(metricOf(record, name)) : null])),
       ...Object.fromEntries(partial.map((name) => [`${name}.coverage`, cellOf(coverageOf(record, name))])),
+      ...(hasLateActions && { late: describeLateActions(record) ?? null }),
       problem: record.problem ?? null,
       bundle: `${studyFiles.bundles}/${run.name}`,
     };

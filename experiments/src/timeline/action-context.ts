@@ -3,6 +3,7 @@ import type { Draw, ExpectationOutcome, Fault, ScenarioPlan } from '@skep/contra
 import type { ContentPort } from '../content.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Subject } from '../subject.ts';
+import type { ActionLog, Schedule } from './action-log.ts';
 
 /** The parts of a run that actions use. */
 export interface RunParts {
@@ -19,10 +20,27 @@ export interface RunParts {
 export interface ActionContext extends RunParts {
   /** Names this execution of the entry, so that its random draws are independent of all others. */
   readonly label: string;
+  readonly schedule: Schedule;
+  readonly actions: ActionLog;
   /** Rejects when the run ends. */
   sleep(ms: number): Promise<void>;
   /** Runs slow work without delaying later entries. The run waits for it. An error makes it inconclusive. */
   background(work: () => Promise<void>): void;
   /** Adds an outcome to the run's verdict. */
   judge(outcome: ExpectationOutcome): void;
+}
+
+/** Records that an action other than a fault happens now. */
+export function logAction(action: string, { actions, schedule, observer }: ActionContext): void {
+  actions.add(schedule, action, observer.now());
+}
+
+/** Returns the context of a part of an action, which is due at another time. */
+export function dueAt(plannedMs: number, run: ActionContext): ActionContext {
+  return { ...run, schedule: { ...run.schedule, plannedMs } };
+}
+
+/** Returns the context for work in the background. Its waits do not delay other work, and so excuse none. */
+export function inOwnSequence(run: ActionContext): ActionContext {
+  return { ...run, schedule: { ...run.schedule, waits: [...run.schedule.waits] } };
 }

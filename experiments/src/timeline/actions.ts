@@ -15,7 +15,7 @@ import { seedersOf } from '../content.ts';
 import { swarmOf } from '../observe/sampled-metrics.ts';
 import { torrentPeers } from '../selectors.ts';
 import { InconclusiveRun } from '../subject.ts';
-import type { ActionContext } from './action-context.ts';
+import { type ActionContext, inOwnSequence, logAction } from './action-context.ts';
 import { churn, depart } from './churn.ts';
 import { injectFault, send } from './inject.ts';
 import { runScript } from './script.ts';
@@ -46,17 +46,20 @@ export async function perform<Name extends ActionName>(
   run: ActionContext,
 ): Promise<void> {
   const { observer } = run;
-  const attempt = () =>
-    actions[name](plan, run).catch((error) => {
+  const attempt = (context: ActionContext) =>
+    actions[name](plan, context).catch((error) => {
       if (error instanceof VacantRole) return error;
       throw error;
     });
-  if (!(await attempt())) return;
+  if (!(await attempt(run))) return;
+  const fromMs = observer.now();
   run.background(async () => {
     const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + ELECTION_TIMEOUT_MS;
     for (;;) {
       await run.sleep(ELECTION_POLL_MS);
-      const vacancy = await attempt();
+      const retry = inOwnSequence(run);
+      retry.schedule.waits.push({ fromMs, untilMs: observer.now() });
+      const vacancy = await attempt(retry);
       if (!vacancy) return;
       if (observer.now() >= giveUpAtMs)
         throw new InconclusiveRun(`The ${name} waited a minute for its node. ${vacancy.message}`);
@@ -64,9 +67,12 @@ export async function perform<Name extends ActionName>(
   });
 }
 
-async function join({ group, count }: JoinPlan, { observer, subject }: ActionContext): Promise<void> {
+async function join({ group, count }: JoinPlan, run: ActionContext): Promise<void> {
+  const { observer, subject } = run;
   observer.emit({ kind: 'peers-added', data: { count, ...(group && { group }) } });
-  for (let added = 0; added < count; added++) await subject.addPeer(group);
+  const first = await subject.addPeer(group);
+  logAction('join', run);
+  for (let added = 1; added < count; added++) await subject.addPeer(group, first);
   await observer.poll();
 }
 
@@ -74,6 +80,7 @@ async function leave(selector: NodeSelector, run: ActionContext): Promise<void> 
   const { observer, draw, label } = run;
   await observer.poll();
   const slots = resolveNodes(selector, swarmOf(observer), draw, label);
+  logAction('leave', run);
   await Promise.all(slots.map((slot) => depart(slot, run)));
   await observer.poll();
 }
@@ -88,6 +95,7 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   const content = await run.content.make(plan, seeders);
   if (content.problem !== undefined) observer.audit.flag(content.problem);
   const addedAtMs = observer.now();
+  logAction('addContent', run);
   await subject.addTorrent(content, seeders, leeches);
   const rates = (slot: string) => slotRates(slot, { network: run.plan.network, cluster: observer.view.spec });
   const boundMs = minimumDistributionMs(content.lengthBytes, {
@@ -112,6 +120,7 @@ async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): P
   const slots = resolveNodes(nodes, swarmOf(observer), run.draw, run.label);
   // A `join` that follows at once must already get the new version, so this change cannot wait for the background.
   await subject.changeProgram(slots[0]!, change);
+  logAction('upgrade', run);
   run.background(async () => {
     for (const slot of slots) {
       await subject.changeProgram(slot, change);

@@ -1,20 +1,23 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
 import { type ChurnPlan, kindOf, memberOf, type NodeView } from '@skep/contract';
 import { drawExponential } from '../selectors.ts';
-import type { ActionContext } from './action-context.ts';
+import { type ActionContext, dueAt, inOwnSequence, logAction } from './action-context.ts';
 import { injectFault } from './inject.ts';
 
 /** Starts the arrivals and the departures in the background. */
 export async function churn(plan: ChurnPlan, run: ActionContext): Promise<void> {
   const { observer } = run;
+  logAction('churn', run);
   const endMs = observer.now() + plan.forMs;
   const { nodes, spec } = observer.view;
   const members =
     plan.group === undefined ? [] : nodes.filter(({ slot }) => memberOf(spec, slot)?.group === plan.group);
   const live = plan.returnAfterMs === undefined ? stay : comeAndGo;
   for (const { slot } of members)
-    run.background(() => live(slot, plan, endMs, { ...run, label: `${run.label}/${slot}` }));
-  run.background(() => (plan.arriveEveryMs === undefined ? run.sleep(plan.forMs) : arrive(plan, endMs, run)));
+    run.background(() => live(slot, plan, endMs, { ...inOwnSequence(run), label: `${run.label}/${slot}` }));
+  run.background(() =>
+    plan.arriveEveryMs === undefined ? run.sleep(plan.forMs) : arrive(plan, endMs, inOwnSequence(run)),
+  );
 }
 
 /** Adds peers as a Poisson process. */
@@ -25,8 +28,10 @@ async function arrive(plan: ChurnPlan, endMs: number, run: ActionContext): Promi
     atMs += drawExponential(run.draw, `${label}/arrival`, plan.arriveEveryMs!);
     await run.sleep(Math.min(atMs, endMs) - observer.now());
     if (atMs >= endMs) return;
+    const arrival = dueAt(atMs, run);
     run.background(async () => {
       const slot = await (plan.group === undefined ? subject.addArrival() : subject.addPeer(plan.group));
+      logAction('arrival', arrival);
       observer.emit({ kind: 'peer-arrived', data: { slot } });
       await observer.poll();
       await stay(slot, plan, endMs, { ...run, label });
@@ -47,7 +52,7 @@ async function comeAndGo(slot: string, plan: ChurnPlan, endMs: number, run: Acti
     // A program that has finished, or that another entry has ended for good, must not come back.
     const state = observer.view.nodes.find((node) => node.slot === slot)?.program?.state;
     if (observer.audit.departed.has(slot) || state === 'exited' || state === 'stopped') return;
-    await injectFault({ kind: plan.leaveBy ?? 'stop', nodes: slot, forMs }, run);
+    await injectFault({ kind: plan.leaveBy ?? 'stop', nodes: slot, forMs }, dueAt(atMs, run));
     atMs += forMs;
   }
 }
@@ -67,7 +72,9 @@ async function stay(slot: string, plan: ChurnPlan, endMs: number, run: ActionCon
   if (observer.hasFinished(slot)) leaveAtMs = Math.min(stayUntilMs, drawDeadline('seed', plan.seedForMs));
   if (leaveAtMs >= endMs) return;
   await run.sleep(leaveAtMs - observer.now());
-  if (!observer.audit.departed.has(slot)) await depart(slot, run, plan.leaveBy);
+  if (observer.audit.departed.has(slot)) return;
+  logAction('departure', dueAt(leaveAtMs, run));
+  await depart(slot, run, plan.leaveBy);
 }
 
 /** Makes a peer leave. A program stops first, in the background, so that its node can report its last values. */

@@ -14,12 +14,18 @@ const RESTART_POLL_MS = 100;
 /** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
 export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
   const { observer } = run;
+  let waitsSinceMs: number | undefined;
   for (;;) {
     await observer.poll();
     // Each try selects the nodes again, because a role can move during the wait.
     const fault = resolveFault(plan, swarmOf(observer), run.draw, run.label);
     const restart = awaitedRestart(fault, observer.view.nodes, observer.faults, observer.now());
-    if (restart === undefined) return injectNow(fault, run);
+    if (restart === undefined) {
+      if (waitsSinceMs !== undefined)
+        run.schedule.waits.push({ fromMs: waitsSinceMs, untilMs: observer.now() });
+      return injectNow(fault, run);
+    }
+    waitsSinceMs ??= observer.now();
     if (observer.now() > restart.dueMs + RESTART_TIMEOUT_MS)
       throw new InconclusiveRun(
         `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
@@ -30,6 +36,7 @@ export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<
 
 function injectNow(fault: Fault, run: ActionContext): Promise<void> {
   const logged = run.observer.trackFault(fault);
+  run.actions.add(run.schedule, fault.kind, logged.atMs, logged);
   run.observer.emit(faultEventOf(fault));
   run.onFault?.(fault);
   return send(logged, run);

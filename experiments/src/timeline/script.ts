@@ -10,7 +10,7 @@ import {
   scriptTitle,
 } from '@skep/contract';
 import { swarmOf } from '../observe/sampled-metrics.ts';
-import type { ActionContext } from './action-context.ts';
+import { type ActionContext, logAction } from './action-context.ts';
 
 const POLL_MS = 250;
 const MAX_LINE_LENGTH = 200;
@@ -25,6 +25,7 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
   const script = { file, source: (command ?? source)!, nodes, limitMs };
   const title = `${scriptTitle(script)} at ${formatTime(Math.round(observer.now() / 1_000) * 1_000)}`;
   let test = await subject.runScript(run.draw(run.label).slice(0, 16), script);
+  logAction('script', run);
   run.background(async () => {
     const endsRun = () => !mayFail && test.results.some(({ outcome }) => outcome === 'failed');
     while (test.state !== 'done' && !endsRun()) {

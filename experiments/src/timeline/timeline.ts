@@ -4,6 +4,7 @@ import {
   countActions,
   type ExpectationOutcome,
   firstTimeMs,
+  type RunRecord,
   type ScenarioPlan,
   type TimelineEntry,
 } from '@skep/contract';
@@ -13,6 +14,7 @@ import type { Check } from '../verdicts/checks.ts';
 import { describeCondition } from '../verdicts/conditions.ts';
 import type { Observations } from '../verdicts/expectations.ts';
 import type { RunParts } from './action-context.ts';
+import { ActionLog, describeLateActions, type Schedule } from './action-log.ts';
 import { perform } from './actions.ts';
 
 /** One execution of an entry. */
@@ -20,10 +22,13 @@ interface Step {
   readonly entry: TimelineEntry;
   readonly atMs: number;
   readonly label: string;
+  /** See `Schedule.entry`. */
+  readonly path: string;
 }
 
 /** As a check, it has the outcomes of the scripts, and fails if an entry never happened. */
 export class Timeline implements Check {
+  readonly actions: ActionLog;
   readonly #parts: RunParts;
   readonly #clock: Clock;
   readonly #stop = new AbortController();
@@ -34,6 +39,7 @@ export class Timeline implements Check {
   readonly #errors: unknown[] = [];
 
   constructor(parts: RunParts, clock: Clock) {
+    this.actions = new ActionLog(parts.observer.faults);
     this.#parts = parts;
     this.#clock = clock;
   }
@@ -88,6 +94,15 @@ export class Timeline implements Check {
     ];
   }
 
+  record(): Pick<RunRecord, 'actions'> {
+    return { actions: this.actions.records() };
+  }
+
+  warnings(): string[] {
+    const late = describeLateActions(this.record());
+    return late === undefined ? [] : [`Skep was late: ${late}.`];
+  }
+
   /** Cancels the remaining steps and waits for the actions that are under way. */
   async stop(): Promise<void> {
     this.#stop.abort();
@@ -98,12 +113,15 @@ export class Timeline implements Check {
   #schedule(steps: readonly Step[]): void {
     if (steps.length === 0) return;
     this.#background(async () => {
-      for (const { entry, atMs, label } of steps.toSorted((one, other) => one.atMs - other.atMs)) {
+      const waits: Schedule['waits'] = [];
+      for (const { entry, atMs, label, path } of steps.toSorted((one, other) => one.atMs - other.atMs)) {
         await this.#sleep(atMs - this.#parts.observer.now());
         const name = actionNames.find((each) => entry[each] !== undefined)!;
         await perform(name, entry[name]!, {
           ...this.#parts,
           label,
+          schedule: { entry: path, plannedMs: atMs, waits },
+          actions: this.actions,
           sleep: (ms) => this.#sleep(ms),
           background: (work) => this.#background(work),
           judge: (outcome) => this.#outcomes.push(outcome),
@@ -127,14 +145,17 @@ export class Timeline implements Check {
 }
 
 function stepsOf({ content, timeline }: ScenarioPlan): Step[] {
-  const additions = content
-    .filter(({ name }) => !timeline.some(({ addContent }) => addContent === name))
-    .map(({ name, atMs }) => ({ entry: { addContent: name }, atMs, label: `content/${name}` }));
+  const additions = content.flatMap(({ name, atMs }, index) =>
+    timeline.some(({ addContent }) => addContent === name)
+      ? []
+      : { entry: { addContent: name }, atMs, label: `content/${name}`, path: `content.${index}` },
+  );
   const entries = timeline.flatMap((entry, index) =>
     Array.from({ length: countActions(entry) }, (_, round) => ({
       entry,
       atMs: firstTimeMs(entry) + round * (entry.everyMs ?? 0),
       label: entry.everyMs === undefined ? `timeline/${index}` : `timeline/${index}/${round}`,
+      path: `timeline.${index}`,
     })),
   );
   return [...additions, ...entries];

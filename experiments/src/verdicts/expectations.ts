@@ -9,12 +9,14 @@
  * Comments refer to the rules of docs/reference/verdicts.md by their numbers.
  */
 import {
+  type ActionRecord,
   type DownloadSummary,
   type ExpectationOutcome,
   type Expectations,
   formatTime,
   isOwnMetric,
   isRunMetric,
+  MAX_LATE_MS,
   type MetricExpectation,
   type RunnerName,
   type RunRecord,
@@ -42,6 +44,8 @@ interface Downloads {
 
 export interface Observations extends RunProgress {
   readonly runMetrics: () => RunRecord['metrics'];
+  /** The actions of the timeline so far. */
+  readonly actions?: () => readonly ActionRecord[];
   readonly downloads: readonly Downloads[];
   /** The nodes of `waitFor` whose programs have not ended yet. */
   readonly unfinished: readonly string[];
@@ -74,7 +78,8 @@ export function expectationsOf(
   if (expect.downloads !== undefined) list.push(downloadsComplete(expect.downloads));
   if (expect.healed !== undefined) list.push(clusterHealed(expect.healed));
   if (expect.lastFinisher !== undefined) list.push(lastFinisherNearBound(expect.lastFinisher));
-  for (const plan of expect.metrics ?? []) list.push(metricInBounds(plan, reportIntervalMs));
+  for (const plan of expect.metrics ?? [])
+    list.push(withFaultsOnTime(plan, metricInBounds(plan, reportIntervalMs)));
   if (runner === 'sim') list.push(invariantsHold());
   else if (expect.invariants) list.push(notJudged('invariants', 'only the simulator can check invariants'));
   return list;
@@ -115,6 +120,30 @@ export function recoveryTimeOf(outcomes: readonly ExpectationOutcome[]): Record<
     ...outcomes.flatMap(({ recovery }) => (recovery ? (recovery.tookMs ?? Infinity) : [])),
   );
   return Number.isFinite(recoveryTime) ? { recoveryTime } : {};
+}
+
+/** A pass says nothing about a fault that should have happened in the expectation's window, but came too late for it. */
+function withFaultsOnTime({ fromMs = 0, untilMs }: MetricExpectation, expectation: Expectation): Expectation {
+  if (untilMs === undefined || fromMs === 'lastFault') return expectation;
+  /** The result is negative if the fault lies outside the window. */
+  const overlapMs = (startMs: number, forMs: number) =>
+    Math.min(untilMs, startMs + forMs) - Math.max(fromMs, startMs);
+  const wasMovedOut = ({ atMs, lateMs, forMs }: ActionRecord) => {
+    if (forMs === undefined || atMs - lateMs >= untilMs) return false;
+    const [planned, real] = [overlapMs(atMs - lateMs, forMs), overlapMs(atMs, forMs)];
+    return planned >= 0 && (real < 0 || planned - real > MAX_LATE_MS);
+  };
+  return {
+    ...expectation,
+    evaluate(observations) {
+      const finding = expectation.evaluate(observations);
+      const moved = finding.outcome === 'passed' ? observations.actions?.().find(wasMovedOut) : undefined;
+      if (moved === undefined) return finding;
+      const { action, entry, atMs } = moved;
+      const detail = `the ${action} of ${entry} was late, and came at ${formatTime(atMs)}, so the window until ${formatTime(untilMs)} missed some or all of it`;
+      return { outcome: 'not-judged', detail };
+    },
+  };
 }
 
 function metricInBounds(plan: MetricExpectation, reportIntervalMs: number): Expectation {

@@ -2,8 +2,8 @@
  * Compares a cluster with the limits of the kernel. At such a limit, nodes would fail with misleading errors such as
  * "No space left on device". The needs are minimums: they count one thread for each program, and no other software.
  */
-import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { cgroupFolders, type ReadFile, readOrEmpty } from './cgroups.ts';
 
 /** The nodes that are to run on this computer. */
 export interface Size {
@@ -13,8 +13,6 @@ export interface Size {
   /** Whether the nodes have namespaces. */
   readonly shapesInKernel: boolean;
 }
-
-type ReadFile = (path: string) => string;
 
 interface Limit {
   readonly name: string;
@@ -77,24 +75,12 @@ function needsOf(
 
 /** The limits of this process's cgroup and of all cgroups above it. */
 function cgroupLimits(read: ReadFile): Limit[] {
-  // A line for version 1 names the controller, and comes before the line for version 2.
-  const [, controller = '', own = '/'] = /^\d+:(pids|):(\/.*)/m.exec(read('/proc/self/cgroup')) ?? [];
-  const groups = [own];
-  while (groups[0] !== '/') groups.unshift(dirname(groups[0]!));
-  return groups.map((group) => {
-    const name = join('/sys/fs/cgroup', controller, group, 'pids.max');
+  return cgroupFolders('pids', read).map((folder) => {
+    const name = join(folder, 'pids.max');
     return {
       name,
       value: Number.parseInt(read(name), 10),
       howToSet: (value) => `systemd's \`TasksMax=${value}\`, or a container's \`--pids-limit ${value}\``,
     };
   });
-}
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
 }

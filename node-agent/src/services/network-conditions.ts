@@ -3,9 +3,9 @@
  * expire by the local monotonic clock, because a fault may disconnect the machine from the control API.
  */
 
-import type { Command, Conditions, KernelFacts } from '@skep/contract';
+import type { Command, Conditions, KernelFacts, Report } from '@skep/contract';
 import { combineConditions } from '@skep/contract/faults/combine-conditions';
-import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
+import { MAX_FAULT_AGES, MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import type { Clock, Timer } from '@skep/host';
 import type { KernelTarget } from '@skep/linux';
 import type { MachineContext, Service } from '../ports/service.ts';
@@ -63,7 +63,8 @@ export class NetworkConditionsService implements Service {
   /** The faults in the latest command. Expired ones stay, so that a delayed command cannot restart them. */
   #faults: ReadonlyMap<string, Fault> = new Map();
   #timer: Timer | undefined;
-  #applied: string[] = [];
+  /** When each of the latest faults took effect, by its id. The oldest comes first. */
+  #applied = new Map<string, number>();
 
   constructor(components: { clock: Clock; target: ConditionsTarget }) {
     this.#clock = components.clock;
@@ -87,10 +88,14 @@ export class NetworkConditionsService implements Service {
     return this.#update();
   }
 
-  report(): { appliedFaults?: string[]; kernel?: KernelFacts } {
+  report(): Pick<Report, 'appliedFaults' | 'faultAgesMs' | 'kernel'> {
     const { facts } = this.#target;
+    const ages = [...this.#applied]
+      .slice(-MAX_FAULT_AGES)
+      .map(([id, atMs]) => [id, Math.round(this.#clock.now() - atMs)]);
     return {
-      ...(this.#applied.length > 0 && { appliedFaults: this.#applied }),
+      ...(this.#applied.size > 0 && { appliedFaults: [...this.#applied.keys()] }),
+      ...(facts && ages.length > 0 && { faultAgesMs: Object.fromEntries(ages) }),
       ...(facts && { kernel: facts }),
     };
   }
@@ -115,8 +120,9 @@ export class NetworkConditionsService implements Service {
       this.#timer = this.#clock.setTimer(nextMs - now, () => void this.#update());
     }
     const confirm = (isSet: boolean) => {
-      if (isSet)
-        this.#applied = [...new Set([...this.#applied, ...active.map(({ id }) => id)])].slice(-MAX_FAULTS);
+      if (!isSet) return;
+      for (const { id } of active) if (!this.#applied.has(id)) this.#applied.set(id, this.#clock.now());
+      this.#applied = new Map([...this.#applied].slice(-MAX_FAULTS));
     };
     return result instanceof Promise ? result.then(confirm) : confirm(true);
   }

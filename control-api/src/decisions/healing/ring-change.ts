@@ -83,6 +83,12 @@ export function decideAddNode(
   if (unknown !== undefined) {
     return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
   }
+  const companion = node.startsWith === undefined ? undefined : state.slots.get(node.startsWith);
+  if (node.startsWith !== undefined && (companion?.role !== 'peer' || node.role !== 'peer'))
+    return refuse(
+      'node-not-found',
+      `Only a peer can start with another peer of ${about.name}. Check startsWith.`,
+    );
   // Another request may have been given the same addresses before either was committed.
   if ([...state.slots.values()].some((slot) => overlap(slot.addresses, addresses))) {
     return refuse('no-free-address', 'Another request took the address. Try again.');
@@ -93,6 +99,7 @@ export function decideAddNode(
     const upgrade = about.upgrades?.find(({ group }) => group === node.group);
     const slot: SlotRow = {
       ...newSlot(spec, node.role, ordinal, addresses),
+      ...(companion && { joinedWith: companion.joinedWith ?? companion.ordinal }),
       ...(upgrade && { program: upgrade.program }),
       ...(node.bootstrap === undefined ? {} : { bootstrap: node.bootstrap }),
     };
