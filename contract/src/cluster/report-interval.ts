@@ -10,6 +10,9 @@ const MAX_INTERVAL_MS = 20_000;
 /** An agent counts `orphanMs` from its last response, so a long poll must use only a small part of that time. */
 const INTERVALS_PER_ORPHAN = 3;
 
+/** A retry needs a new connection, whose TLS handshake costs the control API more than a report does. */
+const INTERVALS_PER_RETRY = 3;
+
 const DEFAULT_ORPHAN_MS = 60_000;
 
 /** How long agents run without the control API. The control API writes a runner's own default into the spec. */
@@ -29,4 +32,12 @@ export function peerReportIntervalMs(spec: Spec, nodes: number): number {
   if (nodes <= perSecond) return reportIntervalMs;
   const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMsOf(spec) / INTERVALS_PER_ORPHAN));
   return Math.max(reportIntervalMs, Math.min(maxMs, 1_000 * Math.ceil(nodes / perSecond)));
+}
+
+/**
+ * The longest wait before a retry, for a node that reports every `intervalMs`. It is 0 unless the size of the cluster
+ * has raised the configured interval. Faster retries of so many peers would keep the control API overloaded.
+ */
+export function slowRetryMs(configured: Pick<Spec, 'reportIntervalMs'>, intervalMs: number): number {
+  return intervalMs > configured.reportIntervalMs ? INTERVALS_PER_RETRY * intervalMs : 0;
 }

@@ -42,6 +42,17 @@ it('tells the ring about a silent peer after the grace period, one interval and 
   expect(world.host.clock.now() - startMs).toBeLessThanOrEqual(9_500);
 });
 
+it('gives the peers time for their slow retries after a restart', async () => {
+  await serve('peer-1');
+  await world.restart();
+  const startMs = world.host.clock.now();
+  const isListed = async () =>
+    (await leader.report()).commands?.some((command) => command.kind === 'apply-deaths' && command.silent);
+  while (!(await isListed()) && world.host.clock.now() < startMs + 20_000) await world.advance(250);
+  expect(world.host.clock.now() - startMs).toBeGreaterThan(9_000 + 3 * INTERVAL_MS);
+  expect(world.host.clock.now() - startMs).toBeLessThanOrEqual(9_500 + 3 * INTERVAL_MS);
+});
+
 it('spreads the reports of peers that start together over the interval', async () => {
   const peers = [await serve('peer-1'), await serve('peer-301')];
   const [one, other] = peers.map(poll);

@@ -12,7 +12,7 @@ import type { Liveness } from './liveness.ts';
 
 /** A tick that is delayed by more than this means that the process was stalled. */
 const STALL_MS = 1_000;
-/** Max delay before an agent retries a failed report. */
+/** Max delay before an agent retries a failed report. See `slowRetryMs` for the peers of a large cluster. */
 const MAX_RETRY_MS = 1_000;
 
 interface Contact {

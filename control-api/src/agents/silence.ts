@@ -9,12 +9,12 @@
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
-import { kindOf, memberOf, orphanMsOf, type Role, strategyLimits } from '@skep/contract';
+import { kindOf, memberOf, orphanMsOf, type Role, slowRetryMs, strategyLimits } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import type { Liveness } from './liveness.ts';
-import { maxReportGapMs } from './reachability.ts';
+import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
 const none: readonly Silent[] = [];
 /** The states in which a machine must report. Includes `stopping`, because a shutdown can hang. */
@@ -24,7 +24,7 @@ const MIN_MACHINES_FOR_OUTAGE = 4;
 /**
  * Lower bound for the grace period, so that one lost response does not make a machine count as silent. The
  * agent waits for the response until 5 s after the long poll should end, and up to 1 s more before it
- * retries.
+ * retries. A peer of a large cluster waits longer, and the ring's pings protect it meanwhile.
  */
 const MIN_GRACE_MS = 6_000;
 
@@ -46,6 +46,7 @@ export class Silence {
     const { graceMs, heal } = record.about.spec;
     const orphanMs = orphanMsOf(record.about.spec);
     const timeoutOf = (role: Role) => Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record, role);
+    const retryMsOf = (role: Role) => slowRetryMs(record.about.spec, reportIntervalOf(record, role));
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
@@ -62,6 +63,9 @@ export class Silence {
       const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
       const timeoutMs = timeoutOf(slot.role);
       if (now - sinceMs <= timeoutMs) continue;
+      // After an outage of the control API, the machines that ran through it may still be waiting to retry.
+      const sawOutage = machine.sinceMs < silenceSinceMs;
+      if (sawOutage && now - silenceSinceMs <= timeoutMs + retryMsOf(slot.role)) continue;
       // The program may still run, and a replacement would spoil the experiment. After `orphanMs`, its agent has
       // certainly exited.
       if (now - sinceMs <= orphanMs && kindOf(slot.slot).isOnlyWatched) continue;

@@ -222,6 +222,54 @@ describe('the link to the control API', () => {
     expect(ends).toEqual(['orphaned']);
   });
 
+  it('retries within a second in a small cluster', async () => {
+    onReport = () => problem(503, 'store-unavailable');
+    link.start();
+    await world.run({ untilMs: 10_000 });
+    expect(reports.length).toBeGreaterThan(10);
+  });
+
+  describe('in a large cluster', () => {
+    const RAISED_MS = 2_000;
+    const raised = () => answer({ reportIntervalMs: RAISED_MS });
+    const heldLonger = ({ waitMs }: Report) =>
+      new Promise<Response>((resolve) => api.clock.setTimer(waitMs, () => resolve(raised())));
+
+    it('retries one error at once, and then less often than it would report', async () => {
+      onReport = () => (reports.length === 1 ? raised() : problem(503, 'store-unavailable'));
+      link.start();
+      await world.run({ untilMs: 300 });
+      expect(reports).toHaveLength(3);
+      await world.run({ untilMs: 30 * RAISED_MS });
+      expect(reports.length).toBeLessThan(3 + 20);
+    });
+
+    it('waits for more than an interval after a timeout', async () => {
+      onReport = () => (reports.length === 1 ? raised() : new Promise(() => {}));
+      link.start();
+      await world.run({ untilMs: RAISED_MS + 5_000 + RAISED_MS });
+      expect(errors).toHaveLength(1);
+      expect(reports).toHaveLength(2);
+    });
+
+    it.each([
+      [ORPHAN_MS - 1_500, []],
+      [ORPHAN_MS + 1_500, ['orphaned']],
+    ])('keeps to orphanMs in an outage of %i ms', async (outageMs, expected) => {
+      onReport = heldLonger;
+      link.start();
+      await world.run({ untilMs: 1_100 });
+      api.crash();
+      api = api.restart();
+      await world.run({ untilMs: 1_000 + outageMs });
+      const before = reports.length;
+      await world.complete(serve());
+      await world.run({ untilMs: 1_000 + ORPHAN_MS });
+      expect(reports.length > before).toBe(expected.length === 0);
+      expect(ends).toEqual(expected);
+    });
+  });
+
   it('keeps running while the control API returns errors', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });

@@ -8,9 +8,10 @@ import { type AgentClient, agentEndpoints } from '@skep/contract/api/agent-endpo
 import { ApiError } from '@skep/contract/api/api-error';
 import { createClient } from '@skep/contract/api/client';
 import { Problem } from '@skep/contract/api/problem';
+import { slowRetryMs } from '@skep/contract/cluster/report-interval';
 import { LAMPORT_HEADER, lamportOf } from '@skep/contract/events/lamport';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Files, Host, Random, Timer } from '@skep/host';
+import { type Files, type Host, HostError, type Random, type Timer } from '@skep/host';
 import { toHex as hex } from '@skep/host/bytes';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -266,7 +267,18 @@ export class ControlLink {
       );
       return;
     }
-    await this.#pause(backoffMs(retry, this.#failures, this.#host.random), this.#closing.signal);
+    const backoff = this.#backoffAfter(error);
+    await this.#pause(backoffMs(backoff, this.#failures, this.#host.random), this.#closing.signal);
+  }
+
+  /** A peer of a large cluster retries slowly, unless only a single connection seems to have broken. */
+  #backoffAfter(error: unknown): Backoff {
+    const isTimeout = error instanceof HostError && error.code === 'timeout';
+    if (this.#failures === 1 && !isTimeout) return retry;
+    // The waits shrink towards `orphanMs`. Otherwise the agent could give up on a control API that is back.
+    const leftMs = this.#options.orphanMs - this.silentMs;
+    const slowMs = Math.min(slowRetryMs(this.#options, this.reportIntervalMs), leftMs / 2);
+    return slowMs > retry.maxMs ? { firstMs: slowMs, maxMs: slowMs } : retry;
   }
 
   /** Waits for `delayMs`, or less if `signal` aborts. */
