@@ -27,6 +27,7 @@ export * from './cluster/instance.ts';
 export * from './cluster/kinds.ts';
 export * from './cluster/launch-limits.ts';
 export * from './cluster/node-figures.ts';
+export * from './cluster/node-list.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/programs.ts';
 export * from './cluster/redeployment.ts';

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
 import { ClusterName, Sha256 } from '../cluster/identity.ts';
+import { NodeListParts, NodeListVersion } from '../cluster/node-list.ts';
 import { RedeploymentView } from '../cluster/redeployment.ts';
 import { LeaseAnswer, LeaseRequest, RedeploymentRequest } from '../cluster/ring.ts';
 import type { ClientOf } from './client.ts';
@@ -42,6 +43,17 @@ export const agentEndpoints = {
     body: Report,
     status: 200,
     response: ReportAnswer,
+  }),
+  getNodeList: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/node-lists/{version}',
+    access: 'agent',
+    summary:
+      'Returns the list of nodes that a program’s command names, or its changes since the version `from`.',
+    params: cluster.extend({ version: NodeListVersion }),
+    query: z.object({ from: NodeListVersion.optional() }),
+    status: 200,
+    response: NodeListParts,
   }),
   getPack: endpoint({
     method: 'GET',

@@ -3,8 +3,9 @@
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { ImageName } from './builds.ts';
-import { Address, Sha256, SlotName } from './identity.ts';
+import { Address, Sha256 } from './identity.ts';
 import { nodeKinds } from './kinds.ts';
+import { NodeListVersion } from './node-list.ts';
 import { parseSelector } from './series.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 import { WorkloadCounts, WorkloadState } from './workload.ts';
@@ -193,18 +194,8 @@ export const RunProgram = z.object({
   restartsOnFailure: z.boolean(),
   /** All groups of programs, including those that have no nodes. */
   groups: z.array(z.string()),
-  nodes: z.array(
-    z.object({
-      name: SlotName,
-      group: z.string(),
-      address: Address.shape.host,
-      region: z.string().optional(),
-      /** The control API has checked these. It would be slow if each agent checked the tags of all nodes again. */
-      tags: z.record(z.string(), z.string()),
-      /** Set in a cluster with a topology. */
-      neighbours: z.array(z.string()).optional(),
-    }),
-  ),
+  /** The version of the list of nodes. The agent fetches the list with `getNodeList`. */
+  nodesVersion: NodeListVersion,
   /** The recent faults of this machine, oldest first. */
   faults: z.array(ProgramFault),
   /** Whether any node has a fault now. The time of `ready.within` does not run out meanwhile. */
@@ -213,7 +204,7 @@ export const RunProgram = z.object({
   movedTo: Address.shape.host.optional(),
   /** Set in a cluster with `powerCuts`, once its first nodes are ready. A power cut spares what they have written so far. */
   isSetUp: z.literal(true).optional(),
-  /** Set once the timeline has started. `nodes` then has the tags of all nodes that were ready. */
+  /** Set once the timeline has started. The list of nodes then has the tags of all nodes that were ready. */
   hasStarted: z.literal(true).optional(),
   /** Set if this node runs the commands of a workload. */
   workload: WorkloadState.optional(),

@@ -6,6 +6,7 @@ import {
   isLargeCluster,
   type MachineId,
   memberOf,
+  type NodeListParts,
   type Report,
   type ReportAnswer,
   runsProgram,
@@ -22,14 +23,15 @@ import {
 } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { type Clusters, gone } from '../clusters/clusters.ts';
-import { commandsFor, type PublicCommand, revisionOf, type Silent } from '../decisions/commands.ts';
+import { commandsFor, revisionOf, type Silent } from '../decisions/commands.ts';
 import type { NetworkContext } from '../decisions/conditions.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import { decideStart, isDueToStart } from '../decisions/programs.ts';
 import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } from '../decisions/report.ts';
 import { type MachineRow, machineKey } from '../decisions/rows.ts';
 import { Allowance } from './allowance.ts';
 import type { Liveness } from './liveness.ts';
+import { NodeLists } from './node-lists.ts';
 import { reportIntervalOf } from './reachability.ts';
 import { ReputationQuestions } from './reputation-questions.ts';
 import type { SelfTests } from './self-tests.ts';
@@ -71,7 +73,7 @@ interface Revision {
 
 const none: readonly Silent[] = [];
 /**
- * Limits the characters of commands sent to one machine. A seed's commands contain its .torrent files, which
+ * Limits the characters of commands and lists of nodes sent to one machine. A seed's commands contain its .torrent files, which
  * can be tens of megabytes. A correct agent needs them again only after a change.
  */
 const commandAllowance = { perSecond: 4_000_000, burst: 60_000_000 };
@@ -91,12 +93,14 @@ export class AgentReports {
   readonly #wokenEpochs = new WeakMap<ClusterRecord, number>();
   readonly #commandAllowance: Allowance;
   readonly #tagBatches: TagBatches;
+  readonly #nodeLists: NodeLists;
 
   constructor(components: AgentReportsComponents) {
     this.#components = components;
     this.reputation = new ReputationQuestions(components.wakeups);
     this.#commandAllowance = new Allowance(components.clock, commandAllowance);
     this.#tagBatches = new TagBatches(components.clock, components.wakeups);
+    this.#nodeLists = new NodeLists(components.hash);
     components.clusters.onChange((record) => {
       if (this.#wokenEpochs.get(record) === record.peerEpoch && !record.ended) return;
       this.#wokenEpochs.set(record, record.peerEpoch);
@@ -132,6 +136,14 @@ export class AgentReports {
       lamport: record.lamport,
       ...(this.reputation.isOpen(topic) && { wantsReputation: true }),
     };
+  }
+
+  /** See `NodeLists.parts`. Throws ProblemError `too-many-requests` if the machine has used up its allowance. */
+  nodeList(record: ClusterRecord, machine: MachineId, version: string, from?: string): NodeListParts {
+    if (this.#commandAllowance.left(record, machine) < 0) throw tooMany(machine);
+    const answer = this.#nodeLists.parts(record, version, from);
+    this.#commandAllowance.spend(record, machine, JSON.stringify(answer).length);
+    return answer;
   }
 
   async #take(record: ClusterRecord, report: Report): Promise<number> {
@@ -205,9 +217,14 @@ export class AgentReports {
     });
   }
 
-  #commands(record: ClusterRecord, machine: MachineRow): readonly PublicCommand[] {
+  #commands(record: ClusterRecord, machine: MachineRow) {
     const { clusters, networkContext } = this.#components;
-    return commandsFor(record, machine, networkContext(), clusters.now(), this.#silent(record, machine));
+    const silent = this.#silent(record, machine);
+    return commandsFor(record, machine, networkContext(), clusters.now(), silent).map((command) =>
+      command.kind === 'run-program'
+        ? { ...command, nodesVersion: this.#nodeLists.currentVersion(record) }
+        : command,
+    );
   }
 
   /** Returns the revision of `#commands`, from the cache if possible. */

@@ -1,4 +1,4 @@
-import type { RunProgram } from '@skep/contract';
+import { applyListParts } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { ADMIN_TOKEN, createWorld, type FakeAgent } from '../testing/world.ts';
 
@@ -18,13 +18,17 @@ async function open(count: number, fields: object = {}) {
   return { world, admin, boot: boot!, apps };
 }
 
-/** Returns the agent's command, if it has changed. */
+/** Returns the agent's command with its list of nodes, if the command has changed. */
 async function news(agent: FakeAgent, waitMs = 0) {
   const { commands } = await agent.report('joined', { waitMs });
-  return commands?.find((command) => command.kind === 'run-program');
+  const command = commands?.find((each) => each.kind === 'run-program');
+  if (command === undefined) return undefined;
+  const { parts } = await agent.client.getNodeList({ params: { ...params, version: command.nodesVersion } });
+  return { ...command, nodes: applyListParts([], parts) };
 }
 
-const idsIn = (command: RunProgram | undefined) => command?.nodes.flatMap(({ tags }) => tags.id ?? []);
+const idsIn = (command: Awaited<ReturnType<typeof news>>) =>
+  command?.nodes.flatMap(({ tags }) => tags.id ?? []);
 
 it.each([3, 120])('sends the tags of %i nodes and the start in one round', async (count) => {
   const { world, admin, boot, apps } = await open(count, { start: 'on-request' });

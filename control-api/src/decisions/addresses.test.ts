@@ -10,6 +10,7 @@ import { currentMachine, put } from './decision.ts';
 import { replace } from './healing/redeployment.ts';
 import { decideJoin } from './join.ts';
 import { decideExit, decideLaunched } from './machine-life.ts';
+import { nodeList } from './programs.ts';
 
 /** A new cluster of a launcher without `allocate`. */
 function create(overrides: object = {}) {
@@ -102,7 +103,8 @@ describe('the address of a machine', () => {
 
   it('is awaited by the programs of other peers, and then follows replacements', () => {
     const cluster = create({ groups: { app: { count: 2, command: 'app' } } });
-    const listed = () => cluster.command('app-1', 'run-program')?.nodes.map(({ address }) => address);
+    const listed = () =>
+      cluster.command('app-1', 'run-program') && nodeList(cluster.state).map(({ address }) => address);
     cluster.start('app-1', '10.0.0.1');
     cluster.exit('app-2');
     expect(listed()).toBeUndefined();

@@ -15,17 +15,18 @@ import {
 import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
-import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
+import { baseConditions, faultConditions, type NetworkContext, withinReach } from './conditions.ts';
 import type { ClusterState } from './decision.ts';
 import { serveIndexCommand, useIndexCommands } from './index-nodes.ts';
 import { metainfoOf } from './metainfo-parts.ts';
-import { programCommands } from './programs.ts';
+import { type ProgramCommand, programCommands } from './programs.ts';
 import { type MachineRow, machineKey, type SlotRow, type TorrentRow } from './rows.ts';
 import { scriptCommands, selfTestCommand } from './self-tests.ts';
 
 /** A command without its secrets. `AgentReports` adds them when it sends the command. */
 export type PublicCommand =
-  | Exclude<Command, { kind: 'form-ring' | PublicClientCommand['kind'] }>
+  | Exclude<Command, { kind: 'form-ring' | 'run-program' | PublicClientCommand['kind'] }>
+  | ProgramCommand
   | PublicClientCommand
   | Omit<Extract<Command, { kind: 'form-ring' }>, 'keys'>;
 
@@ -170,7 +171,8 @@ function conditionsCommand(
     if (state !== 'active') return [];
     const derived = faultConditions(fault, cluster, slot.slot, networkContext);
     if (derived === undefined) return [];
-    const conditions = namesControlApi(fault) ? derived : spare(derived);
+    const needed = withinReach(derived, base);
+    const conditions = namesControlApi(fault) ? needed : spare(needed);
     return [{ id, conditions, forMs: untilMs - injectedAtMs, ageMs: Math.max(0, now - injectedAtMs) }];
   });
   if (active.length === 0 && Object.keys(base).length === 0) return [];

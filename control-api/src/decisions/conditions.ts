@@ -39,7 +39,7 @@ export interface NetworkContext {
 type Path = Omit<PathConditions, 'with'>;
 
 /** Caches. A fault can name thousands of nodes, so it is too costly to evaluate for every report. */
-const sets = new WeakMap<readonly FaultNode[], ReadonlySet<FaultNode>>();
+const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
 const derived = new WeakMap<
   Fault,
   { networkContext: NetworkContext; commandEpoch: number } & { [S in Side]?: Conditions }
@@ -128,6 +128,21 @@ export function faultConditions(
   const conditions = known[side];
   if (side !== 'both' || conditions?.paths === undefined) return conditions;
   return { ...conditions, paths: [...pathTowards(hostsOf([slot], state), {}), ...conditions.paths] };
+}
+
+/**
+ * Removes from a fault's conditions the hosts that `base` cuts off anyway. Otherwise a partition would send a node
+ * with a few neighbours the addresses of half the cluster.
+ */
+export function withinReach(conditions: Conditions, base: Conditions): Conditions {
+  if (conditions.paths === undefined || base.paths?.at(-1)?.cut !== 'both') return conditions;
+  const reached = new Set(base.paths.flatMap((path) => (path.cut || path.with === 'any' ? [] : path.with)));
+  const paths = conditions.paths.flatMap(({ with: hosts, ...path }): PathConditions[] => {
+    if (hosts === 'any') return [{ with: hosts, ...path }];
+    const affected = [...reached].filter((host) => setOf(hosts).has(host));
+    return pathTowards(affected, path);
+  });
+  return { ...conditions, paths };
 }
 
 /** Only `degrade` can put a slot on both sides. A partition keeps the traffic within a group. */
@@ -241,7 +256,7 @@ function bothWays(path: Path): Path {
   });
 }
 
-function setOf(nodes: readonly FaultNode[]): ReadonlySet<string> {
+function setOf(nodes: readonly string[]): ReadonlySet<string> {
   const known = sets.get(nodes);
   if (known !== undefined) return known;
   const set = new Set(nodes);

@@ -1,7 +1,8 @@
+import { combineConditions } from '@skep/contract/faults/combine-conditions';
 import { expect, it } from 'vitest';
 import { apply, serving, T0 } from '../testing/serving-cluster.ts';
 import { hostOf } from './addresses.ts';
-import { baseConditions } from './conditions.ts';
+import { baseConditions, withinReach } from './conditions.ts';
 import { decideAddNode, decideRemoveNode } from './healing/ring-change.ts';
 import { neighboursOf } from './topology.ts';
 
@@ -52,4 +53,19 @@ it('accepts joins only outside a fixed graph', () => {
   const join = (group: string) => decideAddNode(cluster().state, { role: 'peer', group }, place, T0);
   expect(join('app')).toMatchObject({ refusal: { code: 'bad-request' } });
   expect(join('boot')).toMatchObject({ answer: { slot: 'boot-2' } });
+});
+
+it('leaves out of a fault only the hosts that the topology cuts off anyway', () => {
+  const { state } = cluster();
+  const context = { controlApiHosts: [], modelsNetwork: false };
+  const baseOf = (slot: string) =>
+    baseConditions(state.about.spec.network!, state, state.slots.get(slot)!, context);
+  const [neighbour, distant] = ['app-2', 'app-3'].map((slot) => hostOf(state, state.slots.get(slot)!)!);
+  const others = { with: 'any', cut: 'in' } as const;
+  const fault = { paths: [{ with: [neighbour!, distant!] }, others] };
+  const base = baseOf('app-1');
+  const needed = withinReach(fault, base);
+  expect(needed).toEqual({ paths: [{ with: [neighbour] }, others] });
+  expect(combineConditions([base, needed])).toEqual(combineConditions([base, fault]));
+  expect(withinReach(fault, baseOf('boot-1'))).toEqual(fault);
 });

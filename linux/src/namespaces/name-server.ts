@@ -10,13 +10,16 @@ export class NameServer {
   /** Where it listens. */
   readonly address: string;
   #addresses: ReadonlyMap<string, string> = new Map();
+  #given: ReadonlyMap<string, string> | undefined;
 
   constructor(address: string) {
     this.address = address;
   }
 
-  /** Replaces all IPv4 addresses, by host name. */
+  /** Replaces all IPv4 addresses, by host name. All agents of a process pass the same map, so it is copied only once. */
   setNames(addresses: ReadonlyMap<string, string>): void {
+    if (addresses === this.#given) return;
+    this.#given = addresses;
     this.#addresses = new Map([...addresses].map(([name, address]) => [name.toLowerCase(), address]));
   }
 

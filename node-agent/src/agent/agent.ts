@@ -20,11 +20,12 @@ import {
   type Service,
   type ServiceContext,
 } from '../ports/service.ts';
+import { NodeLists } from '../programs/node-lists.ts';
 import { createProgramServices, createServices, type Services } from '../services/index.ts';
 import { policyOf, reputationTable } from '../services/reputation.ts';
 import type { RunningStrategy, StartStrategy, StrategyComponents } from '../strategy/index.ts';
 import type { startAttackingNode } from './attacking-node.ts';
-import { agentClient, ControlLink } from './control-link.ts';
+import { ControlLink } from './control-link.ts';
 import { EventOutbox } from './event-outbox.ts';
 import { serveHealth } from './health.ts';
 import { torrentDetails } from './torrent-details.ts';
@@ -63,6 +64,8 @@ export interface AgentComponents {
   /** Required if the configuration has a strategy. */
   readonly startStrategy?: StartStrategy | undefined;
   readonly parts?: MachineParts;
+  /** Lets the agents of one process fetch each list of nodes only once. */
+  readonly nodeLists?: NodeLists;
   /** Returns the counters of the EC2 instance. */
   readonly instance?: (() => Report['instance']) | undefined;
   /** The simulator needs none, because it gives each machine a /24. */
@@ -90,7 +93,7 @@ export async function startAgent(components: AgentComponents, config: AgentConfi
 class Machine implements Agent {
   readonly ended: Promise<AgentEnd>;
   readonly #host: Host;
-  /** The Host without injected faults, so that health checks and clock probes always work. */
+  /** The Host without injected faults, for health checks, clock probes and lists of nodes. */
   readonly #healthHost: Host;
   readonly #shapedHost: ShapedHost;
   readonly #controlHost: ShapedHost;
@@ -117,7 +120,7 @@ class Machine implements Agent {
   constructor(components: AgentComponents, config: AgentConfig) {
     const { log, eigenTrust, startAttackingNode, watch = (host) => host } = components;
     this.#healthHost = components.host;
-    // Injected faults affect all traffic except health checks and clock probes, including calls to the control API.
+    // Injected faults affect all traffic except that of `#healthHost`, including calls to the control API.
     this.#shapedHost = new ShapedHost(components.host, {}, config.memoryBytes);
     const host = watch(this.#shapedHost);
     this.#host = host;
@@ -152,11 +155,13 @@ class Machine implements Agent {
     loadSearch = () => import('@skep/p2p-core/search'),
     startStrategy,
     parts,
+    nodeLists = new NodeLists(),
     addressGroupOf,
     watchLookup,
   }: AgentComponents): Promise<void> {
     const host = this.#host;
     const config = this.#config;
+    const directClient = () => this.#link.clientOn(this.#healthHost);
     const context: MachineContext = {
       ...parts,
       config,
@@ -167,10 +172,8 @@ class Machine implements Agent {
       loadSearch,
       lamport: this.#lamport,
       client: () => this.#link.client,
-      controlTime: async (options) => {
-        const direct = agentClient(config.apiUrl, (url, init) => this.#healthHost.http.fetch(url, init));
-        return (await direct.health(options)).wallTimeMs;
-      },
+      directClient,
+      controlTime: async (options) => (await directClient().health(options)).wallTimeMs,
       controlSilentMs: () => this.#link.silentMs,
       reportIntervalMs: () => this.#link.reportIntervalMs,
       state: () => this.#state,
@@ -180,7 +183,7 @@ class Machine implements Agent {
       onReplaced: () => this.#end('over', 'replaced by a newer generation'),
       onFailed: (why) => this.#end('failed', why),
     };
-    if (config.programGroup !== undefined) this.#services = createProgramServices(context);
+    if (config.programGroup !== undefined) this.#services = createProgramServices(context, nodeLists);
     else {
       if (config.strategy ?? config.baseStrategy) this.#strategy = this.#startStrategy(startStrategy);
       const policies = this.#strategy?.policies;

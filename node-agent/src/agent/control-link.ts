@@ -62,6 +62,7 @@ export class ControlLink {
   readonly #options: ControlLinkOptions;
   readonly #closing = new AbortController();
   #client: AgentClient;
+  #token: string | undefined;
   #revision = '';
   #reportIntervalMs: number;
   /** Aborted by `reportNow` and `close`. */
@@ -93,6 +94,11 @@ export class ControlLink {
   /** A client that authenticates with this machine's token. */
   get client(): AgentClient {
     return this.#client;
+  }
+
+  /** Returns a client with this machine's token that uses another Host. Its calls carry no Lamport timestamps. */
+  clientOn(host: Host): AgentClient {
+    return agentClient(this.#options.apiUrl, (url, init) => host.http.fetch(url, init), this.#token);
   }
 
   /** Time since the last response from the control API. */
@@ -172,6 +178,7 @@ export class ControlLink {
       timeoutMs: REQUEST_TIMEOUT_MS,
       signal: this.#closing.signal,
     });
+    this.#token = token;
     this.#client = this.#clientWith(token);
   }
 
@@ -303,7 +310,7 @@ export class ControlLink {
   }
 }
 
-export function agentClient(baseUrl: string, fetch: Fetch, token?: string): AgentClient {
+function agentClient(baseUrl: string, fetch: Fetch, token?: string): AgentClient {
   return createClient<typeof agentEndpoints>(agentEndpoints, Problem, {
     baseUrl,
     fetch,

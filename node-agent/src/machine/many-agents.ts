@@ -16,12 +16,14 @@ import { type HeldNode, serveHolders } from '@skep/linux/holders';
 import { type AgentEnd, isFailure, startAgent } from '../agent/agent.ts';
 import { createLog, type Log, stackOf } from '../basics/log.ts';
 import type { MachineParts } from '../ports/service.ts';
+import { NodeLists } from '../programs/node-lists.ts';
 import { withHttpIn } from './node-http.ts';
 import { removeEphemeralData } from './orphan.ts';
 import { brokenNetwork, claim, hostFor, natOf, programParts, readConfig } from './setup.ts';
 
 const { clock } = createNodeHost();
 const logs = new Set<Log>();
+const nodeLists = new NodeLists();
 
 /** Users read the logs of nodes, so each of them gets the reason. */
 function exitAfter(error: unknown): never {
@@ -72,7 +74,7 @@ async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log
     accepts: node.accepts,
     setNames: node.setNames,
   };
-  const agent = await startAgent({ host: withHttpIn(node, host, config), log, parts }, config);
+  const agent = await startAgent({ host: withHttpIn(node, host, config), log, parts, nodeLists }, config);
   void node.stopRequested.then(() => agent.stop());
   void node.ending.then(() => agent.kill());
   return await agent.ended;

@@ -69,7 +69,9 @@ export interface MachineContext extends MachineParts {
   readonly loadSearch: () => Promise<typeof import('@skep/p2p-core/search')>;
   readonly lamport: LamportClock;
   readonly client: () => AgentClient;
-  /** Reads the control API's clock. The call bypasses `controlHost`, whose delays would blur the result. */
+  /** A client whose calls bypass `controlHost`, and so the delays and faults that the agent applies itself. */
+  readonly directClient: () => AgentClient;
+  /** Reads the control API's clock through `directClient`, because delays would blur the result. */
   readonly controlTime: (options: { timeoutMs: number; signal: AbortSignal }) => Promise<number>;
   /** Time since the last response from the control API. */
   readonly controlSilentMs: () => number;

@@ -1,10 +1,11 @@
 /** The inputs and outputs of `ProgramLife.step` in life.ts. */
 import type { NodeEvent, RunProgram } from '@skep/contract';
 import type { ProgramExit } from '@skep/linux';
+import type { ListedProgram } from './node-lists.ts';
 
 /** The part of the control API's command that decides when the program runs. */
 export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'restartsOnFailure'> &
-  Partial<Pick<RunProgram, 'hasActiveFaults' | 'nodes'>>;
+  Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes'>>;
 
 /** Work on the program's processes or files. It takes time, and ends with the input `task-done`. */
 export type Task =

@@ -2,7 +2,7 @@
  * This node's part of a workload. It runs the user's two commands beside the program, and sends each result to the
  * journal. The run judges the history, in experiments/src/workload.
  */
-import type { RunProgram, WorkloadCounts, WorkloadState } from '@skep/contract';
+import type { WorkloadCounts, WorkloadState } from '@skep/contract';
 import { differenceOf, makeValue, type NodeEntry, valuesInText } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
 import { toHex } from '@skep/host/bytes';
@@ -11,6 +11,7 @@ import type { ProgramSpec } from '@skep/linux';
 import type { MachineContext } from '../ports/service.ts';
 import { ClockOffset } from './clock-offset.ts';
 import { CommandPool, type CommandResult } from './command-pool.ts';
+import type { ListedProgram } from './node-lists.ts';
 
 type Kind = 'add' | 'read';
 
@@ -53,7 +54,7 @@ export class Workload {
   readonly #open = new Set<Operation>();
   readonly #closing = new AbortController();
   readonly #running: Promise<unknown>;
-  #command: RunProgram;
+  #command: ListedProgram;
   #lastRead: ReadonlySet<string> = new Set();
   #valuesUsed = 0;
   #hasPower = true;
@@ -64,7 +65,7 @@ export class Workload {
   #unsent = '';
 
   /** Starts at once. */
-  constructor(context: MachineContext, command: RunProgram, program: TestedProgram) {
+  constructor(context: MachineContext, command: ListedProgram, program: TestedProgram) {
     const { host, config, groupPrograms } = context;
     this.#context = context;
     this.#program = program;
@@ -83,7 +84,7 @@ export class Workload {
     ]);
   }
 
-  update(command: RunProgram): void {
+  update(command: ListedProgram): void {
     if (command.workload!.phase !== this.#state.phase) this.#phaseSinceMs = this.#context.host.clock.now();
     this.#command = command;
     if (this.#state.phase === 'done') this.#closing.abort();

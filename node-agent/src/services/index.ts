@@ -1,6 +1,7 @@
 /** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
 
 import type { MachineContext, Service, ServiceContext } from '../ports/service.ts';
+import type { NodeLists } from '../programs/node-lists.ts';
 import { createAnnouncerService } from './announcer.ts';
 import { ClientService } from './client.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
@@ -8,6 +9,7 @@ import { HeartbeatService } from './heartbeats.ts';
 import { createIndexNodeService } from './index-node.ts';
 import { createNetworkConditionsService } from './network-conditions.ts';
 import { nodeHolder } from './node-holder.ts';
+import { NodeListService } from './node-list.ts';
 import { ProgramService } from './program.ts';
 import { createReputationService } from './reputation.ts';
 import { createRingService } from './ring.ts';
@@ -23,17 +25,21 @@ export interface Services {
   readonly closeOrder: readonly Service[];
 }
 
-const trafficOf = (context: MachineContext) =>
-  context.kernel ? [createTrafficService(context, context.kernel)] : [];
+const trafficOf = (context: MachineContext, isCounted: (host: string) => boolean) =>
+  context.kernel ? [createTrafficService(context, context.kernel, isCounted)] : [];
 
 /** The services of a node that runs a program of the user's. It has no BitTorrent node. */
-export function createProgramServices(context: MachineContext): Services {
-  const program = new ProgramService(context);
+export function createProgramServices(context: MachineContext, lists: NodeLists): Services {
+  const list = new NodeListService(context, lists);
+  const program = new ProgramService(context, list);
+  // The list comes first, because the conditions may cut the node off from the control API.
   const all = [
+    list,
     createNetworkConditionsService(context),
     program,
     new ScriptService(context, program),
-    ...trafficOf(context),
+    // Only the traffic with nodes counts, because an EC2 instance has traffic of its own at the same address.
+    ...trafficOf(context, (host) => lists.hasListed(host)),
   ];
   return { all, closeOrder: all };
 }
@@ -62,7 +68,7 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
     selfTest,
     new ScriptService(context),
     createIndexNodeService(context),
-    ...trafficOf(context),
+    ...trafficOf(context, () => true),
   ];
   // `dht` and `conditions` close first, so that their timers do not fire while the other services close.
   // The self-test uses the ring, so it closes before the ring. The rest close in list order.

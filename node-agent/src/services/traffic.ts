@@ -1,5 +1,5 @@
 /** Reports how much the node sends and receives, and its senders. The kernel counts, so this works for any program. */
-import type { Command, NodeTraffic } from '@skep/contract';
+import type { NodeTraffic } from '@skep/contract';
 import { MAX_SENDERS } from '@skep/contract/cluster/traffic';
 import { sleep } from '@skep/host/timing';
 import type { Counters, KernelTarget } from '@skep/linux';
@@ -9,15 +9,17 @@ import type { MachineContext, Service } from '../ports/service.ts';
 const MIN_RATE_WINDOW_MS = 2_000;
 const READ_AT_SHARE = 0.8;
 
-export function createTrafficService(context: MachineContext, kernel: KernelTarget): Service {
+export function createTrafficService(
+  context: MachineContext,
+  kernel: KernelTarget,
+  isCounted: (host: string) => boolean,
+): Service {
   const { clock } = context.host;
   const closed = new AbortController();
   let reported = Promise.withResolvers<void>();
   const readings: (Counters & { atMs: number })[] = [];
-  /** A program's traffic counts only with these, because an EC2 instance has traffic of its own at the same address. */
-  const nodes = new Set<string>();
   const counted = (bytes: Record<string, number>) =>
-    Object.entries(bytes).filter(([host]) => context.config.programGroup === undefined || nodes.has(host));
+    Object.entries(bytes).filter(([host]) => isCounted(host));
   const sumOf = (bytes: Record<string, number>) => counted(bytes).reduce((sum, [, each]) => sum + each, 0);
 
   async function read(): Promise<never> {
@@ -38,10 +40,7 @@ export function createTrafficService(context: MachineContext, kernel: KernelTarg
   read().catch(() => undefined);
 
   return {
-    apply(commands: readonly Command[]) {
-      for (const { address } of commands.find((each) => each.kind === 'run-program')?.nodes ?? [])
-        nodes.add(address);
-    },
+    apply() {},
     report(): { traffic?: NodeTraffic } {
       reported.resolve();
       const [first, last] = [readings[0], readings.at(-1)];
