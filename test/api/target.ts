@@ -11,7 +11,7 @@ import {
   endpoints,
   hasEnded,
 } from '@skep/contract';
-import { examples } from '@skep/contract/openapi/examples';
+import { examples, parameterExamples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
 import { HISTORY_FILE } from '@skep/contract/study/history';
 import { StudyService } from '@skep/experiments/node';
@@ -144,6 +144,9 @@ export class Target {
   }
 }
 
+/** The version of the list of nodes in a cluster without programs. */
+const EMPTY_LIST_VERSION = 'e3b0c44298fc1c14';
+
 /** Replaces the examples of secrets and hashes, and gives agent calls the leader's token. */
 async function withRealValues(
   request: Request,
@@ -155,6 +158,7 @@ async function withRealValues(
     .replace(the.TICKET, ticket)
     .replace(`/${the.study.id}/results`, `/${SPARE_STUDY}/results`)
     .replace(the.INFO_HASH, infoHash)
+    .replace(parameterExamples.version, EMPTY_LIST_VERSION)
     .replace(`/${the.node.slot}/program`, '/app-1/program');
   const headers = new Headers(request.headers);
   if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${ADMIN_TOKEN}`)

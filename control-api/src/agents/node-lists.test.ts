@@ -103,3 +103,12 @@ it('refuses a forgotten version, and sends the whole list to an agent that has o
   await follower.update();
   expect(follower.nodes.map(({ tags }) => tags.id)).toEqual(['app-1', 'new', 'app-3', 'app-4']);
 });
+
+it('has only an empty list for a cluster without programs', async () => {
+  const world = await createWorld();
+  await world.client(ADMIN_TOKEN).createCluster({ body: { name: 'hive', bootstrap: 1, peers: 1 } });
+  const follower = new Follower(await (await world.agent('peer-1')).serve());
+  await expect(follower.fetch('0'.repeat(16))).rejects.toMatchObject({ status: 404 });
+  const hashOfNothing = 'e3b0c44298fc1c14';
+  expect(await follower.fetch(hashOfNothing)).toEqual({ parts: [] });
+});
