@@ -1,8 +1,11 @@
 /**
- * Measures the control API's process with 10,000 synthetic agents over TLS. Each agent is the real `ControlLink`
- * without a node behind it. The first bootstrap node acts as the leader.
+ * Measures the control API's process with synthetic agents over TLS. Each agent is the real `ControlLink` without a
+ * node behind it. With BitTorrent peers, the first bootstrap node acts as the leader.
+ *
+ * It fails if an agent ends or is wrongly replaced. Outside a deliberate outage, it also fails if a request fails or
+ * the lease expires.
  */
-import { fork } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,60 +13,117 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setDefaultCACertificates } from 'node:tls';
 import { parseArgs } from 'node:util';
-import { type AgentConfig, createApiClient, peerReportIntervalMs } from '@skep/contract';
+import { createApiClient } from '@skep/contract';
+import type { Host } from '@skep/host';
 import { createNodeHost } from '@skep/host/node';
-import { LENGTH_BYTES, PIECES, SyntheticAgent } from './control-api/agent.ts';
+import type { LaunchRequest } from '../../control-api/src/ports/launcher.ts';
+import { NodeLists } from '../../node-agent/src/programs/node-lists.ts';
+import { LENGTH_BYTES, PIECES, randomTag, SyntheticAgent } from './control-api/agent.ts';
+import type { ServerSettings } from './control-api/server.ts';
 import { cpuSecondsOf, median, peakMegabytesOf } from './measure.ts';
 
+const parts = { steady, changes, pause, restart };
 const { values } = parseArgs({
   options: {
-    peers: { type: 'string', default: '10000' },
+    peers: { type: 'string', default: '4000' },
+    programs: { type: 'boolean', default: false },
+    parts: { type: 'string', default: Object.keys(parts).join() },
     seconds: { type: 'string', default: '60' },
     profile: { type: 'string' },
   },
 });
 const [peers, seconds] = [Number(values.peers), Number(values.seconds)];
+const chosen = values.parts.split(',') as (keyof typeof parts)[];
+if (!chosen.every((name) => Object.hasOwn(parts, name)))
+  throw new Error(`--parts names an unknown part. Choose from ${Object.keys(parts).join(', ')}.`);
 /** Agents that start at the same time. They share one process here, which could not serve all at once. */
 const STARTING = 100;
 const TIMEOUT_MS = 900_000;
+const PAUSE_MS = 15_000;
+const RECOVERY_MS = 60_000;
+/** An agent gives up on a report this long after its interval. */
+const REPORT_MARGIN_MS = 5_000;
+/** No change names this program. It fetches its own lists, like an agent that has a machine to itself. */
+const BYSTANDER = 'app-1';
 const params = { cluster: 'hive' };
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-bench-'));
-const server = fork(join(import.meta.dirname, 'control-api/server.ts'), [directory], {
-  execArgv: values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`],
-});
-const [{ url, adminToken, certificate }] = await once(server, 'message');
+const running = new Map<string, LaunchRequest>();
+const launched: LaunchRequest[] = [];
+const agents = new Map<string, SyntheticAgent>();
+let server: ChildProcess;
+let peakMegabytes = 0;
+let bystanderBytes = 0;
+let replacedOnPurpose = 0;
+const { url, adminToken, certificate } = await startServer(0);
 setDefaultCACertificates([certificate]);
 const host = createNodeHost();
 const admin = createApiClient({ baseUrl: url, token: adminToken, fetch: host.http.fetch });
-const launched: AgentConfig[] = [];
-const agents = new Map<string, SyntheticAgent>();
-server.on('message', (config: AgentConfig) => launched.push(config));
 const all = () => [...agents.values()];
 const cpuSeconds = () => cpuSecondsOf(server.pid!, 'own');
+const intervalMs = () => Math.max(...all().map((agent) => agent.reportIntervalMs));
 
-async function startAgents(): Promise<void> {
-  while (server.connected) {
-    const room = STARTING - all().filter((agent) => !agent.isServing).length;
-    for (const config of launched.splice(0, room)) agents.set(config.slot, new SyntheticAgent(host, config));
+async function startServer(port: number): Promise<{ url: string; adminToken: string; certificate: string }> {
+  server = fork(join(import.meta.dirname, 'control-api/server.ts'), {
+    execArgv: values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`],
+  });
+  server.on('message', ({ launch }: { launch?: LaunchRequest }) => launch && launched.push(launch));
+  server.send({ directory, port, running: [...running.values()] } satisfies ServerSettings);
+  const [listening] = await once(server, 'message');
+  return listening;
+}
+
+async function fetchCounted(...request: Parameters<Host['http']['fetch']>): Promise<Response> {
+  const response = await host.http.fetch(...request);
+  const body = await response.arrayBuffer();
+  bystanderBytes += body.byteLength;
+  return new Response(body, response);
+}
+
+async function startAgents(): Promise<never> {
+  const sharedLists = new NodeLists();
+  const countingHost = { ...host, http: { ...host.http, fetch: fetchCounted } };
+  let starting: SyntheticAgent[] = [];
+  for (;;) {
+    // A program waits for all others before it serves, so its first answer must make room.
+    starting = starting.filter((agent) => (values.programs ? !agent.answeredAtMs : !agent.isServing));
+    for (const request of launched.splice(0, STARTING - starting.length)) {
+      const { config } = request;
+      const agent =
+        config.slot === BYSTANDER
+          ? new SyntheticAgent(countingHost, config, new NodeLists())
+          : new SyntheticAgent(host, config, sharedLists);
+      running.set(config.slot, request);
+      agents.set(config.slot, agent);
+      starting.push(agent);
+    }
     await sleep(50);
   }
 }
 
 /** Prints how long it takes from the start of `action` until `isDone` returns true. */
-async function step(name: string, action: () => Promise<unknown>, isDone: () => boolean): Promise<void> {
+async function step(
+  name: string,
+  action: () => unknown,
+  isDone: () => boolean,
+  timeoutMs = TIMEOUT_MS,
+): Promise<void> {
   const [startMs, startCpu] = [performance.now(), cpuSeconds()];
+  const errorsBefore = SyntheticAgent.errors.length;
   await action();
   while (!isDone()) {
-    if (performance.now() - startMs > TIMEOUT_MS) throw new Error(`Timed out: ${name}`);
+    if (SyntheticAgent.ended.length > 0) throw new Error(`An agent has ended: ${SyntheticAgent.ended[0]}`);
+    if (performance.now() - startMs > timeoutMs) throw new Error(`Timed out: ${name}`);
     await sleep(20);
   }
   const tookSeconds = (performance.now() - startMs) / 1_000;
-  console.log(`${name}: ${tookSeconds.toFixed(2)} s, with ${(cpuSeconds() - startCpu).toFixed(1)} s of CPU`);
+  const cpu = (cpuSeconds() - startCpu).toFixed(1);
+  const errors = SyntheticAgent.errors.length - errorsBefore;
+  console.log(`${name}: ${tookSeconds.toFixed(2)} s, with ${cpu} s of CPU and ${errors} errors`);
 }
 
 /** Reads the event stream, and repeats the calls of an open dashboard. Returns the time of each answer. */
-async function watch(infoHash: string): Promise<Record<string, number[]>> {
+async function watch(infoHash: string | undefined): Promise<Record<string, number[]>> {
   const signal = AbortSignal.timeout(seconds * 1_000);
   const timesMs: Record<string, number[]> = {};
   const timed = async (name: string, call: () => Promise<unknown>) => {
@@ -80,12 +140,15 @@ async function watch(infoHash: string): Promise<Record<string, number[]>> {
   const reading = stream.body!.pipeTo(new WritableStream()).catch((error) => {
     if (!signal.aborted) throw error;
   });
-  const torrent = { params: { ...params, infoHash } };
+  const torrent = infoHash === undefined ? undefined : { params: { ...params, infoHash } };
   // The first call waits for the nodes' details.
-  await admin.listLinks(torrent);
+  if (torrent) await admin.listLinks(torrent);
   while (!signal.aborted) {
     await timed('list of clusters', () => admin.listClusters({ query: { nodes: 'none' } }));
-    await timed('pieces and links', () => Promise.all([admin.listPieces(torrent), admin.listLinks(torrent)]));
+    if (torrent)
+      await timed('pieces and links', () =>
+        Promise.all([admin.listPieces(torrent), admin.listLinks(torrent)]),
+      );
     await sleep(4_000);
   }
   await reading;
@@ -93,8 +156,7 @@ async function watch(infoHash: string): Promise<Record<string, number[]>> {
   return timesMs;
 }
 
-try {
-  void startAgents();
+async function startPeers(): Promise<void> {
   await step(
     `start of ${peers} peers`,
     () => admin.createCluster({ body: { name: 'hive', bootstrap: 3, peers }, timeoutMs: TIMEOUT_MS }),
@@ -108,11 +170,23 @@ try {
     () => admin.addTorrent({ params, body: { metainfo, seeds } }),
     () => all().filter((agent) => agent.command('hold-torrent')).length === peers,
   );
-  // The reports that follow a command to all peers are not part of the steady load.
-  await sleep(peerReportIntervalMs(agents.get('peer-1')!.config, peers + 3));
+}
 
+async function startPrograms(): Promise<void> {
+  const groups = { app: { count: peers, command: 'app' } };
+  const network = { latencyMs: { minMs: 10, maxMs: 100 }, topology: { random: 8 } };
+  await step(
+    `start of ${peers} programs`,
+    () => admin.createCluster({ body: { name: 'hive', groups, network }, timeoutMs: TIMEOUT_MS }),
+    () => all().filter((agent) => agent.command('run-program')?.hasStarted).length === peers,
+  );
+}
+
+async function steady(): Promise<void> {
+  // The reports that follow a command to all peers are not part of the steady load.
+  await sleep(intervalMs());
   const [startMs, startCpu, reportsBefore] = [performance.now(), cpuSeconds(), SyntheticAgent.reports];
-  const timesMs = await watch(agents.get('peer-1')!.command('hold-torrent')!.infoHash);
+  const timesMs = await watch(agents.get('peer-1')?.command('hold-torrent')?.infoHash);
   const tookSeconds = (performance.now() - startMs) / 1_000;
   console.log(`reports per second: ${((SyntheticAgent.reports - reportsBefore) / tookSeconds).toFixed(0)}`);
   console.log(
@@ -122,30 +196,137 @@ try {
     console.log(
       `dashboard, ${name}: median ${median(ms).toFixed(0)} ms, max ${Math.max(...ms).toFixed(0)} ms`,
     );
+}
 
+function changes(): Promise<void> {
+  return values.programs ? changePrograms() : changePeers();
+}
+
+async function changePeers(): Promise<void> {
   const victim = `peer-${peers}`;
   await step(
     'a fault reaches one peer',
     () => admin.injectFault({ params, body: { kind: 'clock', nodes: [victim], skewMs: 1, forMs: 60_000 } }),
     () => agents.get(victim)!.command('set-conditions') !== undefined,
   );
+  const { generation } = agents.get(victim)!.config;
+  replacedOnPurpose += 1;
   await step(
     'a silent peer is replaced',
     () => agents.get(victim)!.close(),
-    () => agents.get(victim)!.config.generation > 1 && agents.get(victim)!.isServing,
+    () => agents.get(victim)!.config.generation > generation && agents.get(victim)!.isServing,
   );
-  const nodes = await admin.listNodes({ params });
-  const falseReplacements = nodes.reduce((sum, node) => sum + node.generation - 1, 0) - 1;
+}
+
+/** Measures the time until a change has reached all programs, and the bytes that the bystander gets meanwhile. */
+async function spread(
+  name: string,
+  action: () => unknown,
+  hasArrived: (agent: SyntheticAgent) => unknown,
+): Promise<void> {
+  // The reports that follow the previous change take about a millisecond each.
+  await sleep(1_000 + peers);
+  bystanderBytes = 0;
+  await step(`${name} reaches all programs`, action, () => all().every(hasArrived));
+  console.log(`${name}, sent to an uninvolved node: ${(bystanderBytes / 1_000).toFixed(1)} kB (budget: 10)`);
+}
+
+async function changePrograms(): Promise<void> {
+  const forMs = TIMEOUT_MS;
+  // The crash comes first, because only the first active fault changes the commands of all nodes.
+  await spread(
+    'a crash',
+    () => admin.injectFault({ params, body: { kind: 'crash', nodes: ['app-2'], forMs } }),
+    (agent) => agent.command('run-program')?.hasActiveFaults,
+  );
+  const nodes = [...agents.keys()].slice(peers / 2);
+  await spread(
+    'a partition',
+    () => admin.injectFault({ params, body: { kind: 'partition', nodes, forMs } }),
+    (agent) => agent.command('set-conditions')?.faults.length,
+  );
+  const count = agents.size + 1;
+  await spread(
+    'a join',
+    () => admin.addNode({ params, body: { role: 'peer', group: 'app' } }),
+    (agent) => agents.size === count && agent.list?.nodes.length === count,
+  );
+  const tag = randomTag();
+  // This time includes the wait for further tags, which grows with the cluster.
+  await spread(
+    'a new tag',
+    () => agents.get('app-2')!.setTag(tag),
+    (agent) => agent.list?.nodes[1]?.tags.address === tag,
+  );
+}
+
+function pause(): Promise<void> {
+  return outage('a pause', async () => {
+    server.kill('SIGSTOP');
+    await sleep(PAUSE_MS);
+    server.kill('SIGCONT');
+  });
+}
+
+function restart(): Promise<void> {
+  return outage('a restart', async () => {
+    peakMegabytes = Math.max(peakMegabytes, peakMegabytesOf(server.pid!));
+    server.kill('SIGKILL');
+    await once(server, 'exit');
+    await startServer(Number(new URL(url).port));
+  });
+}
+
+/** Errors do not count from the start of `interrupt` until all agents have got an answer again. */
+async function outage(name: string, interrupt: () => Promise<void>): Promise<void> {
+  const { errors, slowestLeaseMs } = SyntheticAgent;
+  const errorsBefore = errors.length;
+  await interrupt();
+  const endMs = performance.now();
+  const recovered = (what: string, isDone: () => boolean) =>
+    step(`after ${name}, ${what}`, () => undefined, isDone, RECOVERY_MS);
+  await Promise.all([
+    values.programs || recovered('the leader has the lease', () => SyntheticAgent.leasedAtMs! > endMs),
+    recovered('all agents report', () => all().every(({ answeredAtMs = 0 }) => answeredAtMs > endMs)),
+  ]);
+  errors.splice(errorsBefore);
+  SyntheticAgent.slowestLeaseMs = slowestLeaseMs;
+  // A relapse would show when the next reports time out.
+  await sleep(intervalMs() + REPORT_MARGIN_MS);
+}
+
+/** Prints the problems of the whole run. Returns true if there were none. */
+function judge(): boolean {
+  const { errors, ended, wronglySilent, slowestLeaseMs } = SyntheticAgent;
+  const replacements = all().reduce((sum, { config }) => sum + config.generation - 1, 0);
+  const falseReplacements = replacements - replacedOnPurpose;
   console.log(`false replacements: ${falseReplacements} (budget: 0)`);
-  console.log(`running machines that were called silent: ${SyntheticAgent.wronglySilent.size}`);
-  for (const [message, errors] of Map.groupBy(SyntheticAgent.errors, (message) => message))
-    console.log(`failed ${errors.length} times: ${message}`);
-  console.log(`slowest renewal of the lease: ${SyntheticAgent.slowestLeaseMs.toFixed(0)} ms`);
-  console.log(`peak memory: ${peakMegabytesOf(server.pid!).toFixed(0)} MB (budget: 1,500)`);
-  if (falseReplacements > 0) process.exitCode = 1;
+  console.log(`agents that ended: ${ended.length} (budget: 0)`);
+  console.log(`failed requests and late renewals outside an outage: ${errors.length} (budget: 0)`);
+  for (const [message, same] of Map.groupBy(errors, (message) => message))
+    console.log(`failed ${same.length} times: ${message}`);
+  if (!values.programs) {
+    console.log(`running machines that were called silent: ${wronglySilent.size}`);
+    console.log(`slowest renewal of the lease: ${slowestLeaseMs.toFixed(0)} ms`);
+  }
+  peakMegabytes = Math.max(peakMegabytes, peakMegabytesOf(server.pid!));
+  console.log(`peak memory: ${peakMegabytes.toFixed(0)} MB (budget: 1,500)`);
+  return falseReplacements === 0 && ended.length === 0 && errors.length === 0;
+}
+
+try {
+  void startAgents();
+  await (values.programs ? startPrograms() : startPeers());
+  for (const name of chosen) await parts[name]();
+} catch (error) {
+  console.log(error);
+  process.exitCode = 1;
+}
+try {
+  if (!judge()) process.exitCode = 1;
+  server!.disconnect();
+  await once(server!, 'exit');
 } finally {
-  server.disconnect();
-  await once(server, 'exit');
   rmSync(directory, { recursive: true });
 }
 process.exit();

@@ -16,8 +16,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     options: '([SCENARIO...] [--repeats N] | --random N) [--seed N] [--against COMMIT] [--json]',
   },
   'control-api': {
-    description: 'processor time, memory and answer times of the control API with 10,000 synthetic agents',
-    options: '[--peers N] [--seconds N] [--profile DIR]',
+    description:
+      'load of the control API with synthetic agents, the cost of a change, and the recovery from an outage',
+    options: '[--peers N] [--programs] [--parts steady,changes,pause,restart] [--seconds N] [--profile DIR]',
   },
   tiny: {
     description: 'time to download 3,000 tiny files, compared with cp',

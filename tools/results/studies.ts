@@ -158,8 +158,8 @@ export const studies: Readonly<Record<string, Study>> = {
   'control-api': {
     class: 'benchmarks',
     args: [],
-    text: `The control API runs in its own process, with SQLite and TLS. 10,000 synthetic agents report a download,
-      while a client repeats the calls of an open dashboard.`,
+    text: `The control API runs in its own process, with SQLite and TLS. 4,000 synthetic agents report a download,
+      while a client repeats the calls of an open dashboard. Then the control API is paused for 15 s, and restarted.`,
   },
   jobs: {
     class: 'benchmarks',
