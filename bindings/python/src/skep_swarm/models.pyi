@@ -654,6 +654,15 @@ class RunRecordAssertion(TypedDict):
     hasHeld: bool
 
 
+class RunRecordAction(TypedDict):
+    entry: str
+    action: str
+    plannedMs: float
+    atMs: float
+    lateMs: float
+    forMs: NotRequired[float]
+
+
 class RunRecordGroupClient(TypedDict):
     name: Literal[
         'skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom'
@@ -725,6 +734,7 @@ class RunRecordLoad(TypedDict):
     busyShare: float
     waitShare: NotRequired[float]
     memoryShare: float
+    isRoot: NotRequired[bool]
 
 
 class RunRecordLateness(TypedDict):
@@ -1522,6 +1532,10 @@ class Node(TypedDict):
     dhtNodes: NotRequired[int]
     index: NotRequired[IndexStatus]
     appliedFaults: NotRequired[list[NodeAppliedFault]]
+    faultAgesMs: NotRequired[dict[str, int]]
+    """
+    With kernel shaping: the milliseconds since the node applied each of its latest network faults.
+    """
     kernel: NotRequired[KernelFacts]
     traffic: NotRequired[NodeTraffic]
     instance: NotRequired[InstanceCounters]
@@ -1867,6 +1881,7 @@ class RunRecord(TypedDict):
     coverage: NotRequired[dict[str, RunRecordCoverage]]
     distributions: NotRequired[dict[str, RunRecordDistributions]]
     assertions: NotRequired[list[RunRecordAssertion]]
+    actions: NotRequired[list[RunRecordAction]]
     downloads: list[RunRecordDownload]
     peers: list[RunRecordPeer]
     groups: NotRequired[list[RunRecordGroup]]
