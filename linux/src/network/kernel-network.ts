@@ -85,6 +85,7 @@ class KernelNetwork implements KernelTarget {
   #hasPower = true;
   #link: LinkConditions = {};
   #paths: readonly PathConditions[] = [];
+  #tables: readonly string[] = [];
   #hasIngress = false;
   #isLossy = false;
   #work = Promise.resolve();
@@ -175,7 +176,7 @@ class KernelNetwork implements KernelTarget {
   async #setPaths(paths: readonly PathConditions[]): Promise<void> {
     this.#paths = paths;
     const known = this.#classes.length;
-    const rules = pathRules(
+    const tables = pathRules(
       this.#device,
       [{ with: this.#exemptHosts }, ...paths],
       this.facts.delay === 'netem',
@@ -187,7 +188,10 @@ class KernelNetwork implements KernelTarget {
     if (isLossy !== this.#isLossy)
       await this.#run('ip', `link set ${this.#device} gso_max_segs ${isLossy ? 1 : 65_535}`);
     this.#isLossy = isLossy;
-    await this.#run('nft', rules);
+    // A fault does this for hundreds of nodes at once, so it skips what it can. One call replaces the rest in one step.
+    const changed = tables.filter((table) => !this.#tables.includes(table));
+    this.#tables = tables;
+    if (changed.length > 0) await this.#run('nft', changed.join('\n'));
   }
 
   /** Numbers the delay classes from 1, and adds this one if it is new. */

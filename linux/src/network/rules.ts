@@ -56,7 +56,7 @@ export const netemClass = (id: number, [delayMs, jitterMs]: DelayClass): string 
   qdisc add dev delay parent 1:${id.toString(16)} netem limit 100000 delay ${delayMs + jitterMs / 2}ms ${jitterMs / 2}ms rate 30gbit`;
 
 /**
- * Replaces the rules for paths in one step. The receiver drops packets, because a drop at the sender gives
+ * Returns three tables, each as input that replaces it. The receiver drops packets, because a drop at the sender gives
  * the program an error that no real network would. Both ends of a path get its conditions, so nothing is
  * missed. `idOf` numbers the delay classes from 1.
  *
@@ -68,7 +68,7 @@ export function pathRules(
   paths: readonly PathConditions[],
   hasNetem: boolean,
   idOf: (delay: DelayClass) => number,
-): string {
+): string[] {
   const enter = (delay: DelayClass) =>
     hasNetem
       ? `meta priority set ${FIRST_CLASS + idOf(delay)} fwd to "delay"`
@@ -92,7 +92,9 @@ export function pathRules(
     field: string,
     rulesOf: (path: PathConditions) => unknown[],
   ) => {
-    const choices = paths.map(
+    // A table without any rule stays the same when the paths change.
+    const listed = paths.some((path) => rulesOf(path).some(Boolean)) ? paths : [];
+    const choices = listed.map(
       (path, at) => `${path.with === 'any' ? '' : `ip ${field} { ${path.with.join()} }`} goto path${at}`,
     );
     // Deleting a hook of the family ip would drop all packets that wait in the netfilter queue.
@@ -100,7 +102,7 @@ export function pathRules(
     return `table ${name}
     ${clear} table ${name}
     table ${name} {
-      ${paths.map((path, at) => chain(`path${at}`, rulesOf(path))).join('\n')}
+      ${listed.map((path, at) => chain(`path${at}`, rulesOf(path))).join('\n')}
       ${chain('choose', [...hook, ...choices])}
     }`;
   };
@@ -114,7 +116,7 @@ export function pathRules(
       : table('ip skep_delay', incoming, 'saddr', cutsAndDelays),
     table('ip skep_loss', incoming, 'saddr', losses),
     table('ip skep_copies', outgoing, 'daddr', copies),
-  ].join('\n');
+  ];
 }
 
 /**
