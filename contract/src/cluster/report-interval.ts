@@ -11,7 +11,7 @@ const MAX_INTERVAL_MS = 20_000;
 const INTERVALS_PER_ORPHAN = 3;
 
 /** A retry needs a new connection, whose TLS handshake costs the control API more than a report does. */
-const INTERVALS_PER_RETRY = 3;
+const INTERVALS_PER_RETRY = 5;
 
 const DEFAULT_ORPHAN_MS = 60_000;
 

@@ -37,7 +37,7 @@ it('tells the ring about a silent peer after the grace period, one interval and 
   const startMs = world.host.clock.now();
   const isListed = async () =>
     (await leader.report()).commands?.some((command) => command.kind === 'apply-deaths' && command.silent);
-  while (!(await isListed()) && world.host.clock.now() < startMs + 20_000) await world.advance(250);
+  while (!(await isListed()) && world.host.clock.now() < startMs + 30_000) await world.advance(250);
   expect(world.host.clock.now() - startMs).toBeGreaterThan(9_000);
   expect(world.host.clock.now() - startMs).toBeLessThanOrEqual(9_500);
 });
@@ -48,9 +48,9 @@ it('gives the peers time for their slow retries after a restart', async () => {
   const startMs = world.host.clock.now();
   const isListed = async () =>
     (await leader.report()).commands?.some((command) => command.kind === 'apply-deaths' && command.silent);
-  while (!(await isListed()) && world.host.clock.now() < startMs + 20_000) await world.advance(250);
-  expect(world.host.clock.now() - startMs).toBeGreaterThan(9_000 + 3 * INTERVAL_MS);
-  expect(world.host.clock.now() - startMs).toBeLessThanOrEqual(9_500 + 3 * INTERVAL_MS);
+  while (!(await isListed()) && world.host.clock.now() < startMs + 30_000) await world.advance(250);
+  expect(world.host.clock.now() - startMs).toBeGreaterThan(9_000 + 5 * INTERVAL_MS);
+  expect(world.host.clock.now() - startMs).toBeLessThanOrEqual(9_500 + 5 * INTERVAL_MS);
 });
 
 it('spreads the reports of peers that start together over the interval', async () => {

@@ -274,18 +274,21 @@ export class ControlLink {
       );
       return;
     }
-    const backoff = this.#backoffAfter(error);
-    await this.#pause(backoffMs(backoff, this.#failures, this.#host.random), this.#closing.signal);
+    await this.#pause(this.#retryDelayMs(error), this.#closing.signal);
   }
 
   /** A peer of a large cluster retries slowly, unless only a single connection seems to have broken. */
-  #backoffAfter(error: unknown): Backoff {
+  #retryDelayMs(error: unknown): number {
+    const { random } = this.#host;
     const isTimeout = error instanceof HostError && error.code === 'timeout';
-    if (this.#failures === 1 && !isTimeout) return retry;
     // The waits shrink towards `orphanMs`. Otherwise the agent could give up on a control API that is back.
     const leftMs = this.#options.orphanMs - this.silentMs;
     const slowMs = Math.min(slowRetryMs(this.#options, this.reportIntervalMs), leftMs / 2);
-    return slowMs > retry.maxMs ? { firstMs: slowMs, maxMs: slowMs } : retry;
+    if (slowMs <= retry.maxMs || (this.#failures === 1 && !isTimeout))
+      return backoffMs(retry, this.#failures, random);
+    // All peers fail together in an outage. Their handshakes must spread over the whole time.
+    const shortestMs = Math.min(this.reportIntervalMs, slowMs / 2);
+    return shortestMs + random.float() * (slowMs - shortestMs);
   }
 
   /** Waits for `delayMs`, or less if `signal` aborts. */
