@@ -2,7 +2,7 @@
  * Keeps hundreds of busy programs from starving the processes that watch them and delay their packets.
  *
  * Linux may share the processor equally among sessions first (see "The autogroup feature" in sched(7)). With a session
- * for each program, the agents would get one share in hundreds, whatever their priority. So the programs of a large
+ * for each program, the agents would get one share in hundreds, even at high priority. So the programs of a large
  * cluster stay in the session of their agents, and have a lower priority there.
  */
 import { availableParallelism } from 'node:os';

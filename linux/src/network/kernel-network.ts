@@ -188,7 +188,7 @@ class KernelNetwork implements KernelTarget {
     if (isLossy !== this.#isLossy)
       await this.#run('ip', `link set ${this.#device} gso_max_segs ${isLossy ? 1 : 65_535}`);
     this.#isLossy = isLossy;
-    // A fault does this for hundreds of nodes at once, so it skips what it can. One call replaces the rest in one step.
+    // A fault does this for hundreds of nodes at once, so unchanged tables are skipped. The rest change in one step.
     const changed = tables.filter((table) => !this.#tables.includes(table));
     this.#tables = tables;
     if (changed.length > 0) await this.#run('nft', changed.join('\n'));

@@ -122,7 +122,7 @@ export class MiniStackProxy {
   }
 }
 
-/** Guests run on this computer's processor, whatever their instance type. A stack's output must say so, for SKEP_ARCH. */
+/** Guests run on this computer's processor, not that of their type. A stack's output must say so, for SKEP_ARCH. */
 function withOwnArchitecture(answer: string): string {
   const own = process.arch === 'arm64' ? 'arm64' : 'amd64';
   return answer.replace(/(?<=<OutputKey>Architecture<\/OutputKey>\s*<OutputValue>)\w+/g, own);
