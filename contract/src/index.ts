@@ -77,6 +77,7 @@ export * from './study/bundle.ts';
 export * from './study/messages.ts';
 export * from './study/metric-format.ts';
 export * from './study/metrics.ts';
+export * from './study/observations.ts';
 export type { Reason, ValueRange } from './study/outcome-reason.ts';
 export * from './study/run-state.ts';
 export * from './study/runner-name.ts';

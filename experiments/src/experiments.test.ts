@@ -277,6 +277,8 @@ describe('expectations', () => {
     isSettled: true,
     unfinished: [],
     runMetrics: () => ({}),
+    windowed: () => ({}),
+    doubtAbout: () => undefined,
     downloads: [],
     healing: new HealingWatch(spec, new FaultLog()),
     unhealthyReason: undefined,

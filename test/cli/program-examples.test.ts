@@ -1,6 +1,6 @@
 /**
  * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing, Go, jq and curl. npm installs
- * WebTorrent, micromamba installs Kubo, and pip installs PySyncObj.
+ * WebTorrent, micromamba installs Kubo, and pip installs PySyncObj and kademlia.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -80,6 +80,13 @@ it('makes PySyncObj lose acknowledged writes', { timeout: 240_000 }, async () =>
   const { scenario, runWith } = await copyExample('pysyncobj');
   const { metrics } = await runWith({ workload: { ...scenario.workload, promises: [] } });
   expect(metrics.lost).toBeGreaterThan(0);
+});
+
+it('measures the lookups of Kademlia during its churn', { timeout: 240_000 }, async () => {
+  const { runWith } = await copyExample('kademlia');
+  const { metrics } = await runWith({});
+  expect(metrics['dht.foundShare.mean@3s-13s']).toBeGreaterThan(0);
+  expect(metrics['dht.foundShare.mean@3s-13s']).toBeLessThan(1);
 });
 
 it('finds every file on every node of Syncthing', { timeout: 240_000 }, async () => {

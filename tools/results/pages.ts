@@ -1,7 +1,7 @@
 /** Writes the pages in docs/results, and the benchmark page. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { metricNamed } from '@skep/contract';
+import { measuredNames, metricNamed } from '@skep/contract';
 import {
   analyse,
   formatEstimate,
@@ -41,7 +41,7 @@ function tableOf(results: StudyResults, { variants, keyMetrics, overview }: Stud
   if (overview !== undefined) return markdownTable(overviewText(overview));
   const cell = (at: number, metric: (typeof keyMetrics)[number]) =>
     formatEstimate(variants[at]!.metrics[metric]?.median, metricNamed(metric));
-  const measures = results.variants.map(({ plan }) => plan.measure ?? []);
+  const measures = results.variants.map(({ plan }) => measuredNames(plan));
   if (new Set(measures.map(String)).size > 1) {
     const rows = variants.flatMap(({ name }, at) =>
       measures[at]!.map((metric) => [name, metricNamed(metric).label, cell(at, metric)]),

@@ -1,7 +1,7 @@
 import time
 from pathlib import Path
 
-from skep_swarm import Cluster, Run
+from skep_swarm import Cluster, Run, Study
 
 COMMAND = """echo '{"metrics":{"delayMs":1'$SKEP_INDEX'}}'; exec sleep 600"""
 
@@ -22,3 +22,11 @@ def test_each_recorded_metric_is_a_column_of_the_samples(tmp_path: Path) -> None
         '{"slot": "bootstrap-1", "torrents": []}\n{"slot": "peer-1", "metrics": {"open": 7}, "torrents": []}\n'
     )
     assert Run(tmp_path).samples("polars")["metrics.open"].to_list() == [None, 7]
+
+
+def test_a_study_has_the_observations_of_all_its_runs(tmp_path: Path) -> None:
+    command = """echo '{"observe":{"delayMs":1'$SKEP_INDEX'}}'; exec sleep 600"""
+    scenario = {"name": "observed", "cluster": {"groups": {"app": {"count": 2, "command": command}}}}
+    study = Study.run({**scenario, "for": "2s"}, repeats=2, runner="process", out=tmp_path)
+    assert study.observations().groupby("run").value.sum().to_dict() == {1: 21, 2: 21}
+    assert sorted(study.observations("polars")["node"]) == ["app-1", "app-1", "app-2", "app-2"]

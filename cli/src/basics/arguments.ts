@@ -1,6 +1,6 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
-import { rates, sizes } from '@skep/contract/scenario/units';
+import { rates, sizes, times } from '@skep/contract/scenario/units';
 import { type Address, parseAddress } from '@skep/host';
 import { InvalidArgumentError } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
@@ -36,6 +36,12 @@ export function parseInteger(min: number, max: number): (text: string) => number
     }
     return value;
   };
+}
+
+/** Parses a time as in scenarios, such as `500ms` or `15m`, into milliseconds. */
+export function parseTime(text: string): number {
+  if (!times.pattern.test(text)) throw new InvalidArgumentError(times.hint);
+  return times.parse(text);
 }
 
 export const parsePort = parseInteger(0, 65_535);

@@ -20,7 +20,7 @@ import {
 } from './identity.ts';
 import { IndexStatus, ServeIndex, UseIndex } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { commandFields, MessageClock, ProgramStatus, RunProgram } from './programs.ts';
+import { commandFields, EntryLogSettings, ProgramStatus, RunProgram } from './programs.ts';
 import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
@@ -70,7 +70,7 @@ export const AgentConfig = z
     strategy: StrategyConfig.optional(),
     baseStrategy: z.literal('textbook').optional(),
     watches: Watches.optional(),
-    messageClock: MessageClock.optional(),
+    entryLog: EntryLogSettings.optional(),
     /** The NAT in front of this peer. */
     nat: NatKind.optional(),
     /** The image of this peer's group. The launcher runs it beside the agent. */

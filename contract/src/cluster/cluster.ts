@@ -9,7 +9,7 @@ import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { MessageClock, Packs, ProgramStatus } from './programs.ts';
+import { EntryLogSettings, Packs, ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { Tags } from './tags.ts';
@@ -110,8 +110,8 @@ export const ClusterSpec = z
       .describe(
         'Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.',
       ),
-    messageClock: MessageClock.optional().describe(
-      'Makes programs report their `sent` and `received` lines. A run fills this in.',
+    entryLog: EntryLogSettings.optional().describe(
+      'Makes programs report each observation and message with its time. A run fills this in.',
     ),
     restart: z
       .enum(['on-failure', 'never'])

@@ -219,8 +219,12 @@ export const ProgramState = z
   );
 export type ProgramState = z.infer<typeof ProgramState>;
 
-/** Nodes on one computer have a `shared` clock. Others estimate that of the control API. */
-export const MessageClock = z.enum(['shared', 'estimated']);
+export const EntryLogSettings = z.strictObject({
+  clock: z
+    .enum(['shared', 'estimated'])
+    .describe('Nodes on one computer share a clock. Others estimate that of the control API.'),
+  hasMessages: z.boolean().describe('Whether the lines with `sent` and `received` count.'),
+});
 
 export const ProgramStatus = z
   .object({
@@ -246,12 +250,12 @@ export const ProgramStatus = z
         z
           .string()
           .max(32_768)
-          .regex(/^\d+ [A-Za-z0-9+/]+={0,2}$/),
+          .regex(/^\d+ \d+ [A-Za-z0-9+/]+={0,2}$/),
       )
       .refine((each) => Object.keys(each).length <= strategyLimits.metrics, 'too many distributions')
       .optional()
       .describe(
-        'The observations of all starts, in millionths. Each text is the largest one, a space and a compressed HdrHistogram.',
+        'The observations of all starts, in millionths. Each text has the largest one, their sum and a compressed HdrHistogram, with spaces between them.',
       ),
   })
   .meta({ id: 'ProgramStatus' });

@@ -142,11 +142,12 @@ export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || ha
 /** The metrics that a scenario names, each split at its dots. */
 function namedMetrics({ measure = [], expect, timeline }: ScenarioPlan): string[][] {
   const uses = [
+    ...measure,
     ...(expect.metrics ?? []),
     ...(expect.variants ?? []),
     ...timeline.flatMap(({ when }) => when ?? []),
   ];
-  return [...measure, ...uses.map(({ metric }) => metric)].map((name) => name.split('.'));
+  return uses.map((use) => (typeof use === 'string' ? use : use.metric).split('.'));
 }
 
 /** Whether a scenario names a metric that only the kernel counts. */
@@ -154,10 +155,10 @@ export function countsTraffic(plan: ScenarioPlan): boolean {
   return namedMetrics(plan).some(([, name = '']) => isTrafficMetric(name));
 }
 
-/** The usage metrics that a scenario names. A percentile is about a program's own observations, so it does not count. */
+/** The usage metrics that a scenario names. A percentile and a count are about a program's own observations. */
 function usageMetricsOf(plan: ScenarioPlan): string[] {
   const named = namedMetrics(plan)
-    .filter(([, name = '', summary = '']) => isUsageMetric(name) && !/^p\d/.test(summary))
+    .filter(([, name = '', summary = '']) => isUsageMetric(name) && !/^(p\d|count)/.test(summary))
     .map(([group, name]) => `${group}.${name}`);
   return [...new Set([...(plan.cluster.usageMetrics ?? []), ...named])];
 }

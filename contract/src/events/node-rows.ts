@@ -2,9 +2,11 @@
  * The timeline of a cluster of programs, with one row per node. The dashboard and the report draw the same shapes.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
+
 import { runsProgram } from '../cluster/kinds.ts';
 import { faultWords, isProcessFault, stateDuring } from '../faults/kinds.ts';
 import type { ExpectationOutcome } from '../study/bundle.ts';
+import { unitOf } from '../study/metric-format.ts';
 import { type Readings, roundStep } from '../study/readings.ts';
 import { type StoryEvent, storyOf } from './story.ts';
 
@@ -90,9 +92,10 @@ export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
 export const outageAt = ({ outages }: NodeRow, timeMs: number): Outage | undefined =>
   outages.find(({ fromMs, untilMs }) => fromMs <= timeMs && timeMs < untilMs)?.label;
 
-/** The metrics that have been 1, and never anything but 0 or 1. */
+/** The metrics that have been 1, and never anything but 0 or 1. A quantity with a unit, such as a share, is no flag. */
 export function flagsOf({ lines }: Readings): string[] {
   return [...lines].flatMap(([name, bySlot]) => {
+    if (unitOf(name) !== 'count') return [];
     const values = new Set([...bySlot.values()].flatMap((points) => points.map(([, value = 0]) => value)));
     return values.has(1) && [...values].every((value) => value === 0 || value === 1) ? name : [];
   });

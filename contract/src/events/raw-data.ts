@@ -2,4 +2,4 @@
 
 /** The history of a workload and the lines about messages are raw data, which logs, lists and diagrams leave out. */
 export const isForPeople = ({ kind }: { readonly kind: string }): boolean =>
-  kind !== 'workload-history' && kind !== 'message-log';
+  kind !== 'workload-history' && kind !== 'entry-log';

@@ -1,22 +1,52 @@
 /** The scenario fields that apply to a whole study. Single runs ignore them. */
 import * as z from 'zod';
-import { metricNamed, runMetricNames } from '../study/metrics.ts';
-import { Bound, boundSchemas, metricNameAmong } from './conditions.ts';
+import { windowedName } from '../study/metric-format.ts';
+import { metricNamed, type RunMetricName, runMetricNames } from '../study/metrics.ts';
+import { Bound, boundSchemas, metricNameAmong, TimeMs } from './conditions.ts';
 
 const RunMetric = metricNameAmong(runMetricNames);
 const VariantName = z.string().min(1).max(200);
 const Factor = z.number({ error: 'With times, write a factor without a unit.' }).positive();
 
+const windowFields = {
+  fromMs: TimeMs.optional().describe('For observations and messages: only those from this time on count.'),
+  untilMs: TimeMs.optional().describe('For observations and messages: only those before this time count.'),
+};
+
+const MeasureEntry = z.strictObject({
+  metric: RunMetric.describe('The metric of a whole run.'),
+  ...windowFields,
+  label: z.string().min(1).max(80).optional().describe('Its name in summaries and plots.'),
+});
+export type MeasureEntry = z.infer<typeof MeasureEntry>;
+
 export const Measure = z
-  .array(RunMetric)
+  .array(z.union([RunMetric, MeasureEntry]))
   .min(1)
   .max(6)
   .optional()
   .describe(
-    'Metrics that answer the question, most important first. The report plots each of them. By default, ' +
+    'Metrics that answer the question, most important first. An entry is a name, or an object with a window or a ' +
+      'label. The summary covers the first three, and the report plots each of them. By default, ' +
       'the download times and the metrics in `expect`. If the first of two parameters in `vary` sets ' +
       'this field, the report starts with one table of all variants.',
   );
+
+type WithMeasure = { readonly measure?: z.infer<typeof Measure> };
+
+/** The entries of `measure`, each in its long form. */
+export function measureEntries({ measure = [] }: WithMeasure): MeasureEntry[] {
+  return measure.map((entry) => (typeof entry === 'string' ? { metric: entry } : entry));
+}
+
+/** The names under which records have the metrics of `measure`. */
+export const measuredNames = (plan: WithMeasure): RunMetricName[] => measureEntries(plan).map(windowedName);
+
+/** The labels in `measure`, by the names of their metrics. */
+export function labelsOf(plan: WithMeasure): Record<string, string> {
+  const entries = measureEntries(plan).filter(({ label }) => label !== undefined);
+  return Object.fromEntries(entries.map((entry) => [windowedName(entry), entry.label!]));
+}
 
 /** Parses `atLeast` or `atMost` of an entry in `expect.variants`. */
 export function limitSchema({ metric, times }: { metric: z.infer<typeof RunMetric>; times?: string }) {
@@ -28,6 +58,7 @@ export const VariantExpectation = z
     metric: RunMetric.describe(
       'The metric of a whole run to compare. Each variant counts with the median of its runs.',
     ),
+    ...windowFields,
     of: VariantName.describe('Name of the variant to judge, such as `seeders=4`.'),
     atLeast: Bound.optional().describe(
       'Min value: a factor with `times`, or else in the unit of the metric.',

@@ -18,9 +18,16 @@ import { isPathFault } from '../faults/kinds.ts';
 import { graphJoinRefusal } from '../faults/topology.ts';
 import { isOwnMetric } from '../study/metric-format.ts';
 import { messageMetrics, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
+import { type MeasureEntry, measureEntries } from './answers.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
-import { growthProblems, samplingProblems, waitProblems, windowProblems } from './expectation-checks.ts';
+import {
+  eventWindowProblems,
+  growthProblems,
+  samplingProblems,
+  waitProblems,
+  windowProblems,
+} from './expectation-checks.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import { type ContentPlan, ScenarioForm, type ScenarioPlan } from './scenario.ts';
 import {
@@ -113,6 +120,7 @@ function expectationProblems({
   recoveryMs,
   workload,
   messages,
+  measure,
   hunt,
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
@@ -145,6 +153,7 @@ function expectationProblems({
     messages?.reach ??
     waitFor ??
     recoveryMs ??
+    measureEntries({ measure }).find(({ untilMs }) => untilMs) ??
     expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
   if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits && !hunt)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
@@ -169,7 +178,7 @@ function messageProblems({ messages, cluster, limitMs }: ScenarioPlan): Contradi
 }
 
 function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradiction[] {
-  const { cluster, measure = [], expect, timeline } = plan;
+  const { cluster, expect, timeline } = plan;
   const metricProblem = (path: Contradiction['path'], metric: string) => {
     if (Object.hasOwn(messageMetrics, metric))
       return plan.messages
@@ -199,11 +208,17 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
     const advice = `use a metric that your program records, as in ${groups[0]}.METRIC`;
     return { path, message: `this measures Skep’s own nodes, which a cluster of programs lacks: ${advice}` };
   };
+  const windowProblemsAt = (path: Contradiction['path'], entry: MeasureEntry) =>
+    eventWindowProblems(plan, entry).map((problem) => ({ ...problem, path: [...path, ...problem.path] }));
   return [
     ...timeline.flatMap(({ when }, index) =>
       when ? metricProblem(['timeline', index, 'when', 'metric'], when.metric) : [],
     ),
-    ...measure.flatMap((metric, index) => metricProblem(['measure', index], metric)),
+    ...measureEntries(plan).flatMap(({ metric }, index) => metricProblem(['measure', index], metric)),
+    ...measureEntries(plan).flatMap((entry, index) => windowProblemsAt(['measure', index], entry)),
+    ...(expect.variants ?? []).flatMap((entry, index) =>
+      windowProblemsAt(['expect', 'variants', index], entry),
+    ),
     ...(['metrics', 'variants'] as const).flatMap((key) =>
       (expect[key] ?? []).flatMap(({ metric }, index) =>
         metricProblem(['expect', key, index, 'metric'], metric),

@@ -8,8 +8,10 @@ import {
   type MetricUnit,
   type OwnMetric,
   ownMetricPattern,
+  type WindowedMetric,
+  windowedName,
 } from '../study/metric-format.ts';
-import { isRunMetric, runMetricNames, sampledMetricNames } from '../study/metrics.ts';
+import { isRunMetric, mayHaveWindow, runMetricNames, sampledMetricNames } from '../study/metrics.ts';
 import { Duration, Rate, Share, Size } from './quantities.ts';
 import { NodeSelector } from './selectors.ts';
 
@@ -59,7 +61,7 @@ export type Condition = z.infer<typeof Condition>;
 
 export const MetricExpectation = Condition.extend({
   metric: metricNameAmong([...sampledMetricNames, ...runMetricNames]).describe(
-    'The metric to judge, by its name in metrics.md. A metric of a whole run takes only `atLeast` and `atMost`.',
+    'The metric to judge, by its name in metrics.md. A metric of a whole run takes only `atLeast` and `atMost`. Those of messages also take `from` and `until`.',
   ),
   grows: z
     .literal(true, { error: 'Write true, or remove this field.' })
@@ -89,6 +91,14 @@ export type MetricExpectation = z.infer<typeof MetricExpectation>;
 
 /** The fields of an expectation that need samples. */
 export const windowFields = ['of', 'grows', 'holds', 'withinMs', 'fromMs', 'untilMs'] as const;
+
+/** If an expectation judges the observations or the messages between `from` and `until`, the name of that value. */
+export function windowOf(expectation: MetricExpectation): WindowedMetric | undefined {
+  const { metric, fromMs, untilMs, of, grows, withinMs, holds = 'atEnd' } = expectation;
+  const needsSamples = (of ?? grows ?? withinMs) !== undefined || holds !== 'atEnd' || fromMs === 'lastFault';
+  if (needsSamples || (fromMs ?? untilMs) === undefined || !mayHaveWindow(metric)) return undefined;
+  return windowedName({ metric, fromMs, untilMs }) as WindowedMetric;
+}
 
 /** Whether one value of the whole run decides. A program's metric has both such a value and samples. */
 export function judgesWholeRun(expectation: MetricExpectation): boolean {

@@ -1,11 +1,15 @@
 /** Refuses the expectations that Skep could not judge as docs/reference/verdicts.md promises. */
 import { isProgram } from '../cluster/kinds.ts';
 import { isOwnMetric, parseOwnMetric } from '../study/metric-format.ts';
-import { isRunMetric } from '../study/metrics.ts';
-import { type MetricExpectation, windowFields } from './conditions.ts';
+import { isMessageMetric, isRunMetric, mayHaveWindow, mayUseObservations } from '../study/metrics.ts';
+import type { MeasureEntry } from './answers.ts';
+import { type MetricExpectation, windowFields, windowOf } from './conditions.ts';
 import { broken, type Contradiction } from './contradiction.ts';
 import { fileField } from './file-form.ts';
 import type { ScenarioPlan } from './scenario.ts';
+
+/** The nodes' reports about the end of a window arrive up to this long after it. */
+const REPORT_DELAY_MS = 3_000;
 
 /** `always` and `never` promise to see every value. The agents can report that only for some combinations. */
 export function samplingProblems({ metric, holds }: MetricExpectation): Contradiction[] {
@@ -52,13 +56,35 @@ export function waitProblems({ waitFor = [], cluster }: ScenarioPlan): Contradic
   });
 }
 
-export function windowProblems(
-  { limitMs, timeline, hunt }: ScenarioPlan,
-  expectation: MetricExpectation,
+/** The problems of `from` and `until` for a value that Skep computes from observations or messages. */
+export function eventWindowProblems(
+  { limitMs, messages }: ScenarioPlan,
+  { metric, fromMs, untilMs }: MeasureEntry,
 ): Contradiction[] {
+  if ((fromMs ?? untilMs) === undefined) return [];
+  const waitMs = isMessageMetric(metric) ? (messages?.withinMs ?? 0) : 0;
+  return broken(
+    [
+      !mayHaveWindow(metric),
+      fromMs === undefined ? 'until' : 'from',
+      'only messages and observations have windows: use a metric such as reach, app.hops.p95, .mean or .count',
+    ],
+    [untilMs !== undefined && untilMs <= (fromMs ?? 0), 'until', 'the time window is empty: increase until'],
+    [
+      (untilMs ?? fromMs!) + waitMs + REPORT_DELAY_MS > limitMs,
+      '',
+      'the run ends before it can judge this time window: increase limit',
+    ],
+  );
+}
+
+export function windowProblems(plan: ScenarioPlan, expectation: MetricExpectation): Contradiction[] {
+  const { limitMs, timeline, hunt } = plan;
   const { metric, holds, withinMs, untilMs, missing } = expectation;
   const isRecovery = expectation.fromMs === 'lastFault';
   const fromMs = typeof expectation.fromMs === 'number' ? expectation.fromMs : 0;
+  const hasEventWindow = windowOf(expectation) !== undefined;
+  const isObserved = mayUseObservations(metric) && !metric.endsWith('.mean');
   const [unusable] = broken(
     [
       missing !== undefined && !isOwnMetric(metric),
@@ -66,9 +92,9 @@ export function windowProblems(
       'only the metric of a program or a strategy has this: remove it',
     ],
     [
-      (isRecovery || fromMs > 0) && isOwnMetric(metric) && parseOwnMetric(metric).percent !== undefined,
+      (isRecovery || fromMs > 0) && isObserved && !hasEventWindow,
       'from',
-      'a percentile covers all observations since the start: remove this, or observe later ones under another name',
+      'for observations, this must be a time, and the entry can have no within, holds or of: remove one of them',
     ],
     [
       metric === 'recoveryTime',
@@ -89,17 +115,19 @@ export function windowProblems(
     ],
   );
   if (unusable !== undefined) return [unusable];
+  if (hasEventWindow) return eventWindowProblems(plan, expectation as MeasureEntry);
   if (isRunMetric(metric) && !isOwnMetric(metric)) {
+    const isAllowed = (key: string) =>
+      isMessageMetric(metric) && (key === 'untilMs' || (key === 'fromMs' && !isRecovery));
     return windowFields
-      .filter((key) => expectation[key] !== undefined)
+      .filter((key) => expectation[key] !== undefined && !isAllowed(key))
       .map((key) => ({
         path: [fileField(key).name],
         message: `the metric ${metric} has one value for the whole run: remove this field`,
       }));
   }
   const endMs = untilMs ?? fromMs + (withinMs ?? 0);
-  // The nodes' reports about the end of the window arrive after it.
-  const judgedAtMs = endMs > 0 && isOwnMetric(metric) ? endMs + 3_000 : endMs;
+  const judgedAtMs = endMs > 0 && isOwnMetric(metric) ? endMs + REPORT_DELAY_MS : endMs;
   return broken(
     [
       withinMs !== undefined && (holds ?? untilMs) !== undefined,

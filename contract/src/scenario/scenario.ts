@@ -195,7 +195,7 @@ export const ScenarioForm = z.strictObject({
     restart: true,
     start: true,
     watches: true,
-    messageClock: true,
+    entryLog: true,
     joined: true,
   })
     .prefault({})

@@ -20,6 +20,7 @@ import {
 } from '../events/events.ts';
 import { faultKindNames } from '../faults/fault.ts';
 import { MessageSummary } from './messages.ts';
+import { ObservationSummary } from './observations.ts';
 import { reasonFields } from './outcome-reason.ts';
 import { RunnerName } from './runner-name.ts';
 
@@ -33,6 +34,10 @@ export const bundleFiles = {
   /** One RunSample per line, in time order. */
   samples: 'samples.ndjson',
 } as const;
+
+/** The CSV files that a bundle has if its programs print messages or observations. */
+export const BundleTable = z.enum(['messages.csv', 'deliveries.csv', 'observations.csv']);
+export type BundleTable = z.infer<typeof BundleTable>;
 
 export const BUNDLE_LOGS = 'logs';
 /** The path of a node's log in a bundle. See `RunRecord.logs`. */
@@ -221,6 +226,13 @@ export type Verdict = z.infer<typeof Verdict>;
 /** `skipped` counts the nodes whose value does not count, for example because a fault has taken them down. */
 const Coverage = z.strictObject({ withValue: z.int(), nodes: z.int(), skipped: z.int().optional() });
 
+const LastValues = z.strictObject({
+  slot: SlotName,
+  /** A node is `down` while a fault has crashed, stopped or paused it. */
+  life: z.enum(['running', 'down', 'finished', 'left']),
+  values: z.record(z.string(), OwnValue),
+});
+
 /** The load of the computer during a run's timeline, including that of other work. */
 const RunLoad = z.strictObject({
   /** The share of the time for which the cores that Skep may use were busy, or that of a CPU quota if it is higher. */
@@ -270,6 +282,10 @@ export const RunRecord = z
     durationMs: z.number().optional(),
     /** Values by metric name. A metric without a value is absent. */
     metrics: z.record(z.string(), z.number()),
+    /** The labels that `measure` gives to metrics, by their names. */
+    labels: z.record(z.string(), z.string()).optional(),
+    /** The last values of each program. */
+    lastValues: z.array(LastValues).optional(),
     /** The metrics of programs and strategies for which some nodes of the group had no value at the end. */
     coverage: z.record(z.string(), Coverage).optional(),
     /** The observations of each `GROUP.NAME`: their number, and the percentiles from 0 to 100. */
@@ -299,6 +315,8 @@ export const RunRecord = z
       .optional(),
     /** Set if the scenario has `messages`. */
     messages: MessageSummary.optional(),
+    /** Set if a program has printed an observation. */
+    observations: ObservationSummary.optional(),
     /** Only for local processes and containers. */
     load: RunLoad.optional(),
     /** With `nfqueue`: how much later than planned the delayed packets of the timeline were delivered. */

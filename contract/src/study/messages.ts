@@ -27,15 +27,13 @@ export const MessagesPlan = z.strictObject({
 });
 export type MessagesPlan = z.infer<typeof MessagesPlan>;
 
-/** The CSV files of a bundle that has messages. */
-export const MessageTable = z.enum(['messages.csv', 'deliveries.csv']);
-export type MessageTable = z.infer<typeof MessageTable>;
-
 /** A percentile is absent if it lies among the missing deliveries. */
 const spread = { reach: z.number(), medianMs: z.number().optional(), p90Ms: z.number().optional() };
 
 export const MessageSummary = z.strictObject({
   withinMs: z.number(),
+  /** The run knows the fate of each message whose time had run out by then. */
+  endMs: z.number(),
   /** The number of messages behind the figures. */
   measured: z.int(),
   /** The other messages, by the reason. The time of an `open` message had not run out at the end. */

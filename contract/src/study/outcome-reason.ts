@@ -16,7 +16,14 @@ function reason<Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, fi
 }
 const atMs = z.number().optional();
 const slots = z.array(SlotName).optional();
-const WrongValue = reason('wrong-value', { value: OwnValue, slot: SlotName.optional(), atMs, observations });
+const WrongValue = reason('wrong-value', {
+  value: OwnValue,
+  slot: SlotName.optional(),
+  atMs,
+  observations,
+  /** For `.distinct`: the most common values, each with its nodes. */
+  byValue: z.array(z.strictObject({ value: OwnValue, slots: z.array(SlotName) })).optional(),
+});
 
 /** Why an expectation has its outcome. docs/reference/bundle.md explains each kind. */
 const Reason = z
@@ -63,7 +70,8 @@ const Reason = z
       /** Set if the check blames a successful read that has no values at all. */
       isReadEmpty: z.boolean().optional(),
     }),
-    reason('messages', { problem: z.enum(['unreached', 'too-few']), message: z.string() }),
+    reason('messages', { problem: z.enum(['unreached', 'too-few', 'none-received']), message: z.string() }),
+    reason('missing-data', { message: z.string() }),
     reason('program', programFailure),
     reason('assertion', { message: z.string(), place: z.string(), slot: SlotName, atMs }),
     reason('invariant', { invariant: z.string(), detail: z.string() }),

@@ -5,7 +5,7 @@ import {
   hasPrograms,
   isOwnMetric,
   isRunMetric,
-  parseOwnMetric,
+  mayUseObservations,
 } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import { type Document, isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
@@ -62,8 +62,8 @@ function postponeMetrics(
     const entry = document.getIn(['expect', 'metrics', index]);
     const hasSamples = isOwnMetric(metric) || !isRunMetric(metric);
     if (!hasSamples || holds === 'always' || holds === 'never' || !isMap(entry)) continue;
-    const isPercentile = isOwnMetric(metric) && parseOwnMetric(metric).percent !== undefined;
-    if (withinMs !== undefined && hasFault && !isPercentile && (waitsForPrograms || fromMs === 'lastFault')) {
+    const isObserved = mayUseObservations(metric) && !metric.endsWith('.mean');
+    if (withinMs !== undefined && hasFault && !isObserved && (waitsForPrograms || fromMs === 'lastFault')) {
       entry.set('from', 'lastFault');
       continue;
     }

@@ -1,20 +1,15 @@
 /** Computes the figures of a run's messages. A missing delivery has an infinite delay, so it never improves a figure. */
-import {
-  formatMetric,
-  type MessageMetricName,
-  type MessageSummary,
-  type MessageTable,
-  type RunRecord,
-} from '@skep/contract';
+import { formatMetric, type MessageMetricName, type MessageSummary, type RunRecord } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { toCsv } from '../statistics/table.ts';
-import type { Message } from './ledger.ts';
+import type { Arrival, Message } from './ledger.ts';
 
 const MAX_POINTS = 100;
 /** The curve also has these shares of the deliveries, which show its tail. */
 const tailShares = [0.995, 0.998, 0.999, 0.9995, 0.9999];
 
-const rounded = (ms: number) => Math.round(ms * 10) / 10;
+/** The precision of the tables. A run uses it too, so that it and a later report put each event into the same window. */
+export const rounded = (ms: number): number => Math.round(ms * 10) / 10;
 const finite = (ms: number) => (Number.isFinite(ms) ? rounded(ms) : undefined);
 const sorted = (values: Iterable<number>) => Float64Array.from(values).sort();
 const delaysOf = (messages: readonly Message[]) =>
@@ -25,7 +20,8 @@ const countFinite = (delays: Float64Array) => delays.findLastIndex(Number.isFini
 export const countOfShare = (share: number, all: number): number => Math.ceil(share * all - 1e-9);
 
 /** The nearest rank. Interpolation could give a time at which nothing has arrived. */
-const percentile = (delays: Float64Array, share: number) => delays[countOfShare(share, delays.length) - 1]!;
+export const percentile = (sortedValues: Float64Array, share: number): number =>
+  sortedValues[countOfShare(share, sortedValues.length) - 1]!;
 
 export const isMeasured = ({ status }: Message): boolean => status === 'measured';
 
@@ -94,7 +90,7 @@ export function messageMetricsOf(all: readonly Message[]): RunRecord['metrics'] 
 export function summaryOf(
   all: readonly Message[],
   regionOf: (slot: string) => string | undefined,
-): Omit<MessageSummary, 'withinMs' | 'clockErrorMs'> {
+): Omit<MessageSummary, 'withinMs' | 'endMs' | 'clockErrorMs'> {
   const messages = all.filter(isMeasured);
   const count = (wanted: Message['status']) => all.filter(({ status }) => status === wanted).length;
   const delays = delaysOf(messages);
@@ -130,7 +126,7 @@ export function summaryOf(
 }
 
 /** The text of each table of the bundle. A table without rows is empty. */
-export function tablesOf(all: readonly Message[]): Record<MessageTable, string> {
+export function tablesOf(all: readonly Message[]): Record<'messages.csv' | 'deliveries.csv', string> {
   const messages = all.map((message) => {
     const { id, sender, sentMs, status, delays } = message;
     const missed = missedBy(message);
@@ -160,4 +156,23 @@ export function tablesOf(all: readonly Message[]): Record<MessageTable, string> 
     'messages.csv': messages.length === 0 ? '' : toCsv(messages),
     'deliveries.csv': deliveries.length === 0 ? '' : toCsv(deliveries),
   };
+}
+
+/** The inverse of `tablesOf`. Each row has the texts of its cells by the names of their columns. */
+export function messagesOfTables(
+  messages: readonly Record<string, string>[],
+  deliveries: readonly Record<string, string>[],
+): Message[] {
+  const byId = Map.groupBy(deliveries, ({ id }) => id);
+  return messages.map(({ id, sender, status, missedBy = '', ...row }) => {
+    const sentMs = Number(row.sentMs);
+    const delays = new Map<string, number>();
+    const arrivals = new Map<string, Arrival>();
+    for (const slot of missedBy.split(' ').filter(Boolean)) delays.set(slot, Infinity);
+    for (const { node, delayMs, copies, counted } of byId.get(id) ?? []) {
+      arrivals.set(node!, { atMs: sentMs + Number(delayMs), copies: Number(copies) });
+      if (counted === '1') delays.set(node!, Math.max(0, Number(delayMs)));
+    }
+    return { id: id!, sender: sender!, sentMs, status: status as Message['status'], delays, arrivals };
+  });
 }

@@ -1,6 +1,6 @@
 /** Who sent and received which message, and who was up. All times count from the start of the timeline. It does no I/O. */
 import { formatMetric, type MessagesPlan, prefixOf } from '@skep/contract';
-import type { MessageEntry } from '@skep/contract/study/message-log';
+import type { MessageEntry } from '@skep/contract/study/entry-log';
 
 /** Skep may read a line this much later than the program printed it, on a busy computer. */
 export const READ_LAG_MS = 500;
@@ -34,8 +34,8 @@ export class Ledger {
   clockErrorMs = 0;
   /** The last time at which any program became ready, or was stopped or paused. */
   lastChangeMs = -Infinity;
-  /** When each node last sent a message. */
-  readonly lastSentMs = new Map<string, number>();
+  /** When each node last sent a message, and the longest time between two of its messages, if it has sent two. */
+  readonly senders = new Map<string, { readonly lastMs: number; readonly longestPauseMs?: number }>();
   /** When each node last received a new message of another node. */
   readonly lastReceivedMs = new Map<string, number>();
   readonly #plan: MessagesPlan;
@@ -70,6 +70,13 @@ export class Ledger {
   /** The nodes of `plan.nodes` that are up, as far as their entries show. */
   get upNodes(): string[] {
     return [...this.#uptimes].filter(([, times]) => times.at(-1)!.untilMs === Infinity).map(([slot]) => slot);
+  }
+
+  /** When the last message up to `untilMs` was sent, or -Infinity. */
+  lastSentMs(untilMs = Infinity): number {
+    let lastMs = -Infinity;
+    for (const { sentMs } of this.#sent.values()) if (sentMs <= untilMs) lastMs = Math.max(lastMs, sentMs);
+    return lastMs;
   }
 
   /** The messages from `fromMs` on, in the order of sending. All entries up to `endMs` must have been taken. */
@@ -113,7 +120,9 @@ export class Ledger {
       return;
     }
     this.#sent.set(id, { sender, sentMs: atMs });
-    this.lastSentMs.set(sender, atMs);
+    const before = this.senders.get(sender);
+    const longestPauseMs = before && Math.max(before.longestPauseMs ?? 0, atMs - before.lastMs);
+    this.senders.set(sender, { lastMs: Math.max(atMs, before?.lastMs ?? atMs), longestPauseMs });
     for (const [slot, arrival] of this.#arrivals.get(id) ?? []) this.#checkOrder(id, slot, arrival.atMs);
   }
 

@@ -15,7 +15,10 @@ export interface ReachEvidence {
   readonly fromMs: number;
   /** The measured messages that were sent from then on, in their order. */
   readonly judged: readonly Message[];
+  /** True if every node that has sent a message has ended. */
   readonly haveSendersFinished: boolean;
+  /** Why a pass would lack evidence, if it would. */
+  readonly doubt: string | undefined;
   readonly lastReceivedMs: ReadonlyMap<string, number>;
 }
 
@@ -23,7 +26,7 @@ const time = (ms: number) => formatMetric(ms, 'ms');
 
 /** The outcome at the end of the run. A failure with the problem `unreached` stays one, however the run would go on. */
 export function judgeReach(evidence: ReachEvidence): ExpectationOutcome {
-  const { reach, withinMs, fromMs, judged, haveSendersFinished } = evidence;
+  const { reach, withinMs, fromMs, judged, haveSendersFinished, doubt } = evidence;
   const since = fromMs > 0 && fromMs < Infinity ? ` sent after ${time(fromMs)}` : '';
   const messages = countOf(judged.length, 'message') + since;
   const goal = `${formatMetric(reach, 'share')} of the audience within ${time(withinMs)}`;
@@ -39,6 +42,7 @@ export function judgeReach(evidence: ReachEvidence): ExpectationOutcome {
     };
   }
   if (judged.length >= (haveSendersFinished ? 1 : WANTED_MESSAGES)) {
+    if (doubt !== undefined) return { expectation: 'messages', outcome: 'not-judged', detail: doubt };
     const scope = since && ' (the check begins after the warm-up, the faults and their recovery)';
     return { expectation: 'messages', outcome: 'passed', detail: `${messages} each reached ${goal}${scope}` };
   }

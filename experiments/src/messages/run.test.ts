@@ -1,17 +1,19 @@
 /** The rules of docs/reference/messages.md, one row each. The times are in seconds. */
 import type { JournalEvent, MessagesPlan } from '@skep/contract';
-import { formatMessageEntry, type MessageEntry } from '@skep/contract/study/message-log';
+import { formatEntry, type MessageEntry } from '@skep/contract/study/entry-log';
 import { describe, expect, it } from 'vitest';
 import type { Observer } from '../observe/observer.ts';
 import { MessageRun } from './run.ts';
 
-const slots = ['pub-1', 'app-1', 'app-2', 'app-3', 'app-4'];
+const slots = ['pub-1', 'pub-2', 'app-1', 'app-2', 'app-3', 'app-4'];
 const LIMIT_SECONDS = 100;
 
 interface Story extends Partial<MessagesPlan> {
   /** Lines such as `1.5 app-1 received a`. Besides the entries, a node can be `killed`, have `exited` or be `silent`. */
   lines: string[];
   forSeconds?: number;
+  limitSeconds?: number;
+  /** A partition of 2 s ends at this time. */
   faultEndSeconds?: number;
   clockErrorMs?: number;
 }
@@ -29,7 +31,14 @@ const series = (from: number, to: number, delays?: (number | null)[]) =>
 const withoutLast = [0.1, 0.2, 0.3, null];
 
 /** Drives the check as a run does, with a sample each second. */
-function play({ lines, forSeconds = 10, faultEndSeconds, clockErrorMs = 0, ...plan }: Story) {
+function play({
+  lines,
+  forSeconds = 10,
+  limitSeconds = LIMIT_SECONDS,
+  faultEndSeconds,
+  clockErrorMs = 0,
+  ...plan
+}: Story) {
   let now = 0;
   const nodes = slots.map((slot) => ({ slot, program: { state: 'ready' } }));
   const listeners: Observer['listeners'] = [];
@@ -38,10 +47,14 @@ function play({ lines, forSeconds = 10, faultEndSeconds, clockErrorMs = 0, ...pl
     zeroWallMs: 0,
     now: () => now * 1_000,
     recoveringMs: () => (now - (faultEndSeconds ?? 0)) * 1_000,
-    plan: { forMs: forSeconds * 1_000, recoveryMs: 5_000 },
+    plan: { forMs: forSeconds * 1_000, recoveryMs: 5_000, limitMs: limitSeconds * 1_000, expect: {} },
     view: { nodes, spec: {} },
     audit: { departed: new Set() },
-    faults: { lastEndMs: faultEndSeconds && faultEndSeconds * 1_000 },
+    faults: {
+      lastEndMs: faultEndSeconds && faultEndSeconds * 1_000,
+      records: () =>
+        faultEndSeconds ? [{ kind: 'partition', atMs: faultEndSeconds * 1_000 - 2_000, forMs: 2_000 }] : [],
+    },
   };
   const run = new MessageRun(
     { nodes: 'app', withinMs: 2_000, warmUpMs: 0, ...plan },
@@ -51,9 +64,9 @@ function play({ lines, forSeconds = 10, faultEndSeconds, clockErrorMs = 0, ...pl
     listeners[0]!({ slot, kind, data } as JournalEvent);
   const all = [...slots.map((slot) => `-0.5 ${slot} up`), ...lines].map((line) => line.split(' '));
   const reporting = new Set(slots);
-  for (; now <= LIMIT_SECONDS && !run.isDecided(); now++) {
+  for (; now <= limitSeconds && !run.isDecided(); now++) {
     for (const [at, slot = '', kind, id = ''] of all.filter(([at]) => Math.ceil(Number(at)) === now)) {
-      const text = formatMessageEntry({
+      const text = formatEntry({
         kind: kind as MessageEntry['kind'],
         atMs: Number(at) * 1_000,
         copies: 1,
@@ -62,10 +75,10 @@ function play({ lines, forSeconds = 10, faultEndSeconds, clockErrorMs = 0, ...pl
       if (kind === 'killed') emit(slot, 'program-stopped', {});
       else if (kind === 'exited') nodes[slots.indexOf(slot)]!.program.state = kind;
       else if (kind === 'silent') reporting.delete(slot);
-      else emit(slot, 'message-log', { text, clockErrorMs });
+      else emit(slot, 'entry-log', { text, clockErrorMs });
     }
     for (const slot of reporting)
-      emit(slot, 'message-log', { text: '', clockErrorMs: 0, untilMs: now * 1_000 });
+      emit(slot, 'entry-log', { text: '', clockErrorMs: 0, untilMs: now * 1_000 });
     run.sample();
     run.advance(true);
   }
@@ -94,7 +107,7 @@ describe('figures', () => {
     ['a late delivery is missing', { lines: message('a', 1, [0.1, 0.2, 0.3, 2.1]) }, { reach: 0.75 }],
     [
       'the sender is not in the audience',
-      { nodes: ['pub', 'app'], lines: [...message('a', 1), '1 pub-1 received a'] },
+      { nodes: ['pub', 'app'], lines: ['0 pub-2 down', ...message('a', 1), '1 pub-1 received a'] },
       { expected: 4, delivered: 4 },
     ],
     [
@@ -119,13 +132,13 @@ describe('figures', () => {
     ],
     [
       'a message without an audience is left out',
-      { nodes: 'pub', lines: message('a', 1) },
+      { nodes: 'pub', lines: ['0 pub-2 down', ...message('a', 1)] },
       { measured: 0, leftOut: { noAudience: 1 } },
     ],
     [
-      'so is one near the end',
-      { lines: [...message('a', 1), ...message('b', 9, withoutLast)] },
-      { reach: 1, leftOut: { open: 1 } },
+      'so is one after the planned end, but not one just before it',
+      { lines: [...message('a', 1), ...message('b', 9.9, withoutLast), ...message('c', 11.5, [])] },
+      { reach: 7 / 8, leftOut: { open: 1 } },
     ],
     [
       'and one in the warm-up',
@@ -157,6 +170,25 @@ describe('figures', () => {
       expect.stringMatching(/negative for 2 of 4 deliveries, down to .50 ms.*clocks/),
     ]);
   });
+
+  it('doubts its figures if the limit cuts the last messages short', () => {
+    expect(play({ lines: series(1, 99) }).run.doubtAbout('reach')).toBeUndefined();
+    const { run } = play({ lines: series(1, 99), limitSeconds: 11 });
+    expect(run.doubtAbout('reach')).toContain('increase limit');
+    expect(run.warnings()).toEqual([expect.stringContaining('may hide a loss')]);
+  });
+
+  it.each([
+    [
+      'names a sender that has been silent since a fault',
+      series(1, 19),
+      [expect.stringMatching(/^pub-1 stopped/)],
+    ],
+    ['but not one that went on', [...series(1, 19), ...series(21, 99)], []],
+    ['and not one that had finished long before', series(1, 9), []],
+  ])('%s', (_, lines, warnings) =>
+    expect(play({ lines, faultEndSeconds: 20 }).run.warnings()).toEqual(warnings),
+  );
 
   it('cannot pass without a measured message', () => {
     expect(play({ lines: [] }).run.outcomes()).toMatchObject([{ outcome: 'not-judged' }]);
@@ -194,7 +226,7 @@ describe('the check', () => {
       'judges all messages of a longer run',
       { forSeconds: 30, lines: [...series(1, 99), ...message('x', 25.5, withoutLast)] },
       'failed',
-      31,
+      33,
       /^app-4 did not get "x"/,
     ],
     ['accepts the stated share', { reach: 0.75, lines: series(1, 99, withoutLast) }, 'passed', 13, /75 %/],
@@ -228,14 +260,35 @@ describe('the check', () => {
     ],
     [
       'ends when the senders have finished',
-      { forSeconds: 0, lines: [...message('a', 6), '6 pub-1 exited'] },
+      { forSeconds: 0, lines: [...message('a', 6), '6 pub-1 exited', '6 pub-2 exited'] },
       'passed',
       9,
       /^1 message /,
     ],
     [
+      'waits for publishers that take turns',
+      { forSeconds: 0, lines: [...message('a', 6), '6 pub-1 exited', '20 pub-2 sent b', '20 pub-2 exited'] },
+      'failed',
+      23,
+      /did not get "b"/,
+    ],
+    [
+      'judges the messages that exist, if the others of the group never send',
+      { forSeconds: 0, lines: [...message('a', 6), '6 pub-1 exited'] },
+      'passed',
+      LIMIT_SECONDS,
+      /^1 message /,
+    ],
+    [
+      'cannot pass if the limit cuts the last messages short',
+      { forSeconds: 30, limitSeconds: 31, lines: series(1, 99) },
+      'not-judged',
+      31,
+      /increase limit/,
+    ],
+    [
       'needs one message even then',
-      { faultEndSeconds: 8, lines: [...message('a', 6), '6 pub-1 exited'] },
+      { faultEndSeconds: 8, lines: [...message('a', 6), '6 pub-1 exited', '6 pub-2 exited'] },
       'not-judged',
       14,
       /send for longer/,

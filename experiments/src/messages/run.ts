@@ -2,23 +2,29 @@
 import {
   DEFAULT_MESSAGE_RECOVERY_MS,
   type ExpectationOutcome,
+  formatMetric,
+  isMessageMetric,
   type JournalEvent,
   type MessagesPlan,
-  MessageTable,
+  prefixOf,
   type RunRecord,
   regionIn,
   runsProgram,
 } from '@skep/contract';
-import { parseMessageEntries } from '@skep/contract/study/message-log';
+import { parseEntries } from '@skep/contract/study/entry-log';
+import { endOfWindows } from '../named-metrics.ts';
 import type { Collector, Observer } from '../observe/observer.ts';
 import type { RunCheck } from '../observe/run-checks.ts';
+import type { ProgramData } from '../program-metrics.ts';
 import { InconclusiveRun } from '../subject.ts';
 import { stillUndecided } from '../verdicts/checks.ts';
+import { named } from '../verdicts/reasons.ts';
 import {
   describeLate,
   describeNegative,
   isMeasured,
   messageMetricsOf,
+  rounded,
   summaryOf,
   tablesOf,
 } from './figures.ts';
@@ -27,6 +33,8 @@ import { judgeReach, WANTED_MESSAGES } from './reach.ts';
 
 /** A node whose lines are this far behind at the end has lost some, or prints more than the journal takes. */
 const MAX_BACKLOG_MS = 60_000;
+/** A sender counts as silent after twice its longest pause, but no sooner than this. */
+const MIN_SILENCE_MS = 1_000;
 
 export class MessageRun implements RunCheck {
   readonly #plan: MessagesPlan;
@@ -36,12 +44,12 @@ export class MessageRun implements RunCheck {
   readonly #untilMs = new Map<string, number>();
   /** The same for all nodes together. */
   #endMs = -Infinity;
-  /** The time up to which the scenario wants to measure. */
-  #dueMs = Infinity;
+  /** The scenario wants to measure the messages that are sent up to this time. */
+  #plannedEndMs = Infinity;
   /** Since when the timeline and its faults are over, and all programs are back. */
   #calmSinceMs = Infinity;
-  /** Since when all nodes that have sent something have ended. */
-  #sendersEndedMs = Infinity;
+  /** Since when all nodes that have sent something have ended, and since when all programs of their groups have. */
+  readonly #endedMs = { senders: Infinity, groups: Infinity };
   #wasProgramKilled = false;
   #messages: Message[] | undefined;
 
@@ -81,17 +89,21 @@ export class MessageRun implements RunCheck {
     const recoveringMs = observer.recoveringMs(isTimelineDone);
     if (recoveringMs >= 0) this.#calmSinceMs = Math.min(this.#calmSinceMs, nowMs);
     const isWaiting = waitFor.some((group) => observer.nodeValues.unfinished(group).length > 0);
-    // The last messages of a group that the run waits for must get their time.
-    const lastMs = waitFor.length > 0 ? nowMs + this.#plan.withinMs : nowMs;
+    const plannedMs = Math.max(forMs, nowMs, endOfWindows(observer.plan, isMessageMetric));
     if (recoveringMs >= recoveryMs && !isWaiting)
-      this.#dueMs = Math.min(this.#dueMs, Math.max(forMs, lastMs));
-    const { lastSentMs } = this.#ledger;
-    const isSending = observer.view.nodes.some(
-      ({ slot, program }) =>
-        lastSentMs.has(slot) && program?.state !== 'exited' && program?.state !== 'stopped',
+      this.#plannedEndMs = Math.min(this.#plannedEndMs, plannedMs);
+    const { senders } = this.#ledger;
+    const groups = new Set(senders.keys().map(prefixOf));
+    const running = observer.view.nodes.filter(
+      ({ program }) => program?.state !== 'exited' && program?.state !== 'stopped',
     );
-    this.#sendersEndedMs =
-      isSending || lastSentMs.size === 0 ? Infinity : Math.min(this.#sendersEndedMs, nowMs);
+    const isRunning = {
+      senders: running.some(({ slot }) => senders.has(slot)),
+      groups: running.some(({ slot }) => groups.has(prefixOf(slot))),
+    };
+    for (const who of ['senders', 'groups'] as const)
+      this.#endedMs[who] =
+        isRunning[who] || senders.size === 0 ? Infinity : Math.min(this.#endedMs[who], nowMs);
   }
 
   /** The later messages show whether a node receives nothing any more, so the run goes on after a miss. */
@@ -104,8 +116,9 @@ export class MessageRun implements RunCheck {
   }
 
   isDecided(): boolean {
-    if (this.#endMs < this.#dueMs) return false;
-    if (this.#plan.reach === undefined || this.#haveSendersFinished) return true;
+    if (!this.#hasWaited) return false;
+    // Publishers may take turns, so another node of a sender's group may still begin to send.
+    if (this.#plan.reach === undefined || this.#haveFinished('groups')) return true;
     return this.#judged().take(WANTED_MESSAGES).toArray().length === WANTED_MESSAGES;
   }
 
@@ -114,21 +127,30 @@ export class MessageRun implements RunCheck {
     if (reach !== undefined) {
       const { lastReceivedMs } = this.#ledger;
       const judged = this.#judged().toArray();
-      const haveSendersFinished = this.#haveSendersFinished;
-      return [
-        judgeReach({ reach, withinMs, fromMs: this.#fromMs, judged, haveSendersFinished, lastReceivedMs }),
-      ];
+      const haveSendersFinished = this.#haveFinished('senders');
+      const doubt = this.doubtAbout('reach');
+      const fromMs = this.#fromMs;
+      return [judgeReach({ reach, withinMs, fromMs, judged, haveSendersFinished, doubt, lastReceivedMs })];
     }
-    const detail = this.#missingEvidence();
-    return detail === undefined ? [] : [{ expectation: 'messages', outcome: 'not-judged', detail }];
+    const lack = this.#missingEvidence();
+    if (lack !== undefined) return [{ expectation: 'messages', outcome: 'not-judged', detail: lack }];
+    if (this.#ledger.lastReceivedMs.size > 0) return [];
+    // A study keeps the figures of a run with this reason, because it may be its worst run.
+    const detail =
+      'no program printed a line such as {"received": "ID"} for a message of another node, or none has flushed it';
+    const reason = { kind: 'messages', problem: 'none-received', message: detail } as const;
+    return [{ expectation: 'messages', outcome: 'not-judged', detail, reason }];
+  }
+
+  doubtAbout(metric: string): string | undefined {
+    if (!isMessageMetric(metric) || this.#hasWaited) return undefined;
+    return 'the run reached its limit before the last messages had their time (increase limit)';
   }
 
   #missingEvidence(): string | undefined {
     if (this.#all.length === 0) return 'no program printed a line such as {"sent": "ID"}';
     if (!this.#all.some(isMeasured))
       return 'all messages were left out: send them after the file $SKEP_START appears, and increase for';
-    if (this.#ledger.lastReceivedMs.size === 0)
-      return 'no program printed a line such as {"received": "ID"} for a message of another node';
     return undefined;
   }
 
@@ -147,7 +169,34 @@ export class MessageRun implements RunCheck {
     // A killed sender may have had no time to print its line.
     const unsent = this.#wasProgramKilled ? this.#ledger.unsentIds(this.#endMs) : undefined;
     const negative = describeNegative(this.#all, this.#ledger.clockErrorMs > 0);
-    return [unsent, negative, describeLate(this.#all)].filter((text) => text !== undefined);
+    const isCutShort = !this.#hasWaited && this.#observer.now() >= this.#observer.plan.limitMs;
+    const cut = isCutShort
+      ? 'The run reached its limit before the last messages had their time, so its figures may hide a loss. Increase limit.'
+      : undefined;
+    const all = [unsent, negative, describeLate(this.#all), cut, this.#describeSilentSenders()];
+    return all.filter((text) => text !== undefined);
+  }
+
+  /** A message that is never sent cannot be missed, so a sender that hangs would go unnoticed. */
+  #describeSilentSenders(): string | undefined {
+    const { view, faults } = this.#observer;
+    const records = faults.records();
+    const expected = view.nodes.filter(
+      ({ program }) => program?.state === 'ready' || program?.state === 'exited',
+    );
+    const silent = expected.flatMap(({ slot }) => {
+      const { lastMs, longestPauseMs } = this.#ledger.senders.get(slot) ?? {};
+      if (lastMs === undefined || longestPauseMs === undefined) return [];
+      const pauseMs = Math.max(MIN_SILENCE_MS, 2 * longestPauseMs);
+      const fault = records.find(({ atMs, forMs }) => atMs - pauseMs <= lastMs && lastMs <= atMs + forMs);
+      return fault && this.#endMs > fault.atMs + fault.forMs + pauseMs ? { slot, fault } : [];
+    });
+    if (silent.length === 0) return undefined;
+    const { kind, atMs } = silent[0]!.fault;
+    return (
+      `${named(silent.map(({ slot }) => slot))} stopped sending at a fault, such as the ${kind} at ${formatMetric(atMs, 'ms')}, ` +
+      'and never went on. A sender may hang or have given up. The figures cover only the messages that were sent.'
+    );
   }
 
   metrics(): RunRecord['metrics'] {
@@ -156,14 +205,20 @@ export class MessageRun implements RunCheck {
 
   record(): Pick<RunRecord, 'messages'> {
     const summary = summaryOf(this.#all, (slot) => regionIn(this.#observer.view.spec, slot));
-    return {
-      messages: { withinMs: this.#plan.withinMs, clockErrorMs: 2 * this.#ledger.clockErrorMs, ...summary },
-    };
+    return { messages: { ...this.#times, clockErrorMs: 2 * this.#ledger.clockErrorMs, ...summary } };
+  }
+
+  data(): ProgramData {
+    return { messages: { ...this.#times, all: this.#all } };
+  }
+
+  get #times() {
+    return { withinMs: this.#plan.withinMs, endMs: Math.max(0, Math.floor(this.#endMs)) };
   }
 
   save(collector: Collector): void {
     const tables = tablesOf(this.#all);
-    for (const name of MessageTable.options) collector.onTable?.(name, tables[name]);
+    for (const name of ['messages.csv', 'deliveries.csv'] as const) collector.onTable?.(name, tables[name]);
   }
 
   get #all(): Message[] {
@@ -185,20 +240,29 @@ export class MessageRun implements RunCheck {
     return Math.max(this.#plan.warmUpMs, disturbedMs + (plan.recoveryMs ?? DEFAULT_MESSAGE_RECOVERY_MS));
   }
 
-  /** True once their last messages have had their time. */
-  get #haveSendersFinished(): boolean {
-    const lastSentMs = Math.max(...this.#ledger.lastSentMs.values());
-    return this.#endMs >= Math.max(this.#sendersEndedMs, lastSentMs + this.#plan.withinMs);
+  /** True once each message up to the planned end has had its time. */
+  get #hasWaited(): boolean {
+    const lastSentMs = this.#ledger.lastSentMs(this.#plannedEndMs);
+    const isDue = this.#endMs >= Math.max(this.#plannedEndMs, lastSentMs + this.#plan.withinMs);
+    // At the limit, the last lines of the nodes are still on their way. That is harmless if no sender is left.
+    const isAtLimit = this.#observer.now() >= this.#observer.plan.limitMs;
+    return isDue || (isAtLimit && this.#haveFinished('senders'));
+  }
+
+  /** True once they have ended, and the last messages have had their time. */
+  #haveFinished(who: 'senders' | 'groups'): boolean {
+    return this.#endMs >= Math.max(this.#endedMs[who], this.#ledger.lastSentMs() + this.#plan.withinMs);
   }
 
   #take({ kind, data, slot = '' }: JournalEvent): void {
     if (kind === 'program-stopped' || kind === 'program-failed') this.#wasProgramKilled = true;
-    if (kind !== 'message-log') return;
+    if (kind !== 'entry-log') return;
     const { zeroWallMs } = this.#observer;
-    const entries = parseMessageEntries(data.text);
+    const entries = parseEntries(data.text).filter((entry) => 'id' in entry);
     if (entries.length > 0)
       this.#ledger.clockErrorMs = Math.max(this.#ledger.clockErrorMs, data.clockErrorMs);
-    for (const entry of entries) this.#ledger.take(slot, { ...entry, atMs: entry.atMs - zeroWallMs });
+    for (const entry of entries)
+      this.#ledger.take(slot, { ...entry, atMs: rounded(entry.atMs - zeroWallMs) });
     if (data.untilMs !== undefined) this.#untilMs.set(slot, data.untilMs - zeroWallMs);
   }
 }

@@ -3,9 +3,9 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { join } from 'node:path';
 import {
   BUNDLE_LOGS,
+  type BundleTable,
   bundleFiles,
   bundleLog,
-  type MessageTable,
   type RunEvent,
   type RunRecord,
   type RunSample,
@@ -85,7 +85,7 @@ export class BundleWriter {
     this.#attempt(() => this.#write(HISTORY_FILE, lines.join('')));
   }
 
-  table(name: MessageTable, text: string): void {
+  table(name: BundleTable, text: string): void {
     this.#attempt(() => this.#write(name, text));
   }
 

@@ -20,7 +20,7 @@ import type { RunData } from '../study/results.ts';
 
 /** Results are missing or damaged, or belong to another study. */
 export class ResultsError extends Error {
-  readonly code: 'not-found' | 'damaged' | 'different-studies';
+  readonly code: 'not-found' | 'damaged' | 'different-studies' | 'no-data';
 
   constructor(code: ResultsError['code'], message: string) {
     super(message);

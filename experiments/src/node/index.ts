@@ -1,6 +1,7 @@
 /** Stores results on disk and starts the simulator's process. Only this entry point needs Node. */
 export { BundleWriter, type SavedRun, writeFailure } from './bundle-writer.ts';
 export { LineFile, numbered } from './files.ts';
+export { readResultsFor } from './new-question.ts';
 export { ParallelRuns } from './parallel-runs.ts';
 export { performRun, type RunListener, runOnCluster } from './perform-run.ts';
 export { type SimRequest, type SimUpdate, SimWorker } from './sim-worker.ts';

@@ -8,6 +8,7 @@ import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contrac
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
 import { rowsOf, toCsv } from '../statistics/table.ts';
+import { countsInStudy } from '../statistics/values.ts';
 import { type PlannedRun, planOfManifest, type StudyPlan } from '../study/plan.ts';
 import { type FinishedRun, resultsOfRun, resultsOfStudy, type StudyResults } from '../study/results.ts';
 import { BundleWriter, isSameBundle, placeBundle } from './bundle-writer.ts';
@@ -90,9 +91,10 @@ export class StudyFolder {
     return record?.seed === run.seed ? record : undefined;
   }
 
-  /** Whether the run passed or failed. Any other run needs another attempt. */
+  /** Whether the run counts in the statistics. Any other run needs another attempt. */
   isDecided(run: PlannedRun): boolean {
-    return (this.recordOf(run)?.verdict ?? 'inconclusive') !== 'inconclusive';
+    const record = this.recordOf(run);
+    return record !== undefined && countsInStudy(record);
   }
 
   /** The runs that have reached their end, including the inconclusive ones. */
@@ -178,7 +180,7 @@ export class StudyFolder {
     }
   }
 
-  /** The first attempt that passed or failed counts. Every other attempt moves to the folder of attempts. */
+  /** The first decided attempt counts. Every other attempt moves to the folder of attempts. */
   #place(run: PlannedRun, draft: string): string {
     const bundle = this.bundleOf(run);
     const attempt = join(this.path, studyFiles.attempts, run.name);
@@ -192,11 +194,23 @@ export class StudyFolder {
   }
 }
 
-/** Reads the folder of a study, or the bundle of one run. Throws `ResultsError` or `ScenarioError`. */
-export function readResults(path: string): StudyResults {
-  if (existsSync(join(path, studyFiles.manifest))) return StudyFolder.read(path).results();
+/**
+ * Reads the folder of a study, or the bundle of one run. `extend` may add to each record, from the bundle at its second
+ * argument. Throws `ResultsError` or `ScenarioError`.
+ */
+export function readResults(
+  path: string,
+  extend = (record: RunRecord, _bundle: string) => record,
+): StudyResults {
+  if (existsSync(join(path, studyFiles.manifest))) {
+    const folder = StudyFolder.read(path);
+    const finished = folder.finished();
+    return folder.results(
+      finished.map(({ run, record }) => ({ run, record: extend(record, folder.bundleOf(run)) })),
+    );
+  }
   const { scenario, record } = readBundle(path);
-  return resultsOfRun(scenario, record, () => readData(path));
+  return resultsOfRun(scenario, extend(record, path), () => readData(path));
 }
 
 /** Throws `ResultsError` if the folder is not a bundle. */

@@ -23,6 +23,7 @@ export type Measurements = Pick<
   | 'metrics'
   | 'coverage'
   | 'distributions'
+  | 'lastValues'
   | 'assertions'
   | 'downloads'
   | 'peers'

@@ -9,10 +9,17 @@ import {
   type OwnMetric,
   parseOwnMetric,
   type RunRecord,
+  runsProgram,
   type ScenarioPlan,
   strategyLimits,
 } from '@skep/contract';
-import { type Change, distributionOf, type Reading, summaryOf } from '../verdicts/readings.ts';
+import {
+  type Change,
+  distributionOf,
+  type Reading,
+  summaryOf,
+  usesObservations,
+} from '../verdicts/readings.ts';
 import type { Audit } from './audit.ts';
 import type { FaultLog } from './fault-log.ts';
 
@@ -92,18 +99,30 @@ export class NodeValues {
   /** The latest reading of each node in the metric's group. */
   of(metric: OwnMetric): Reading[] {
     const { group } = parseOwnMetric(metric);
-    return [...this.#readings.values()].filter((reading) => reading.group === group);
+    const readings = this.all.filter((reading) => reading.group === group);
+    // A mean of observations must not take the current value of a node that has observed nothing.
+    const isObserved = readings.some((reading) => usesObservations(metric, reading));
+    return isObserved && metric.endsWith('.mean')
+      ? readings.map((reading) => (usesObservations(metric, reading) ? reading : { ...reading, values: {} }))
+      : readings;
+  }
+
+  /** The latest reading of each node. */
+  get all(): (Reading & { readonly group: string })[] {
+    return [...this.#readings.values()];
   }
 
   /** The nodes of a group whose programs still run. A group without any finished program cannot count as done. */
   unfinished(group: string): string[] {
-    const nodes = [...this.#readings.values()].filter((reading) => reading.group === group);
+    const nodes = this.all.filter((reading) => reading.group === group);
     const hasResult = nodes.some(({ life }) => life === 'finished');
     return nodes.filter(({ life }) => life === 'running' || !hasResult).map(({ slot }) => slot);
   }
 
   /** The figures of all metrics that the nodes have, and of the `wanted` ones. */
-  figures(wanted: readonly string[]): Pick<RunRecord, 'metrics' | 'coverage' | 'distributions'> {
+  figures(
+    wanted: readonly string[],
+  ): Pick<RunRecord, 'metrics' | 'coverage' | 'distributions' | 'lastValues'> {
     const [recorded, observed] = [new Set<OwnMetric>(), new Set<OwnMetric>()];
     for (const [group, readings] of Map.groupBy(this.#readings.values(), (reading) => reading.group)) {
       const firstNames = (list: string[]) => [...new Set(list)].slice(0, strategyLimits.metrics);
@@ -123,7 +142,11 @@ export class NodeValues {
       .filter(isOwnMetric)
       .map((metric) => ({ metric, ...summaryOf(metric, this.of(metric)) }));
     const gaps = summaries.filter(({ withValue, nodes }) => withValue < nodes);
+    const lastValues = this.all
+      .filter(({ slot }) => runsProgram(slot))
+      .map(({ slot, life, values }) => ({ slot, life, values }));
     return {
+      lastValues: lastValues.length === 0 ? undefined : lastValues,
       metrics: Object.fromEntries(
         summaries.flatMap(({ metric, value }) => (value === undefined ? [] : [[metric, value]])),
       ),

@@ -1,5 +1,6 @@
 /** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
 import {
+  type BundleTable,
   type ClusterView,
   type Condition,
   type Fault,
@@ -8,7 +9,6 @@ import {
   isOwnMetric,
   type JournalEvent,
   type KernelFacts,
-  type MessageTable,
   type RedeploymentRecord,
   type RunAction,
   type RunEvent,
@@ -50,8 +50,8 @@ export interface Collector {
   onLog?(slot: string, text: string): void;
   /** Receives the whole history of a workload, when the run ends. */
   onHistory?(history: readonly HistoryEntry[]): void;
-  /** Receives each table of the messages as CSV, when the run ends. */
-  onTable?(name: MessageTable, text: string): void;
+  /** Receives each table of the messages and the observations as CSV, when the run ends. */
+  onTable?(name: BundleTable, text: string): void;
   /** Receives what an interrupted run has measured so far. */
   onInterrupt?(record: RunRecord): void;
 }

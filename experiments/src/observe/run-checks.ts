@@ -1,4 +1,5 @@
 /** The checks that need the observer or the runner. They are here because `verdicts/` must know neither. */
+import type { ProgramData } from '../program-metrics.ts';
 import type { Check } from '../verdicts/checks.ts';
 import type { Audit, Shortage } from './audit.ts';
 import type { Collector, Observer } from './observer.ts';
@@ -7,6 +8,8 @@ import type { Collector, Observer } from './observer.ts';
 export interface RunCheck extends Check {
   /** Called just before the timeline starts. */
   begin?(observer: Observer): void;
+  /** The single events that it has collected, for the metrics of windows. */
+  data?(): ProgramData;
   /** Passes on its data for the bundle, however a run ends after `begin`. */
   save?(collector: Collector): void;
 }

@@ -3,7 +3,7 @@ import { type ComponentChild, h } from 'preact';
 import type { Figure, Row, Table } from './figure.ts';
 import { Axis } from './plots/axis.ts';
 import { STRIP_HEIGHT } from './plots/strips.ts';
-import { TimePlot, timePlotHeight } from './plots/time-plot.ts';
+import { LineSample, TimePlot, timePlotHeight } from './plots/time-plot.ts';
 
 /** A figure with its heading, its legend and its numbers. */
 export function FigureView({ id, title, note, legend, panels, table, numbers }: Figure): ComponentChild {
@@ -11,7 +11,7 @@ export function FigureView({ id, title, note, legend, panels, table, numbers }: 
     const plot = canvas(panel.title ?? title, timePlotHeight(panel), h(TimePlot, panel));
     return h('div', null, panel.title && h('h3', null, panel.title), h('div', { class: 'plot' }, plot));
   });
-  const keys = legend?.map(({ name, colour }) => h('li', null, swatch(colour), name));
+  const keys = legend?.map(({ name, colour, dash }) => h('li', null, swatch(colour, dash), name));
   return h(
     'section',
     { id },
@@ -56,6 +56,7 @@ function canvas(label: string, height: number, plot: ComponentChild): ComponentC
   return h('svg', { width: '100%', height, role: 'img', 'aria-label': label }, plot);
 }
 
-function swatch(background: string): ComponentChild {
-  return h('span', { class: 'swatch', style: { background } });
+function swatch(colour: string, dash?: string): ComponentChild {
+  const size = { width: 28, height: 4 };
+  return h('svg', { class: 'swatch', ...size, 'aria-hidden': true }, h(LineSample, { colour, dash, y: 2 }));
 }

@@ -3,7 +3,7 @@ import type { ComponentChild } from 'preact';
 import type { Estimate } from '../statistics/bootstrap.ts';
 import { formatInterval, formatValue, type Quantity } from '../statistics/format.ts';
 import type { Scale } from './plots/axis.ts';
-import type { TimePlotProps } from './plots/time-plot.ts';
+import type { LineStyle, TimePlotProps } from './plots/time-plot.ts';
 
 export interface Cell {
   readonly text: string;
@@ -35,7 +35,7 @@ export interface Figure {
   readonly title: string;
   /** Explains how to read the figure. */
   readonly note: string;
-  readonly legend?: readonly { readonly name: string; readonly colour: string }[];
+  readonly legend?: readonly LineStyle[];
   readonly panels?: readonly (TimePlotProps & { readonly title?: string })[];
   readonly table?: Table;
   /** The numbers behind the plot. */

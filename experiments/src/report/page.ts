@@ -60,13 +60,17 @@ function Report({ results, summary }: ReportProps): ComponentChild {
   const failedRun = runs.planned === 1 && verdict === 'failed' ? results.variants[0]!.runs[0] : undefined;
   const words = failedRun ? failure : `${failure} ${sentence}`;
   const answer = words.trim().replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
+  const [firstLine, ...laterLines] = answer.split('\n');
   const figures = figuresOf(results, summary);
   const views: ComponentChild[] = figures.map((figure) => h(FigureView, figure));
   // Only these curves are tall enough to stand beside the facts alone. An overview stands above them.
   const beside =
     ['completion', 'messages'].includes(figures[0]?.id ?? '') || summary.overview ? 1 : figures.length;
-  // The figures of messages answer the question, so the rows of the nodes come after them.
-  const leading = figures.findLastIndex(({ id }) => id.startsWith('messages')) + 1;
+  // The rows of the nodes explain a failure, so they come early then. Only the figures of messages explain it better.
+  const leading =
+    runs.passed === runs.planned
+      ? figures.length
+      : figures.findLastIndex(({ id }) => id.startsWith('messages')) + 1;
   const timelines = h(NodeTimelines, results);
   if (leading > 0) views.splice(leading, 0, timelines);
   const warningList = h(
@@ -78,7 +82,17 @@ function Report({ results, summary }: ReportProps): ComponentChild {
     'main',
     null,
     h('h1', null, question),
-    h('div', { class: 'answer' }, badge(verdict, 22), h('p', null, h('b', null, headline), ' ', answer)),
+    h(
+      'div',
+      { class: 'answer' },
+      badge(verdict, 22),
+      h(
+        'div',
+        null,
+        h('p', null, h('b', null, headline), ' ', firstLine),
+        laterLines.map((line) => h('p', null, line)),
+      ),
+    ),
     failedRun ? h(FaultsBefore, failedRun) : warningList,
     leading === 0 && timelines,
     h(Evidence, summary),
@@ -119,9 +133,9 @@ function Evidence({ expectations }: StudySummary): ComponentChild {
   });
 }
 
-function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
+function Tiles({ keyMetrics, labels, variants }: StudySummary): ComponentChild {
   const tiles = keyMetrics.map((metric) => {
-    const { label, ...quantity } = metricNamed(metric);
+    const { label, ...quantity } = metricNamed(metric, labels);
     const { value, note } = variants[0]!.metrics[metric]?.median ?? {};
     return h(
       'li',

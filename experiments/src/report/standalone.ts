@@ -7,7 +7,7 @@ import type { Figure, Table } from './figure.ts';
 import { figuresOf } from './figures/index.ts';
 import { Axis } from './plots/axis.ts';
 import { STRIP_HEIGHT } from './plots/strips.ts';
-import { TimePlot, timePlotHeight } from './plots/time-plot.ts';
+import { LineSample, TimePlot, timePlotHeight } from './plots/time-plot.ts';
 import { PLOT_STYLES, palette } from './styles.ts';
 
 const WIDTH = 920;
@@ -53,12 +53,12 @@ function renderFigure({ title, note, legend = [], panels = [], table }: Figure):
 }
 
 function legendBlocks(legend: NonNullable<Figure['legend']>): Block[] {
-  const step = Math.min(WIDTH, 44 + LETTER_WIDTH * Math.max(0, ...legend.map(({ name }) => name.length)));
+  const step = Math.min(WIDTH, 58 + LETTER_WIDTH * Math.max(0, ...legend.map(({ name }) => name.length)));
   return chunks(legend, Math.floor(WIDTH / step)).map((line) => [
     24,
-    line.map(({ name, colour }, index) => [
-      h('rect', { x: index * step, y: 12, width: 14, height: 4, rx: 2, fill: colour }),
-      label(name, { x: index * step + 21, y: 18, room: step - 21 }),
+    line.map(({ name, colour, dash }, index) => [
+      h(LineSample, { colour, dash, x: index * step, y: 14 }),
+      label(name, { x: index * step + 35, y: 18, room: step - 35 }),
     ]),
   ]);
 }

@@ -5,7 +5,7 @@ import { quantile } from '../statistics/bootstrap.ts';
 import { completionTimes } from '../statistics/completion.ts';
 import { formatEstimate, formatSigned } from '../statistics/format.ts';
 import type { VariantSummary } from '../statistics/summary.ts';
-import { conclusiveRuns } from '../statistics/values.ts';
+import { countedRuns, countsInStudy } from '../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { limitsOf } from './figures/metrics.ts';
 
@@ -32,7 +32,7 @@ export function studyAnswer(
     command: results.command,
     metrics: keyMetrics.map((name) => ({
       name,
-      label: metricNamed(name).label,
+      label: metricNamed(name, summary.labels).label,
       limit: common(plans.map((plan) => common(limitsOf(plan, name)))),
     })),
     downloadLimitMs: common(plans.map(({ expect }) => expect.downloads?.withinMs)),
@@ -71,14 +71,13 @@ function estimatesOf(
   return estimates;
 }
 
-/** The measurements of an inconclusive run cannot be trusted, so it has none. */
-function valuesOf({ verdict, metrics }: RunRecord, names: readonly RunMetricName[]): Record<string, number> {
-  if (verdict === 'inconclusive') return {};
+function valuesOf(run: RunRecord, names: readonly RunMetricName[]): Record<string, number> {
+  const metrics = countsInStudy(run) ? run.metrics : {};
   return Object.fromEntries(names.filter((name) => name in metrics).map((name) => [name, metrics[name]!]));
 }
 
 function curveOf(variant: VariantResults): AnswerVariant['curve'] {
-  const runs = conclusiveRuns(variant);
+  const runs = countedRuns(variant);
   const endMs = Math.max(...runs.map(({ durationMs = 0 }) => durationMs));
   return completionTimes(runs).flatMap(({ share, times }) => {
     const ms = quantile(times, 0.5);

@@ -23,10 +23,20 @@ export const palette: Readonly<Record<string, readonly [light: string, dark: str
 /** The number of variants that colour can tell apart. */
 export const MAX_COLOURS = 6;
 
+/** In this order, neighbours differ in both hue and lightness. */
+const variantOrder = [0, 1, 4, 3, 5, 2];
+/** Lengths of dashes and gaps in pixels. They tell curves apart in grey too. */
+const variantDashes = [undefined, '9 4', '2 4', '10 4 2 4', '5 6', '16 5'];
+
+/** The pattern of a variant's curve, or undefined for a solid line. */
+export function variantDash(index: number, count: number): string | undefined {
+  return count <= MAX_COLOURS ? variantDashes[index] : undefined;
+}
+
 /** The baseline is grey. If the colours are too few, all other variants share one. */
 export function variantColour(index: number, count: number): string {
   if (count === 1) return 'var(--v1)';
-  return `var(--v${count <= MAX_COLOURS || index === 0 ? index : 2})`;
+  return `var(--v${count <= MAX_COLOURS || index === 0 ? variantOrder[index] : 2})`;
 }
 
 const variables = (theme: 0 | 1) =>
@@ -77,6 +87,7 @@ h1 { font-size: 27px; line-height: 1.2; letter-spacing: -.02em }
 h2 { font-size: 15px }
 h3 { font-size: 13px; font-weight: 600 }
 .answer { display: flex; gap: 12px; margin: 14px 0; max-width: 980px; font-size: 17px }
+.answer p + p { margin-top: 6px }
 .answer svg { margin-top: 1px }
 .warnings { border-left: 3px solid var(--doubt); padding-left: 22px; margin-left: 9px; color: var(--soft) }
 .top { display: grid; grid-template-columns: minmax(0, 1fr) 260px; gap: 0 40px }
@@ -96,8 +107,7 @@ pre span { display: inline-block }
 .tiles li { padding: 12px 16px; background: var(--card); border: 1px solid var(--line); border-radius: 10px }
 .tiles b { font-size: 22px; letter-spacing: -.02em }
 .legend { display: flex; flex-wrap: wrap; gap: 2px 18px; margin-top: 8px; font-size: 13px }
-.swatch { display: inline-block; width: 14px; height: 4px; margin-right: 8px; border-radius: 2px;
-  vertical-align: middle }
+.swatch { display: inline-block; margin-right: 8px; vertical-align: middle }
 .panels { display: grid; grid-template-columns: repeat(auto-fit, minmax(198px, 1fr)); gap: 12px 8px;
   margin-top: 10px; align-items: start }
 .plot { padding: 10px 20px 0 44px }

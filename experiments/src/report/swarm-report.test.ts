@@ -11,6 +11,7 @@ const sectionOf = (html: string, id: string) => new RegExp(`<section id="${id}".
 
 function runWith(reach: number, more: Partial<RunRecord> = {}): RunRecord {
   const messages: MessageSummary = {
+    endMs: 60_000,
     withinMs: 10_000,
     measured: 1_000,
     leftOut: { warmUp: 0, open: 0, noAudience: 0 },

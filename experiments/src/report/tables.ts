@@ -9,14 +9,14 @@ import type { StudyResults } from '../study/results.ts';
 import { estimateCell, type Table, valueCell } from './figure.ts';
 
 /** Every metric, with the variants side by side and their differences from the first. */
-export function metricsTable({ variants }: StudySummary): Table {
+export function metricsTable({ variants, labels }: StudySummary): Table {
   return {
     headings: [
       'Metric',
       ...variants.flatMap(({ name }, index) => (index === 0 ? name : [name, 'Difference'])),
     ],
     rows: measuredMetrics(variants).map((metric) => {
-      const { label, ...quantity } = metricNamed(metric);
+      const { label, ...quantity } = metricNamed(metric, labels);
       const cells = variants.flatMap(({ metrics, runs }, index) => {
         const { median, difference, n = runs.planned } = metrics[metric] ?? {};
         const cell = estimateCell(median, quantity);
@@ -32,9 +32,14 @@ export function metricsTable({ variants }: StudySummary): Table {
 }
 
 /** The key metrics of every run, and the reason if it did not pass. */
-export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySummary): Table {
+export function runsTable({ variants }: StudyResults, { keyMetrics, labels }: StudySummary): Table {
   return {
-    headings: ['Variant', 'Seed', ...keyMetrics.map((metric) => metricNamed(metric).label), 'Verdict'],
+    headings: [
+      'Variant',
+      'Seed',
+      ...keyMetrics.map((metric) => metricNamed(metric, labels).label),
+      'Verdict',
+    ],
     rows: variants.flatMap(({ name, runs }) =>
       runs.map((run) => ({
         name,

@@ -1,14 +1,18 @@
 import {
   type ExpectationOutcome,
   isOwnMetric,
+  labelsOf,
+  measuredNames,
   type RunMetricName,
   type RunRecord,
   runMetricNames,
   type ScenarioPlan,
+  windowedName,
+  windowOf,
 } from '@skep/contract';
 import { instanceWarnings } from '../instances.ts';
 import { loadWarnings } from '../load.ts';
-import { worstNodeMetrics } from '../named-metrics.ts';
+import { defaultProgramMetrics, worstNodeMetrics } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
@@ -18,15 +22,7 @@ import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
-import {
-  conclusiveRuns,
-  countRuns,
-  gapsOf,
-  lackOf,
-  metricNamesOf,
-  type RunCounts,
-  valuesOf,
-} from './values.ts';
+import { countedRuns, countRuns, gapsOf, lackOf, metricNamesOf, type RunCounts, valuesOf } from './values.ts';
 
 const ADVISED_RUNS = 10;
 
@@ -41,31 +37,36 @@ export function analyse(results: StudyResults): StudySummary {
   const runs = countRuns(results);
   const comparisons = judgeVariants(results);
   const overview = overviewOf(results, variants);
-  const measure = overview?.rows.map(({ metric }) => metric) ?? baseline.plan.measure;
+  const measure = overview?.rows.map(({ metric }) => metric) ?? measuredNames(baseline.plan);
+  const labels = Object.assign({}, ...results.variants.map(({ plan }) => labelsOf(plan)));
   const measured = measuredMetrics(variants);
-  const failed = results.variants.flatMap(conclusiveRuns).flatMap(failedMetricsOf);
-  const chosen = chooseMetrics({ ...baseline.plan, measure }, measured, failed);
+  const failed = results.variants.flatMap(countedRuns).flatMap(failedMetricsOf);
+  const chosen = chooseMetrics(
+    measure.length > 0 ? measure : defaultMetrics(baseline.plan, failed),
+    measured,
+  );
   const keyMetrics = overview ? chosen : withWorstNodes(chosen, baseline.plan, measured);
   // No single metric answers the question of a study with an overview.
-  const answer = overview ? countOutcomes(comparisons) : answerOf(results, variants, keyMetrics);
+  const answer = overview ? countOutcomes(comparisons) : answerOf(results, { variants, keyMetrics, labels });
   return {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
     failure: describeStudyFailure(results),
     sentence: [answer, ...(overview ? [] : groupSentences(variants))].join(' '),
-    changes: describeChanges(results.variants.flatMap(conclusiveRuns)),
+    changes: describeChanges(results.variants.flatMap(countedRuns)),
     runs,
     keyMetrics,
+    labels,
     variants,
     ...(overview && { overview }),
     expectations: [...comparisons, ...tallyExpectations(results)],
     warnings: [
       ...causeWarnings(results),
       ...gapsOf(results),
-      ...runWarnings(results.variants.flatMap(conclusiveRuns)),
+      ...runWarnings(results.variants.flatMap(countedRuns)),
       ...unfinishedWarning(results),
       ...lossWarning(results),
-      ...unrecordedWarnings(results, measure ?? []),
+      ...unrecordedWarnings(results, measure),
       ...(runs.planned > 1 ? fewRunsWarning(variants, keyMetrics) : []),
     ],
   };
@@ -101,23 +102,24 @@ function summariseMetrics(variant: VariantResults, baseline: VariantResults): Va
   return summaries;
 }
 
-/** The metrics that `failed` come first, unless the scenario has its own list. */
-function chooseMetrics(
-  { measure, expect, workload, messages }: ScenarioPlan,
-  measured: readonly RunMetricName[],
-  failed: readonly string[],
-): RunMetricName[] {
-  const wanted = measure ?? [
+/** The key metrics of a scenario without `measure`. Those that `failed` come first. */
+function defaultMetrics(plan: ScenarioPlan, failed: readonly string[]): string[] {
+  const { expect } = plan;
+  return [
     ...failed,
-    ...(expect.variants ?? []).map(({ metric }) => metric),
-    ...(workload ? ['lost', 'longestOutage', 'acknowledged'] : []),
-    ...(messages ? ['reach', 'delayMedian', 'delayP99', 'duplicates'] : []),
+    ...(expect.variants ?? []).map(windowedName),
+    ...defaultProgramMetrics(plan),
     'downloadMedian',
     'downloadLast',
-    expect.healed && 'healingTime',
-    expect.lastFinisher && 'lastOverBound',
-    ...(expect.metrics ?? []).map(({ metric, fromMs }) => (fromMs === 'lastFault' ? 'recoveryTime' : metric)),
+    ...(expect.healed ? ['healingTime'] : []),
+    ...(expect.lastFinisher ? ['lastOverBound'] : []),
+    ...(expect.metrics ?? []).map((each) =>
+      each.fromMs === 'lastFault' ? 'recoveryTime' : (windowOf(each) ?? each.metric),
+    ),
   ];
+}
+
+function chooseMetrics(wanted: readonly string[], measured: readonly RunMetricName[]): RunMetricName[] {
   const chosen = [...new Set(wanted)].flatMap((name) => measured.filter((other) => other === name));
   if (chosen.length > 0) return chosen;
   const recorded = measured.filter(isOwnMetric).slice(0, 3);
@@ -172,14 +174,14 @@ function countOutcomes(comparisons: readonly ExpectationOutcome[]): string {
 }
 
 function causeWarnings({ variants }: StudyResults): string[] {
-  const causes = variants.flatMap(conclusiveRuns).flatMap(({ cause }) => cause ?? []);
+  const causes = variants.flatMap(countedRuns).flatMap(({ cause }) => cause ?? []);
   return [...Map.groupBy(causes, (cause) => cause)].map(
     ([cause, { length }]) => `${length} ${length === 1 ? 'run' : 'runs'} failed because ${cause}.`,
   );
 }
 
 function unfinishedWarning({ variants }: StudyResults): string[] {
-  const files = variants.flatMap(conclusiveRuns).flatMap(({ downloads }) => downloads);
+  const files = variants.flatMap(countedRuns).flatMap(({ downloads }) => downloads);
   const started = files.reduce((sum, { leeches }) => sum + leeches, 0);
   const open = started - files.reduce((sum, { complete }) => sum + complete, 0);
   return open > 0 ? [`${open} of ${started} downloads did not finish. They count as the slowest.`] : [];
@@ -199,11 +201,17 @@ function lossWarning({ variants }: StudyResults): string[] {
 
 /** Only a run shows which metrics a strategy has, so the check of the scenario cannot find a misspelled one. */
 function unrecordedWarnings({ variants }: StudyResults, wanted: readonly string[]): string[] {
-  const runs = variants.flatMap(conclusiveRuns);
+  const runs = variants.flatMap(countedRuns);
   if (runs.length === 0) return [];
   return wanted
-    .filter((name) => name.includes('.') && !runs.some(({ metrics }) => name in metrics))
-    .map((name) => `No peer recorded ${name}. Check its name in measure.`);
+    .filter((name) => isOwnMetric(name) && !runs.some(({ metrics }) => name in metrics))
+    .map((name) => {
+      const [group, own] = name.split('.');
+      const isObserved = runs.some(({ distributions = {} }) => `${group}.${own}` in distributions);
+      return isObserved
+        ? `${name} has no value, because ${own} is an observation. Use .mean, .count or a percentile such as .p50.`
+        : `No peer recorded ${name}. Check its name in measure.`;
+    });
 }
 
 /** The doubts about these runs that do not change their verdicts. Single runs, studies and hunts show them. */

@@ -4,41 +4,36 @@ import type { StudyResults } from '../study/results.ts';
 import { excludesZero } from './bootstrap.ts';
 import { describeChange, effectsOf } from './effects.ts';
 import { formatInterval, formatName, formatValue, inPoints } from './format.ts';
-import type { VariantSummary } from './summary.ts';
-import { conclusiveRuns, lackOf } from './values.ts';
+import type { StudySummary } from './summary.ts';
+import { countedRuns, lackOf } from './values.ts';
 
 /** With more variants, the answer names only the lowest and the highest. */
 const MAX_NAMED = 4;
 
-/** Reports the key metrics of a single variant, or compares several variants by the first key metric. */
-export function answerOf(
-  results: StudyResults,
-  variants: readonly VariantSummary[],
-  keyMetrics: readonly RunMetricName[],
-): string {
-  if (keyMetrics[0] === undefined) return '';
-  const metric = keyMetrics[0];
+/** The answer covers this many metrics. */
+const MAX_METRICS = 3;
+
+type Findings = Pick<StudySummary, 'variants' | 'keyMetrics' | 'labels'>;
+
+/**
+ * Reports the key metrics of a single variant, or compares several variants. A comparison has a line for each of the
+ * first metrics in `measure`. Without that field, it takes the first key metric.
+ */
+export function answerOf(results: StudyResults, findings: Findings): string {
+  const { variants, keyMetrics, labels } = findings;
   if (variants.length > 1) {
-    const runs = results.variants.flatMap(conclusiveRuns);
+    const count = results.variants[0]!.plan.measure === undefined ? 1 : MAX_METRICS;
+    const runs = results.variants.flatMap(countedRuns);
     // A comparison of zeros says little, so the next metric answers instead.
-    if (metric === 'lost' && runs.every(({ metrics }) => metrics.lost === 0 && !metrics.missing))
-      return `No run lost an acknowledged value. ${answerOf(results, variants, keyMetrics.slice(1))}`.trim();
-    const lacks = variants.flatMap(({ name, metrics: { [metric]: own } }) =>
-      own?.median.note
-        ? `In ${formatName(name)}, ${own.median.note}${own.isComparable ? '' : ', so it is not compared'}.`
-        : [],
-    );
-    const more = lacks.length > MAX_NAMED ? 'The table shows more such variants.' : '';
-    const comparable = results.variants.every((variant) => lackOf(variant, metric).isComparable);
-    const effects = comparable ? effectsOf(results.variants, metric) : [];
-    const answer =
-      effects.length > 0
-        ? listEffects(variants[0]!, metric, effects)
-        : compareVariants(results, variants, metric);
-    return [...lacks.slice(0, MAX_NAMED), more, answer].filter(Boolean).join(' ');
+    const hasNoLoss =
+      keyMetrics[0] === 'lost' && runs.every(({ metrics }) => metrics.lost === 0 && !metrics.missing);
+    const compared = keyMetrics.slice(hasNoLoss ? 1 : 0).slice(0, count);
+    const lines = compared.map((metric, place) => compareBy(metric, results, findings, place === 0));
+    const text = lines.filter(Boolean).join('\n');
+    return hasNoLoss ? `No run lost an acknowledged value. ${text}`.trim() : text;
   }
-  const sentences = keyMetrics.slice(0, 3).map((name, index) => {
-    const { label, ...quantity } = metricNamed(name);
+  const sentences = keyMetrics.slice(0, MAX_METRICS).map((name, index) => {
+    const { label, ...quantity } = metricNamed(name, labels);
     const { median } = variants[0]!.metrics[name]!;
     const interval =
       index === 0 && median.interval ? ` (95 % interval: ${formatInterval(median, quantity)})` : '';
@@ -47,18 +42,46 @@ export function answerOf(
   return sentences.join(' ');
 }
 
-function listEffects({ name, metrics }: VariantSummary, metric: RunMetricName, effects: string[]): string {
-  const { label, ...quantity } = metricNamed(metric);
-  const baseline = `${label}: ${formatValue(metrics[metric]?.median.value, quantity)} for ${formatName(name)}.`;
-  return [baseline, ...effects, 'Each range covers all values of the other parameters.'].join(' ');
+function compareBy(
+  metric: RunMetricName,
+  results: StudyResults,
+  findings: Findings,
+  isFirst: boolean,
+): string {
+  const { variants, labels } = findings;
+  const { label, ...quantity } = metricNamed(metric, labels);
+  const lacks = variants.flatMap(({ name, metrics: { [metric]: own } }) =>
+    own?.median.note
+      ? `In ${formatName(name)}, ${own.median.note}${own.isComparable ? '' : ', so it is not compared'}.`
+      : [],
+  );
+  const gaps = [
+    ...lacks.slice(0, MAX_NAMED),
+    lacks.length > MAX_NAMED && 'The table shows more such variants.',
+  ];
+  const comparable = results.variants.every((variant) => lackOf(variant, metric).isComparable);
+  const effects = comparable ? effectsOf(results.variants, metric) : [];
+  const { name, metrics } = variants[0]!;
+  const sentences =
+    effects.length > 0
+      ? [
+          `${label}: ${formatValue(metrics[metric]?.median.value, quantity)} for ${formatName(name)}.`,
+          ...effects,
+          isFirst && 'Each range covers all values of the other parameters.',
+        ]
+      : [
+          compareVariants(results, findings, metric) ||
+            (lacks.length > 0 && `${label} has no comparable value.`),
+        ];
+  return [...gaps, ...sentences].filter(Boolean).join(' ');
 }
 
 function compareVariants(
   results: StudyResults,
-  variants: readonly VariantSummary[],
+  { variants, labels }: Findings,
   metric: RunMetricName,
 ): string {
-  const { label, ...quantity } = metricNamed(metric);
+  const { label, ...quantity } = metricNamed(metric, labels);
   const measured = variants.flatMap(({ name, metrics }) =>
     metrics[metric]?.isComparable ? [{ name, ...metrics[metric] }] : [],
   );

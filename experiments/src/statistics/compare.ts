@@ -5,14 +5,15 @@ import {
   metricNamed,
   type RunMetricName,
   runMetricNames,
+  splitWindow,
   type Verdict,
 } from '@skep/contract';
-import { namedMetrics } from '../named-metrics.ts';
+import { defaultProgramMetrics, namedMetrics } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
 import { formatValue } from './format.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';
-import { conclusiveRuns, gapsOf, isHealingMetric, lackOf, valuesOf } from './values.ts';
+import { countedRuns, gapsOf, isHealingMetric, lackOf, valuesOf } from './values.ts';
 
 /** The accepted chance that a comparison of equal systems reports any metric of a variant as changed. */
 const FALSE_ALARMS = 0.05;
@@ -90,7 +91,9 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
     return measured.map((each) => testMetric(each, measured.length, options));
   });
   gaps.push(...powerGaps(changes));
-  const recorded = before.variants.flatMap(({ plan }) => namedMetrics(plan)).find(isOwnMetric);
+  const recorded = before.variants
+    .flatMap(({ plan }) => namedMetrics(plan))
+    .find((name) => isOwnMetric(splitWindow(name).metric));
   if (
     recorded !== undefined &&
     options.metrics === undefined &&
@@ -112,10 +115,10 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
   return { verdict, sentence: [sentence + caveat, ...notes].join(' '), ...findings };
 }
 
-/** The metrics that either scenario names. If they name none, the main results of any run. */
+/** The metrics that either scenario names or shows by default. If there are none, the main results of a swarm. */
 function metricsOf({ before, after }: Pair): RunMetricName[] {
   const named = [before.plan, after.plan]
-    .flatMap(namedMetrics)
+    .flatMap((plan) => [...namedMetrics(plan), ...(plan.measure ? [] : defaultProgramMetrics(plan))])
     .filter((name) => metricNamed(name).better !== 'neither');
   return named.length > 0 ? named : ['downloadMedian', 'downloadLast', 'healingTime'];
 }
@@ -174,7 +177,7 @@ function powerGaps(changes: readonly Change[]): string[] {
 
 function isNewFailure({ before, after }: Pair): boolean {
   const fails = ({ runs }: VariantResults) => runs.some(({ verdict }) => verdict === 'failed');
-  return conclusiveRuns(before).length > 0 && !fails(before) && fails(after);
+  return countedRuns(before).length > 0 && !fails(before) && fails(after);
 }
 
 function conclude(

@@ -1,6 +1,6 @@
 /** One table for a study that tries the same choices in several cases, and measures each case differently. */
 
-import { metricNamed } from '@skep/contract';
+import { labelsOf, measuredNames, metricNamed } from '@skep/contract';
 import type { StudyResults } from '../study/results.ts';
 import { formatEstimate } from './format.ts';
 import type { Overview, VariantSummary } from './summary.ts';
@@ -10,10 +10,11 @@ export function overviewOf(
   { variants }: StudyResults,
   summaries: readonly VariantSummary[],
 ): Overview | undefined {
-  const all = variants.map(({ name, plan: { measure = [] } }, index) => ({
+  const all = variants.map(({ name, plan }, index) => ({
     ...summaries[index]!,
     parts: name.split(','),
-    measure,
+    measure: measuredNames(plan),
+    labels: labelsOf(plan),
   }));
   if (all.some(({ parts }) => parts.length !== 2)) return undefined;
   const cases = [...Map.groupBy(all, ({ parts }) => parts[0]).values()];
@@ -28,6 +29,7 @@ export function overviewOf(
       group[0]!.measure.map((metric) => ({
         name: withoutParameter(group[0]!.parts[0]!),
         metric,
+        label: metricNamed(metric, group[0]!.labels).label,
         cells: group.map(({ name, metrics }) => ({ variant: name, median: metrics[metric]?.median })),
       })),
     ),
@@ -38,9 +40,9 @@ export function overviewOf(
 export function overviewText({ parameter, columns, rows }: Overview, format = formatEstimate): string[][] {
   return [
     [parameter, 'metric', ...columns],
-    ...rows.map(({ name, metric, cells }, index) => [
+    ...rows.map(({ name, metric, label, cells }, index) => [
       name === rows[index - 1]?.name ? '' : name,
-      metricNamed(metric).label,
+      label,
       ...cells.map(({ median }) => format(median, metricNamed(metric))),
     ]),
   ];

@@ -3,11 +3,13 @@ import {
   type ExpectationOutcome,
   formatMetric,
   isOwnMetric,
+  labelsOf,
   limitSchema,
   metricNamed,
   type RunRecord,
   type ScenarioPlan,
   type VariantExpectation,
+  windowedName,
 } from '@skep/contract';
 import type { StudyResults } from '../study/results.ts';
 import { describeEnd, describeExpectation } from '../verdicts/conditions.ts';
@@ -19,12 +21,13 @@ import { lackOf, valuesOf } from './values.ts';
 /** Judges `expect.variants`. */
 export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
   return (results.variants[0]!.plan.expect.variants ?? []).map((expected) => {
-    const { metric, of, times, atLeast, atMost } = expected;
+    const { of, times, atLeast, atMost } = expected;
+    const metric = windowedName(expected);
     const limits = Object.entries({ 'at least': atLeast, 'at most': atMost }).flatMap(([words, limit]) =>
       limit === undefined ? [] : `${words} ${limit}`,
     );
     const other = times === undefined ? '' : ` times that of ${formatName(withoutSharedParts(times, of))}`;
-    const expectation = `${metricNamed(metric).label} of ${formatName(of)} is ${limits.join(' and ')}${other}`;
+    const expectation = `${metricNamed(metric, labelsOf(results.variants[0]!.plan)).label} of ${formatName(of)} is ${limits.join(' and ')}${other}`;
     const lacks = results.variants
       .filter(({ name }) => name === of || name === times)
       .map((variant) => ({ name: variant.name, ...lackOf(variant, metric) }));
@@ -50,7 +53,8 @@ function judgeVariant(
   { variants }: StudyResults,
   expected: VariantExpectation,
 ): Omit<ExpectationOutcome, 'expectation'> {
-  const { metric, of, times } = expected;
+  const { of, times } = expected;
+  const metric = windowedName(expected);
   const [atLeast = 0, atMost = Infinity] = [expected.atLeast, expected.atMost].map((limit) =>
     limitSchema(expected).parse(limit),
   );

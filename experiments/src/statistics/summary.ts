@@ -11,13 +11,15 @@ export interface StudySummary {
   readonly headline: string;
   /** The first broken rule of the first failed run. Empty if no run failed. */
   readonly failure: string;
-  /** The answer to the question, in numbers. */
+  /** The answer to the question, in numbers. A comparison of variants has a line for each metric. */
   readonly sentence: string;
   /** What happened to the cluster: "In each run, 3 peers left." Empty if no node died, was replaced or left. */
   readonly changes: string;
   readonly runs: RunCounts;
   /** The metrics that answer the question, most important first. */
   readonly keyMetrics: readonly RunMetricName[];
+  /** The labels in `measure`, by the names of their metrics. */
+  readonly labels: Readonly<Record<string, string>>;
   readonly variants: readonly VariantSummary[];
   readonly overview?: Overview;
   readonly expectations: readonly ExpectationOutcome[];
@@ -53,6 +55,7 @@ export interface Overview {
   readonly rows: readonly {
     readonly name: string;
     readonly metric: RunMetricName;
+    readonly label: string;
     readonly cells: readonly { readonly variant: string; readonly median: Estimate | undefined }[];
   }[];
 }

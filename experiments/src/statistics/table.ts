@@ -3,13 +3,13 @@ import { studyFiles } from '@skep/contract';
 import type { PlannedRun } from '../study/plan.ts';
 import type { FinishedRun } from '../study/results.ts';
 import { describeLateActions } from '../timeline/action-log.ts';
-import { coverageOf, metricNamesOf, metricOf } from './values.ts';
+import { countsInStudy, coverageOf, metricNamesOf, metricOf } from './values.ts';
 
 type Cell = string | number | boolean | null;
 export type Row = Readonly<Record<string, Cell>>;
 
 /**
- * All rows have the same columns. A missing value is `null`, and so is any metric of an inconclusive run. An
+ * All rows have the same columns. A missing value is `null`, and so is any metric of a run that does not count. An
  * unfinished time is `Infinity`, because pandas would skip an empty cell and make the variant look faster.
  */
 export function rowsOf(finished: readonly FinishedRun[]): Row[] {
@@ -21,7 +21,7 @@ export function rowsOf(finished: readonly FinishedRun[]): Row[] {
   const partial = [...new Set(finished.flatMap(({ record }) => Object.keys(record.coverage ?? {})))];
   const hasLateActions = finished.some(({ record }) => describeLateActions(record) !== undefined);
   return finished.map(({ run, record }) => {
-    const counts = record.verdict !== 'inconclusive';
+    const counts = countsInStudy(record);
     const head = { run: run.number, variant: run.variant.name };
     const tail = {
       repeat: run.repeat,

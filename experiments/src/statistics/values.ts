@@ -1,11 +1,12 @@
 /** Reads metrics from runs, and says which runs the numbers leave out. */
 import {
+  isMessageMetric,
   isOwnMetric,
-  messageMetrics,
   parseGroupMetric,
   type RunMetricName,
   type RunRecord,
   runMetricNames,
+  splitWindow,
 } from '@skep/contract';
 import { withoutExtreme } from '../named-metrics.ts';
 import type { StudyResults, VariantResults } from '../study/results.ts';
@@ -33,22 +34,25 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
 function endedWithout(run: RunRecord, metric: RunMetricName): boolean {
   const { group, figure } = parseGroupMetric(metric) ?? {};
   if (figure === 'Download') return Boolean(run.groups?.find(({ name }) => name === group)?.downloads);
-  if (Object.hasOwn(messageMetrics, metric))
-    return metric !== 'duplicates' && Boolean(run.messages?.measured);
+  const plain = splitWindow(metric).metric;
+  // The reach has a value whenever there is a message to measure.
+  if (isMessageMetric(plain)) return plain !== 'duplicates' && metric.replace(plain, 'reach') in run.metrics;
   return isUnfinished[metric]?.(run) === true;
 }
 
-/** The metrics that these runs can have: those of the catalogue, and then those of their groups. */
+/** The metrics that these runs can have: those of the catalogue, and then those of their groups and their windows. */
 export function metricNamesOf(runs: readonly RunRecord[]): RunMetricName[] {
   const ofGroups = runs.flatMap(({ groups = [], metrics, coverage }) => [
     ...groups.map(({ name }) => `${name}Download`),
-    ...Object.keys({ ...metrics, ...coverage }).filter(parseGroupMetric),
+    ...Object.keys({ ...metrics, ...coverage }).filter(
+      (name) => parseGroupMetric(name) ?? splitWindow(name).window,
+    ),
   ]);
   return [...runMetricNames, ...new Set(ofGroups as RunMetricName[])];
 }
 
 export const isHealingMetric = (metric: RunMetricName): boolean =>
-  !parseGroupMetric(metric) && /heal/i.test(metric);
+  !parseGroupMetric(splitWindow(metric).metric) && /heal/i.test(metric);
 
 /** True if the run ended during a healing, because its scenario does not measure the healing. */
 function wasNotAwaited(run: RunRecord, metric: RunMetricName): boolean {
@@ -62,14 +66,24 @@ export function metricOf(run: RunRecord, metric: RunMetricName): number | undefi
   return run.metrics[metric] ?? (endedWithout(run, metric) ? Infinity : undefined);
 }
 
-/** The runs whose measurements can be trusted. They include the failed runs. */
-export function conclusiveRuns({ runs }: VariantResults): RunRecord[] {
-  return runs.filter(({ verdict }) => verdict !== 'inconclusive');
+/**
+ * Whether the measurements of a run can be trusted. That holds for a failed run too. A run in which no message arrived is
+ * inconclusive, because its program may not print its lines. But leaving it out would hide a study's worst runs.
+ */
+export function countsInStudy({ verdict, expectations }: RunRecord): boolean {
+  const hasNoDelivery = expectations.some(
+    ({ reason }) => reason?.kind === 'messages' && reason.problem === 'none-received',
+  );
+  return verdict !== 'inconclusive' || hasNoDelivery;
 }
 
-/** One value for each conclusive run to which the metric applies. */
+export function countedRuns({ runs }: VariantResults): RunRecord[] {
+  return runs.filter(countsInStudy);
+}
+
+/** One value for each counted run to which the metric applies. */
 export function valuesOf(variant: VariantResults, metric: RunMetricName): number[] {
-  const runs = conclusiveRuns(variant);
+  const runs = countedRuns(variant);
   // The remaining values would be those of the fastest healings, so their median would be too low.
   if (runs.some((run) => wasNotAwaited(run, metric))) return [];
   return runs.flatMap((run) => metricOf(run, metric) ?? []);
@@ -82,20 +96,21 @@ export function coverageOf({ coverage }: RunRecord, metric: string): string | un
 }
 
 /**
- * Rule 5 of docs/reference/verdicts.md. `note` says which nodes and runs lack the metric of a program or a
- * strategy. They may be the slowest ones, so the variant is comparable only if the scenario explains the lack.
+ * Rule 5 of docs/reference/verdicts.md. `note` says which nodes and runs lack the metric of a program, a
+ * strategy or a window. They may be the slowest ones, so the variant is comparable only if the scenario explains the lack.
  */
 export function lackOf(variant: VariantResults, metric: RunMetricName) {
-  const runs = isOwnMetric(metric) ? conclusiveRuns(variant) : [];
+  const { metric: plain, window } = splitWindow(metric);
+  const runs = isOwnMetric(metric) || window ? countedRuns(variant) : [];
   const gaps = runs.flatMap((run) => (run.coverage?.[metric] ? { run, ...run.coverage[metric] } : []));
   const [worst] = gaps.sort((one, other) => one.withValue / one.nodes - other.withValue / other.nodes);
   const isAlike = new Set(runs.map((run) => coverageOf(run, metric))).size === 1;
-  const measured = runs.filter(({ metrics }) => metric in metrics).length;
+  const measured = runs.filter((run) => metricOf(run, metric) !== undefined).length;
   const notes = [
     worst && `${coverageOf(worst.run, metric)}${isAlike ? '' : ' in the worst run'}`,
     measured < runs.length && !(worst && isAlike) && `${measured} of ${runs.length} runs had a value`,
   ];
-  const names = [metric, withoutExtreme(metric)];
+  const names = [plain, withoutExtreme(plain)];
   const isExplained =
     variant.plan.expect.metrics?.some((each) => names.includes(each.metric) && each.missing === 'ignore') ||
     gaps.every(({ withValue, nodes, skipped = 0 }) => withValue + skipped === nodes);
@@ -118,16 +133,26 @@ export function countRuns({ variants, repeats }: Pick<StudyResults, 'variants' |
 
 /** Warnings about missing and inconclusive runs. */
 export function gapsOf(results: StudyResults): string[] {
-  const { planned, missing, inconclusive } = countRuns(results);
+  const { planned, missing } = countRuns(results);
   const are = (count: number) =>
     planned === 1 ? 'The run is' : `${count} of ${planned} runs ${count === 1 ? 'is' : 'are'}`;
   const gaps: string[] = [];
   if (missing > 0)
     gaps.push(`${are(missing)} missing. If the study has stopped, continue it or merge its shards.`);
-  const first = results.variants.flatMap(({ runs }) => runs).find((run) => run.verdict === 'inconclusive');
-  if (first !== undefined) {
-    const reason = first.problem ?? 'no expectation could be judged';
-    gaps.push(`${are(inconclusive)} inconclusive and not in the statistics. Seed ${first.seed}: ${reason}`);
+  const inconclusive = results.variants
+    .flatMap(({ runs }) => runs)
+    .filter((run) => run.verdict === 'inconclusive');
+  const [kept, leftOut] = [
+    inconclusive.filter(countsInStudy),
+    inconclusive.filter((run) => !countsInStudy(run)),
+  ];
+  if (leftOut[0] !== undefined) {
+    const { seed, problem = 'no expectation could be judged' } = leftOut[0];
+    gaps.push(`${are(leftOut.length)} inconclusive and not in the statistics. Seed ${seed}: ${problem}`);
   }
+  if (kept.length > 0)
+    gaps.push(
+      `${are(kept.length)} inconclusive, because no message arrived. The statistics count a reach of 0.`,
+    );
   return gaps;
 }

@@ -20,6 +20,8 @@ export interface Check {
   isWorking?(): boolean;
   /** Whether it has all that it needs. The run goes on until that holds for all checks, or until its limit. */
   isDecided(observations: Observations): boolean;
+  /** Fetches its last data. Called once, when the run has reached its end, its limit or a failure. */
+  finish?(): Promise<void>;
   /** Its outcomes for a run that has reached its end or its limit. */
   outcomes(observations: Observations): ExpectationOutcome[];
   /** Its outcomes for any other run. Only a violation that nothing later could have undone is a failure. */
@@ -32,6 +34,8 @@ export interface Check {
   violations?(): Readonly<RunRecord['violations']>;
   /** Its figures so far, for expectations and for the record. */
   metrics?(): RunRecord['metrics'];
+  /** Why one of those figures may look better than it is, or undefined. */
+  doubtAbout?(metric: string): string | undefined;
   /** Its own fields of the run's record. */
   record?(): Partial<RunRecord>;
   /** Observations that do not change the verdict. */

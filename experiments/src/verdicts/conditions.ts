@@ -6,6 +6,7 @@ import {
   judgesWholeRun,
   type MetricExpectation,
   metricNamed,
+  windowOf,
 } from '@skep/contract';
 
 type Bounds = { readonly atLeast?: number | undefined; readonly atMost?: number | undefined };
@@ -51,7 +52,8 @@ const phrases = { always: 'at all times', never: 'at no time', atEnd: 'at the en
 export function describeExpectation(plan: MetricExpectation, name?: string): string {
   const { withinMs, holds = 'atEnd', fromMs } = plan;
   const words = [describeCondition(plan, name)];
-  if (!judgesWholeRun(plan))
+  const coversWindow = fromMs !== undefined && windowOf(plan) !== undefined;
+  if (!judgesWholeRun(plan) && !coversWindow)
     words.push(withinMs === undefined ? phrases[holds] : `within ${formatTime(withinMs)}`);
   if (fromMs !== undefined)
     words.push(fromMs === 'lastFault' ? 'of the last fault’s end' : `from ${formatTime(fromMs)}`);

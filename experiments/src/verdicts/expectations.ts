@@ -21,14 +21,16 @@ import {
   type RunnerName,
   type RunRecord,
   type Verdict,
+  type WindowedMetric,
+  windowOf,
 } from '@skep/contract';
 import { describeEnd, describeExpectation, mustAlwaysHold } from './conditions.ts';
 import { Growth } from './growth.ts';
 import { History } from './history.ts';
 import { judge, type RunProgress } from './judge.ts';
-import { judgeNumber } from './moment.ts';
-import type { Sample } from './readings.ts';
-import { describeFinding, invariantOutcome, type Judgement, undecided } from './reasons.ts';
+import { findBreach, inBounds, judgeNumber } from './moment.ts';
+import { type Sample, usesObservations } from './readings.ts';
+import { describeFinding, invariantOutcome, type Judgement, named, undecided } from './reasons.ts';
 
 /** The downloads of one file. `DownloadTracker` explains the fields. */
 interface Downloads {
@@ -42,7 +44,21 @@ interface Downloads {
   summary(): DownloadSummary;
 }
 
+/** A metric that Skep has computed from single messages or observations. */
+export interface ComputedMetric {
+  /** Infinity for a time that was not reached. Absent if the data is `empty` or `incomplete`. */
+  readonly value?: number;
+  readonly gap?: { readonly kind: 'empty' | 'incomplete'; readonly reason: string };
+  /** For observations: their number, the nodes that printed them, and those that were ready but printed none. */
+  readonly observations?: number;
+  readonly nodes?: { readonly withValue: number; readonly lacking: readonly string[] };
+}
+
 export interface Observations extends RunProgress {
+  /** The value of a metric for a window. */
+  readonly windowed: (name: WindowedMetric) => ComputedMetric;
+  /** Why a metric of the whole run may look better than it is, or undefined. */
+  readonly doubtAbout: (name: string) => string | undefined;
   readonly runMetrics: () => RunRecord['metrics'];
   /** The actions of the timeline so far. */
   readonly actions?: () => readonly ActionRecord[];
@@ -153,11 +169,11 @@ function metricInBounds(plan: MetricExpectation, reportIntervalMs: number): Expe
     const detail = `${describeFinding(name, judgement)}, expected ${name} ${expected}${describeEnd(plan)}`;
     return { ...judgement, detail, expected };
   };
+  const window = windowOf(plan);
   // A figure of the whole run, such as `downloadMedian`, has no samples and therefore no history.
   if (isRunMetric(name) && !isOwnMetric(name)) {
-    const evaluate = ({ isSettled, runMetrics }: Observations) =>
-      inWords(isSettled ? judgeNumber(plan, runMetrics()[name]) : undecided('window-open'));
-    return { name, evaluate };
+    const judgeFigure = window === undefined ? judgeWholeRun : judgeWindow;
+    return { name, evaluate: (observations) => inWords(judgeFigure(plan, observations)) };
   }
   if (plan.grows) {
     const growth = new Growth(plan, reportIntervalMs);
@@ -169,12 +185,46 @@ function metricInBounds(plan: MetricExpectation, reportIntervalMs: number): Expe
     };
   }
   const history = new History(plan, reportIntervalMs);
+  // Only the samples show whether a `.mean` is one of observations.
+  let isObserved = false;
+  const judgeOwn = (observations: Observations): Judgement => {
+    if (isObserved && window !== undefined) return judgeWindow(plan, observations);
+    if (isObserved && plan.fromMs)
+      return missingData('not-judged', 'for observations, from must be a time, without within, holds or of');
+    return judge(history, observations);
+  };
   return {
     name,
     isConstant: mustAlwaysHold(plan),
-    sample: (sample) => history.add(sample),
-    evaluate: (observations) => inWords(judge(history, observations)),
+    sample(sample) {
+      isObserved ||= sample.readingsOf(plan).some((reading) => usesObservations(name, reading));
+      history.add(sample);
+    },
+    evaluate: (observations) => inWords(judgeOwn(observations)),
   };
+}
+
+function missingData(outcome: 'failed' | 'not-judged', message: string): Judgement {
+  return { outcome, reason: { kind: 'missing-data', message } };
+}
+
+function judgeWholeRun(plan: MetricExpectation, observations: Observations): Judgement {
+  if (!observations.isSettled) return undecided('window-open');
+  const judgement = judgeNumber(plan, observations.runMetrics()[plan.metric]);
+  const doubt = judgement.outcome === 'passed' ? observations.doubtAbout(plan.metric) : undefined;
+  return doubt === undefined ? judgement : missingData('not-judged', doubt);
+}
+
+/** An empty window fails by rule 2. An incomplete one says nothing about the program. */
+function judgeWindow(plan: MetricExpectation, { isSettled, windowed }: Observations): Judgement {
+  if (!isSettled) return undecided('window-open');
+  const { value, gap, observations, nodes } = windowed(windowOf(plan)!);
+  if (gap !== undefined) return missingData(gap.kind === 'empty' ? 'failed' : 'not-judged', gap.reason);
+  if (value === Infinity) return judgeNumber(plan, undefined);
+  if (nodes !== undefined && nodes.lacking.length > 0 && plan.missing !== 'ignore')
+    return missingData('failed', `${named(nodes.lacking)} observed nothing in the window`);
+  const values = [{ value: value!, observations }];
+  return findBreach(plan, values) ?? inBounds(values);
 }
 
 function downloadsComplete({ withinMs, share }: { withinMs: number; share: number }): Expectation {

@@ -4,7 +4,7 @@
  */
 import { isOwnMetric, isTrafficMetric, isUsageMetric, type MetricExpectation } from '@skep/contract';
 import { failure } from './moment.ts';
-import { isPresent, partsOf, type Reading, type Sample } from './readings.ts';
+import { isPresent, partsOf, type Reading, type Sample, usesObservations } from './readings.ts';
 import { doubt, type Judgement } from './reasons.ts';
 
 /** How long a value counts as current. */
@@ -89,12 +89,14 @@ export class Expiry {
   }
 
   /** Infinity for a value that cannot expire. */
-  #printedAtMs({ life, printedAtMs, metricsAtMs }: Reading): number {
+  #printedAtMs(reading: Reading): number {
+    const { life, printedAtMs, metricsAtMs } = reading;
     const { metric, missing } = this.#plan;
-    const { name, percent } = partsOf(metric);
-    const isMeasuredBySkep = isTrafficMetric(name) || (isUsageMetric(name) && !percent);
+    const { name } = partsOf(metric);
+    const isObserved = usesObservations(metric, reading);
+    const isMeasuredBySkep = isTrafficMetric(name) || (isUsageMetric(name) && !isObserved);
     if (!isOwnMetric(metric) || isMeasuredBySkep || missing === 'ignore') return Infinity;
     // A program that has finished must have printed its final metrics. Observations do not count for that.
-    return (life === 'finished' && !percent ? metricsAtMs : printedAtMs) ?? Infinity;
+    return (life === 'finished' && !isObserved ? metricsAtMs : printedAtMs) ?? Infinity;
   }
 }

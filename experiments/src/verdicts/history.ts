@@ -10,6 +10,7 @@ import { failure, findBreach, findSilence, judgeMoment } from './moment.ts';
 import {
   type Change,
   combine,
+  countedIn,
   isPresent,
   isText,
   partsOf,
@@ -164,7 +165,7 @@ export class History {
 
   #checkValues(readings: readonly Reading[], atMs: number): void {
     const { plan } = this;
-    const values = combine(plan.metric, valuesIn(plan.metric, readings.filter(isPresent)));
+    const values = combine(plan.metric, valuesIn(plan.metric, countedIn(plan.metric, readings)));
     // An average allows single values outside of the bounds, but no texts.
     const bounded = plan.holds === 'onAverage' ? values.filter(isText) : values;
     const silence = findSilence(readings, atMs);

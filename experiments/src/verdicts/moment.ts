@@ -10,6 +10,7 @@ import {
   isPresent,
   partsOf,
   type Reading,
+  usesObservations,
   type Value,
   valueIn,
   valuesIn,
@@ -60,7 +61,7 @@ export function findLack(
 ): Judgement | undefined {
   const isTolerated = lacking.length === 0 || plan.missing === 'ignore';
   if (lacking.length < counted.length && isTolerated) return undefined;
-  const { group, name, percent } = partsOf(plan.metric);
+  const { group, name } = partsOf(plan.metric);
   const names = new Set(
     all.flatMap(({ values, observed = {} }) => [
       ...Object.keys(values),
@@ -68,7 +69,8 @@ export function findLack(
     ]),
   );
   // If no node has this name, it is probably misspelled. The names that exist then help the user.
-  const isKnown = names.size === 0 || names.has(percent ? `${name}.p50` : name);
+  const isObserved = all.some((each) => usesObservations(plan.metric, each));
+  const isKnown = names.size === 0 || names.has(isObserved ? `${name}.p50` : name);
   const otherMetrics = isKnown ? undefined : [...names].map((each) => `${group}.${each}`);
   return failure({ kind: 'no-value', slots: slotsOf(lacking), atMs, otherMetrics }, lacking[0]?.slot);
 }

@@ -5,8 +5,10 @@
 import {
   type FaultRecord,
   isOwnMetric,
+  isTrafficMetric,
   type MetricExpectation,
   type MetricName,
+  mayUseObservations,
   OBSERVATION_SCALE,
   type OwnMetric,
   type OwnValue,
@@ -35,6 +37,9 @@ export interface Reading {
   readonly observed?: Readonly<Record<string, string>> | undefined;
 }
 
+/** The part of a reading that a summary needs. */
+export type LastReading = Pick<Reading, 'slot' | 'life' | 'values' | 'observed'>;
+
 /** A node's value from this time on. `value` is absent if the node has lost it. See the event `metric-crossed`. */
 export interface Change {
   readonly slot: string;
@@ -59,8 +64,12 @@ export interface Sample {
 export interface Value {
   readonly slot?: string | undefined;
   readonly value: OwnValue;
-  /** Set for a percentile. */
+  /** True if `value` is a node's encoded histogram. */
+  readonly isHistogram?: boolean;
+  /** For a combination of observations: their number. */
   readonly observations?: number;
+  /** For `.distinct`: the most common values, each with its nodes. */
+  readonly byValue?: { value: OwnValue; slots: string[] }[];
 }
 
 /** A metric of the whole cluster already combines its nodes, so it counts as a mean over its single reading. */
@@ -68,21 +77,29 @@ export function partsOf(metric: MetricName) {
   return parseOwnMetric(isOwnMetric(metric) ? metric : `cluster.${metric}.mean`);
 }
 
-export const isPresent = ({ life }: Reading) => life === 'running' || life === 'finished';
+export const isPresent = ({ life }: LastReading) => life === 'running' || life === 'finished';
 export const isText = ({ value }: Value) => typeof value === 'string';
+const MAX_DISTINCT_SHOWN = 5;
 
-/** For a percentile, the value is the node's encoded histogram. */
-export function valueIn(metric: MetricName, { values, observed = {} }: Reading): OwnValue | undefined {
-  const { name, percent } = partsOf(metric);
-  const source = percent ? observed : values;
+/** Whether the metric combines this node's observations. `.mean` does so if the node has observed that name. */
+export function usesObservations(metric: MetricName, { observed = {} }: Pick<Reading, 'observed'>): boolean {
+  const { name, combination } = partsOf(metric);
+  return mayUseObservations(metric) && (combination !== 'mean' || Object.hasOwn(observed, name));
+}
+
+/** For observations, the value is the node's encoded histogram. */
+export function valueIn(metric: MetricName, reading: LastReading): OwnValue | undefined {
+  const { name } = partsOf(metric);
+  const source = (usesObservations(metric, reading) ? reading.observed : reading.values) ?? {};
   return Object.hasOwn(source, name) ? source[name] : undefined;
 }
 
 /** Leaves out the nodes without a value. */
-export function valuesIn(metric: MetricName, readings: readonly Reading[]): Value[] {
+export function valuesIn(metric: MetricName, readings: readonly LastReading[]): Value[] {
   return readings.flatMap((reading) => {
     const value = valueIn(metric, reading);
-    return value === undefined ? [] : { slot: reading.slot, value };
+    if (value === undefined) return [];
+    return { slot: reading.slot, value, ...(usesObservations(metric, reading) && { isHistogram: true }) };
   });
 }
 
@@ -90,12 +107,19 @@ export function valuesIn(metric: MetricName, readings: readonly Reading[]): Valu
 export function combine(metric: MetricName, nodes: readonly Value[]): readonly Value[] {
   const { combination, percent } = partsOf(metric);
   if (combination === undefined || nodes.length === 0) return nodes;
-  if (percent) {
-    const { at, count } = mergeHistograms(nodes);
-    return [{ value: at(percent), observations: count }];
+  const histograms = nodes.filter(({ isHistogram }) => isHistogram);
+  if (histograms.length > 0) {
+    const { at, mean, count } = mergeHistograms(histograms);
+    if (combination === 'count') return [{ value: count }];
+    return [{ value: percent === undefined ? mean : at(percent), observations: count }];
+  }
+  if (combination === 'distinct') {
+    const byValue = [...Map.groupBy(nodes, ({ value }) => value)]
+      .map(([value, same]) => ({ value, slots: same.map(({ slot }) => slot!) }))
+      .sort((one, other) => other.slots.length - one.slots.length);
+    return [{ value: byValue.length, byValue: byValue.slice(0, MAX_DISTINCT_SHOWN) }];
   }
   const values = nodes.map(({ value }) => value);
-  if (combination === 'distinct') return [{ value: new Set(values).size }];
   // A text cannot be combined. Returning it makes the expectation fail with the name of its node.
   if (!values.every((value) => typeof value === 'number')) return nodes.filter(isText);
   const sum = values.reduce((total, value) => total + value);
@@ -116,8 +140,10 @@ function median(values: readonly number[]): number {
 function mergeHistograms(nodes: readonly Value[]) {
   const all = build({ numberOfSignificantValueDigits: 2 });
   let largest = 0;
+  let total = 0;
   for (const { value } of nodes) {
-    const [max, histogram] = String(value).split(' ');
+    const [max, sum, histogram] = String(value).split(' ');
+    total += Number(sum);
     largest = Math.max(largest, Number(max));
     all.add(decodeFromCompressedBase64(histogram!));
   }
@@ -126,18 +152,28 @@ function mergeHistograms(nodes: readonly Value[]) {
   const upperEdge = (percent: number) => all.getValueAtPercentile(Math.max(percent, Number.EPSILON));
   return {
     count: all.totalCount,
+    mean: total / all.totalCount / OBSERVATION_SCALE,
     at: (percent: number) => Math.min(upperEdge(percent), largest) / OBSERVATION_SCALE,
   };
 }
 
-/** Rule 3: the nodes that count in an expectation. Observations are past events, so they count for every node. */
-export function countedIn(metric: MetricName, readings: readonly Reading[]): Reading[] {
-  const { percent } = partsOf(metric);
-  return readings.filter((each) => isPresent(each) || (percent && valueIn(metric, each) !== undefined));
+/** The number of observations in a node's encoded histogram. */
+export const observationCount = (value: string): number => mergeHistograms([{ value }]).count;
+
+/**
+ * Rule 3: the nodes that count in an expectation. Observations, processor time and traffic lie in the past. They also
+ * count for a node that is down or has left, or losing a node would lower a total.
+ */
+export function countedIn<T extends LastReading>(metric: MetricName, readings: readonly T[]): T[] {
+  const { name, combination } = partsOf(metric);
+  const isTotal = combination === 'sum' && (name === 'cpuMs' || isTrafficMetric(name));
+  const hasPastValue = (each: T) =>
+    (isTotal || usesObservations(metric, each)) && valueIn(metric, each) !== undefined;
+  return readings.filter((each) => isPresent(each) || hasPastValue(each));
 }
 
 /** Rule 5: a metric's value for a whole run, and how many nodes are behind it. Without a combination, the median. */
-export function summaryOf(metric: OwnMetric, readings: readonly Reading[]) {
+export function summaryOf(metric: OwnMetric, readings: readonly LastReading[]) {
   // A table also has the last values of the nodes that have left. They would only distort a comparison of the nodes.
   const keepsLeft = partsOf(metric).combination !== 'distinct';
   const inExpectations = countedIn(metric, readings);

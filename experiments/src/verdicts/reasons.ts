@@ -71,7 +71,7 @@ function describeReason(name: string, reason: Reason): string {
         typeof value === 'number'
           ? show(value)
           : `the text ${JSON.stringify(value)} (only .distinct takes texts)`;
-      return `${shown}${basedOn(reason.observations)}${slot ? ` on ${slot}` : ''}${at(atMs)}`;
+      return `${shown}${basedOn(reason.observations)}${slot ? ` on ${slot}` : ''}${at(atMs)}${listValues(reason)}`;
     }
     case 'no-value': {
       const { slots, forMs, otherMetrics, atMs } = reason;
@@ -96,6 +96,7 @@ function describeReason(name: string, reason: Reason): string {
       return describeUnknown(reason);
     case 'workload':
     case 'messages':
+    case 'missing-data':
     case 'program':
       return reason.message;
     case 'assertion':
@@ -103,6 +104,14 @@ function describeReason(name: string, reason: Reason): string {
     case 'invariant':
       return `${reason.invariant}: ${reason.detail}`;
   }
+}
+
+/** For `.distinct`, for example ` (41 on store-1, store-2; 40 on store-3)`. */
+function listValues({ value: count, byValue }: Extract<Reason, { kind: 'wrong-value' }>): string {
+  if (byValue === undefined) return '';
+  const parts = byValue.map(({ value, slots }) => `${JSON.stringify(value)} on ${named(slots)}`);
+  const more = Number(count) - byValue.length;
+  return ` (${parts.join('; ')}${more > 0 ? `; and ${more} more` : ''})`;
 }
 
 function describeOldValue(reason: Extract<Reason, { kind: 'old-value' }>): string {

@@ -1,22 +1,24 @@
 import type { Clock } from '@skep/host';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ProgramOutput, sumOfSeries } from './output.ts';
 import { userCommand } from './user-command.ts';
 
 function open(now = () => 0) {
   const seen = { lines: [] as string[], events: [] as string[], problems: [] as string[] };
+  const onBuffered = vi.fn();
   const output = new ProgramOutput({ now } as Clock, {
     onPrinted: () => undefined,
     onMetrics: () => undefined,
     onTags: (tags) => ('wrong' in tags ? 'Print other tags' : undefined),
     onObservation: () => true,
     onMessage: () => undefined,
+    onBuffered,
     onLine: (line) => seen.lines.push(line),
     onEvent: (message) => seen.events.push(message),
     onProblem: (problem) => seen.problems.push(problem),
   });
   const print = (chunk: string) => output.take(new TextEncoder().encode(chunk), 'stdout');
-  return { seen, output, print };
+  return { seen, output, print, onBuffered };
 }
 
 function read(...chunks: string[]) {
@@ -39,6 +41,25 @@ it('tells metrics and events from the log, even across chunks', () => {
     problems: [],
     metrics: { a: 1 },
   });
+});
+
+it.each([
+  ['stdout', '{"level":"info","msg":"traffic","sent":"1.2 MB"}'],
+  ['stderr', '{"sent":"1.2 MB","received":"3.4 MB","peer":"a"}'],
+] as const)('logs a JSON line on %s that has a field named sent', (stream, line) => {
+  const { seen, output } = open();
+  output.take(new TextEncoder().encode(`${line}\n`), stream);
+  expect(seen).toMatchObject({ lines: [line], problems: [] });
+});
+
+it.each([
+  ['a block that ends inside a line', '{"received":"a"}\n'.repeat(300).slice(0, 4_096), true],
+  ['a burst of whole lines', '{"received":"a"}\n'.repeat(300), false],
+  ['a block of the log', 'a line of the log\n'.repeat(300).slice(0, 4_096), false],
+])('tells whether %s comes from a buffer', (_, chunk, isBuffered) => {
+  const { print, onBuffered } = open();
+  print(chunk);
+  expect(onBuffered).toHaveBeenCalledTimes(Number(isBuffered));
 });
 
 it('reports a message that landed inside a log line, but not a log line that quotes one', () => {

@@ -26,7 +26,13 @@ const SCRAPE_PART_LENGTH = 2 ** 17;
 const fields = ['metrics', 'observe', 'event', 'tags'];
 /** A message that directly follows other text. A log that quotes one has a space, `=` or `:` before it. */
 const messageInsideLog = /[^\s=:]\{\s*"(sent|received)"\s*:\s*"[^{}]*\}$/;
+/** A JSON line with one of these fields comes from a logging library. */
+const logFields = ['level', 'severity', 'msg', 'message', 'logger', 'time', 'timestamp', 'ts'];
+/** C's stdio and Go's bufio write whole blocks. A read of `maxBytes` may instead have been cut by its own limit. */
+const buffering = { blockBytes: 4_096, maxBytes: 65_536, quietMs: 250 };
 const logEnd = { lines: 15, characters: 1_400 };
+
+type StreamName = 'stdout' | 'stderr';
 
 /** Takes the JSON lines that both a program and a script can print. */
 export interface RecordListener {
@@ -44,6 +50,8 @@ export interface OutputListener extends RecordListener {
   onPrinted?(line: string): void;
   /** Receives the lines that belong in the log. Without it, such lines have no limit. */
   onLine?(line: string): void;
+  /** Called if JSON lines seem to have waited in a buffer. */
+  onBuffered?(): void;
   /** Called after each line that sets or removes metrics. */
   onMetrics(): void;
   /** `problem` continues the sentence "The program …". No calls follow. */
@@ -59,11 +67,12 @@ export class ProgramOutput {
   readonly #records: TokenBucket;
   readonly #events: TokenBucket;
   readonly #streams = {
-    stdout: { decoder: new TextDecoder(), rest: '' },
-    stderr: { decoder: new TextDecoder(), rest: '' },
+    stdout: { decoder: new TextDecoder(), rest: '', readAtMs: -Infinity },
+    stderr: { decoder: new TextDecoder(), rest: '', readAtMs: -Infinity },
   };
   readonly #crash = new CrashReason();
   #hasProblem = false;
+  #recordCount = 0;
 
   constructor(clock: Clock, listener: OutputListener) {
     this.#clock = clock;
@@ -73,19 +82,29 @@ export class ProgramOutput {
     this.#events = new TokenBucket(eventLimit, clock.now());
   }
 
-  take(chunk: Uint8Array, name: 'stdout' | 'stderr'): void {
+  take(chunk: Uint8Array, name: StreamName): void {
     const stream = this.#streams[name];
     if (this.#hasProblem) return;
     const lines = (stream.rest + stream.decoder.decode(chunk, { stream: true })).split(/\r?\n/);
     // The last line is not complete yet. It waits for its end, unless it is already too long.
     const mayWait = lines.at(-1)!.length <= MAX_LINE_LENGTH;
     stream.rest = mayWait ? lines.pop()! : '';
-    for (const line of lines) this.#read(line);
+    const recordsBefore = this.#recordCount;
+    for (const line of lines) this.#read(line, name);
+    // A program that flushes each line never pauses, and then writes a whole block that ends inside a line.
+    const isBlock = chunk.length % buffering.blockBytes === 0 && chunk.length < buffering.maxBytes;
+    const wasQuiet = this.#clock.now() - stream.readAtMs > buffering.quietMs;
+    if (isBlock && wasQuiet && stream.rest !== '' && this.#recordCount > recordsBefore)
+      this.#listener.onBuffered?.();
+    stream.readAtMs = this.#clock.now();
   }
 
   /** Reads the last lines of a program that has ended, even if no line break follows them. */
   flush(): void {
-    for (const stream of Object.values(this.#streams)) if (stream.rest !== '') this.#read(stream.rest);
+    for (const name of ['stdout', 'stderr'] as const) {
+      const { rest } = this.#streams[name];
+      if (rest !== '') this.#read(rest, name);
+    }
   }
 
   get crashReason(): string | undefined {
@@ -105,10 +124,10 @@ export class ProgramOutput {
     return head + end.slice(head.length - logEnd.characters);
   }
 
-  #read(line: string): void {
+  #read(line: string, stream: StreamName): void {
     if (this.#hasProblem) return;
     let problem: string | undefined;
-    for (const part of partsOf(line)) problem ??= this.#interpret(part);
+    for (const part of partsOf(line)) problem ??= this.#interpret(part, stream);
     if (problem === undefined) {
       // This comes last, because the line may make the node ready, and its tags must be known by then.
       this.#listener.onPrinted?.(line);
@@ -129,7 +148,7 @@ export class ProgramOutput {
   }
 
   /** Returns the line's problem, if it has one. */
-  #interpret(line: string): string | undefined {
+  #interpret(line: string, stream: StreamName): string | undefined {
     const junk = (advice: string) => `printed ${line.slice(0, 200)}. ${advice}`;
     if (this.#listener.onMessage !== undefined && messageInsideLog.test(line))
       return junk(
@@ -137,12 +156,13 @@ export class ProgramOutput {
       );
     const record = line.trimStart().startsWith('{') ? jsonOf(line) : undefined;
     const keys = Object.keys(record ?? {});
-    const isMessage = this.#listener.onMessage !== undefined && isMeantAsMessage(line, record);
+    const isMessage = this.#listener.onMessage !== undefined && isMeantAsMessage(line, record, stream);
     // A logging library may print a field named `event` beside its own fields. Such a line is a log line.
     if (!isMessage && (keys.length === 0 || !keys.every((key) => fields.includes(key)))) {
       if (!isMeantAsValues(line, record)) return this.#log(line);
       return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
     }
+    this.#recordCount += 1;
     if (!this.#records.trySpend(1, this.#clock.now()))
       return `printed more than ${recordLimit.perSecond} JSON objects per second. Print only a sample of the values`;
     if (isMessage) {
@@ -225,12 +245,17 @@ function isMeantAsValues(line: string, record: unknown): boolean {
   return [metrics, observe].some(isDictionary);
 }
 
-/** A logging library may print a count named `sent` beside its own fields, but a text there is the id of a message. */
-function isMeantAsMessage(line: string, record: unknown): boolean {
+/**
+ * A logging library may print a field named `sent` beside its own fields. On stdout, a line with a text there and without
+ * the usual fields of a log is probably a message with a field too many.
+ */
+function isMeantAsMessage(line: string, record: unknown, stream: StreamName): boolean {
   if (record === undefined) return /^\s*\{\s*["']?(sent|received)["']?\s*:/.test(line);
   const { sent, received, timeMs: _, ...others } = record as Record<string, unknown>;
   const id = sent ?? received;
-  return typeof id === 'string' || (id !== undefined && Object.keys(others).length === 0);
+  const otherFields = Object.keys(others);
+  if (otherFields.length === 0) return id !== undefined;
+  return typeof id === 'string' && stream === 'stdout' && !otherFields.some((key) => logFields.includes(key));
 }
 
 const isDictionary = (value: unknown) => value instanceof Object && !Array.isArray(value);

@@ -2,10 +2,12 @@ from __future__ import annotations
 
 import csv
 import importlib
+import io
 import json
 import os
 import re
 import tempfile
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, overload
@@ -59,6 +61,27 @@ class Run:
         if library == "polars":
             return module.DataFrame(rows, infer_schema_length=None)
         return module.DataFrame(rows)
+
+    @overload
+    def observations(self, library: Literal["pandas"] = ...) -> pandas.DataFrame: ...
+    @overload
+    def observations(self, library: Literal["polars"]) -> polars.DataFrame: ...
+    def observations(self, library: Library = "pandas") -> Any:
+        """Returns one row per observation, with `atMs`, `node`, `name` and `value`.
+
+        It warns if the table is incomplete, because the programs printed too fast.
+        """
+        module = _import(library)
+        summary = self.record.get("observations")
+        for gap in summary["gaps"] if summary else []:
+            period = f"from {gap['fromMs']} to {gap['untilMs']} ms"
+            warnings.warn(f"{self.path.name} lacks observations of {gap['metric']} {period}.", stacklevel=2)
+        has_rows = summary is not None and summary["rows"] > 0
+        table = self.path / "observations.csv" if has_rows else io.BytesIO(b"atMs,node,name,value\n")
+        types = {"atMs": float, "node": str, "name": str, "value": float}
+        if library == "polars":
+            return module.read_csv(table, schema=types)
+        return module.read_csv(table, dtype=types, keep_default_na=False)
 
 
 class Study:
@@ -153,6 +176,27 @@ class Study:
         data = re.sub(rb"(?<=,)Infinity(?=,)", b"inf", table.read_bytes())
         overrides = dict.fromkeys(texts, module.String)
         return module.read_csv(data, infer_schema_length=None, schema_overrides=overrides)
+
+    @overload
+    def observations(self, library: Literal["pandas"] = ...) -> pandas.DataFrame: ...
+    @overload
+    def observations(self, library: Literal["polars"]) -> polars.DataFrame: ...
+    def observations(self, library: Library = "pandas") -> Any:
+        """Returns the observations of all runs, as `Run.observations` does.
+
+        The columns `run` and `variant` are those of `runs()`. So is `verdict`, because an inconclusive run
+        may have ended early.
+        """
+        module = _import(library)
+        tables = []
+        for row, each in zip(_read_lines(self.path / "runs.ndjson"), self, strict=True):
+            columns = {name: row[name] for name in ("run", "variant", "verdict")}
+            if library == "polars":
+                literals = {name: module.lit(value) for name, value in columns.items()}
+                tables.append(each.observations("polars").with_columns(**literals))
+            else:
+                tables.append(each.observations().assign(**columns))
+        return module.concat(tables) if library == "polars" else module.concat(tables, ignore_index=True)
 
 
 def _result_folder(path: StrPath, marker: str, kind: str) -> Path:

@@ -227,6 +227,21 @@ class ClusterSpecWatch(TypedDict):
 ClusterSpecUsageMetric: TypeAlias = str
 
 
+class ClusterSpecEntryLog(TypedDict):
+    """
+    Makes programs report each observation and message with its time. A run fills this in.
+    """
+
+    clock: Literal['shared', 'estimated']
+    """
+    Nodes on one computer share a clock. Others estimate that of the control API.
+    """
+    hasMessages: bool
+    """
+    Whether the lines with `sent` and `received` count.
+    """
+
+
 class DownloadSettings(TypedDict):
     stopped: bool
     """
@@ -478,7 +493,7 @@ class ProgramStatus(TypedDict):
     """
     observed: NotRequired[dict[str, str]]
     """
-    The observations of all starts, in millionths. Each text is the largest one, a space and a compressed HdrHistogram.
+    The observations of all starts, in millionths. Each text has the largest one, their sum and a compressed HdrHistogram, with spaces between them.
     """
 
 
@@ -515,7 +530,12 @@ class ReasonInvariant(TypedDict):
 
 class ReasonMessages(TypedDict):
     kind: Literal['messages']
-    problem: Literal['unreached', 'too-few']
+    problem: Literal['unreached', 'too-few', 'none-received']
+    message: str
+
+
+class ReasonMissingData(TypedDict):
+    kind: Literal['missing-data']
     message: str
 
 
@@ -720,6 +740,7 @@ class RunRecordMessagesByRegionItem(TypedDict):
 
 class RunRecordMessages(TypedDict):
     withinMs: float
+    endMs: float
     measured: int
     leftOut: RunRecordMessagesLeftOut
     expected: int
@@ -728,6 +749,12 @@ class RunRecordMessages(TypedDict):
     curve: list[RunRecordMessagesCurveItem]
     overTime: list[RunRecordMessagesOverTimeItem]
     byRegion: list[RunRecordMessagesByRegionItem]
+
+
+class RunRecordObservationsGap(TypedDict):
+    metric: str
+    fromMs: float
+    untilMs: float
 
 
 class RunRecordLoad(TypedDict):
@@ -1584,12 +1611,18 @@ class ReasonOldValue(TypedDict):
     hasFinished: bool
 
 
+class ReasonRecoverySpikeByValueItem(TypedDict):
+    value: float | str
+    slots: list[SlotName]
+
+
 class ReasonRecoverySpike(TypedDict):
     kind: Literal['wrong-value']
     value: float | str
     slot: NotRequired[SlotName]
     atMs: NotRequired[float]
     observations: NotRequired[int]
+    byValue: NotRequired[list[ReasonRecoverySpikeByValueItem]]
 
 
 class ReasonRecovery(TypedDict):
@@ -1618,12 +1651,18 @@ class ReasonUnknown(TypedDict):
     atMs: NotRequired[float]
 
 
+class ReasonWrongValueByValueItem(TypedDict):
+    value: float | str
+    slots: list[SlotName]
+
+
 class ReasonWrongValue(TypedDict):
     kind: Literal['wrong-value']
     value: float | str
     slot: NotRequired[SlotName]
     atMs: NotRequired[float]
     observations: NotRequired[int]
+    byValue: NotRequired[list[ReasonWrongValueByValueItem]]
 
 
 class Redeployment(TypedDict):
@@ -1660,6 +1699,12 @@ class RunRecordExpectationViolation(TypedDict):
     slot: NotRequired[SlotName]
 
 
+class RunRecordLastValue(TypedDict):
+    slot: SlotName
+    life: Literal['running', 'down', 'finished', 'left']
+    values: dict[str, float | str]
+
+
 class RunRecordDownloadFinishedItem(TypedDict):
     slot: SlotName
     generation: int
@@ -1694,6 +1739,19 @@ class RunRecordFailedStart(TypedDict):
     cause: NotRequired[Literal['exit', 'not-ready', 'output', 'start']]
     ending: NotRequired[str]
     crash: NotRequired[str]
+
+
+class RunRecordObservationsUptime(TypedDict):
+    slot: SlotName
+    fromMs: float
+    untilMs: float
+
+
+class RunRecordObservations(TypedDict):
+    rows: int
+    endMs: float
+    gaps: list[RunRecordObservationsGap]
+    uptimes: list[RunRecordObservationsUptime]
 
 
 class RunRecordRedeployment(TypedDict):
@@ -1839,6 +1897,7 @@ Reason: TypeAlias = (
     | ReasonUnknown
     | ReasonWorkload
     | ReasonMessages
+    | ReasonMissingData
     | ReasonProgram
     | ReasonAssertion
     | ReasonInvariant
@@ -1878,6 +1937,8 @@ class RunRecord(TypedDict):
     startupMs: NotRequired[float]
     durationMs: NotRequired[float]
     metrics: dict[str, float]
+    labels: NotRequired[dict[str, str]]
+    lastValues: NotRequired[list[RunRecordLastValue]]
     coverage: NotRequired[dict[str, RunRecordCoverage]]
     distributions: NotRequired[dict[str, RunRecordDistributions]]
     assertions: NotRequired[list[RunRecordAssertion]]
@@ -1891,6 +1952,7 @@ class RunRecord(TypedDict):
     kernel: NotRequired[KernelFacts]
     failedStart: NotRequired[RunRecordFailedStart]
     messages: NotRequired[RunRecordMessages]
+    observations: NotRequired[RunRecordObservations]
     load: NotRequired[RunRecordLoad]
     lateness: NotRequired[RunRecordLateness]
     overflowed: NotRequired[list[SlotName]]
@@ -1967,9 +2029,9 @@ class ClusterSpec(TypedDict):
     """
     Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.
     """
-    messageClock: NotRequired[Literal['shared', 'estimated']]
+    entryLog: NotRequired[ClusterSpecEntryLog]
     """
-    Makes programs report their `sent` and `received` lines. A run fills this in.
+    Makes programs report each observation and message with its time. A run fills this in.
     """
     restart: NotRequired[Literal['on-failure', 'never']]
     """

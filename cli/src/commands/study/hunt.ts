@@ -1,6 +1,5 @@
-import { times } from '@skep/contract/scenario/units';
-import { Command, InvalidArgumentError } from 'commander';
-import { absolutePath, parseInteger } from '../../basics/arguments.ts';
+import { Command } from 'commander';
+import { absolutePath, parseInteger, parseTime } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import {
@@ -54,9 +53,4 @@ export function huntCommand(perform: Perform): Command {
     .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', `${HELP}\n${EXIT_CODE_HELP}`)
     .action((file: string, flags: HuntFlags) => perform(flags, (context) => runHunt(context, file, flags)));
-}
-
-function parseTime(text: string): number {
-  if (!times.pattern.test(text)) throw new InvalidArgumentError(times.hint);
-  return times.parse(text);
 }

@@ -1,16 +1,20 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { studyFiles } from '@skep/contract';
+import { isRunMetric, type MeasureEntry, splitWindow, studyFiles, windowedName } from '@skep/contract';
 import { analyse, renderFigures, renderReport } from '@skep/experiments';
-import { readResults } from '@skep/experiments/node';
-import { Command } from 'commander';
-import { absolutePath } from '../../basics/arguments.ts';
+import { readResults, readResultsFor } from '@skep/experiments/node';
+import { Command, InvalidArgumentError } from 'commander';
+import { absolutePath, collected, parseTime } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
+import { usageError } from '../../basics/failure.ts';
 import { saving } from '../../operations/run/saving.ts';
 import { studySummaryLines } from '../../operations/study/study-summary.ts';
 
 interface ReportFlags {
+  readonly measure?: MeasureEntry['metric'][];
+  readonly from?: number;
+  readonly until?: number;
   readonly out?: string;
   readonly figures?: string;
   readonly json?: boolean;
@@ -20,13 +24,35 @@ export function reportCommand(perform: Perform): Command {
   return new Command('report')
     .description('Print the answer of a study or a run, and write its report again')
     .argument('<dir>', "a study's folder, or a bundle", absolutePath)
-    .option('--out <file>', 'file to write or replace (default: report.html in the folder)', absolutePath)
+    .option(
+      '--measure <name>',
+      "compute this metric from the saved runs, instead of the scenario's (repeatable)",
+      collected(parseMetric),
+    )
+    .option(
+      '--from <time>',
+      'with --measure: count only the observations and messages from this time on',
+      parseTime,
+    )
+    .option('--until <time>', 'with --measure: count only those before this time, such as 13s', parseTime)
+    .option(
+      '--out <file>',
+      'file to write or replace (default: report.html in the folder, or with --measure, report-NAME.html)',
+      absolutePath,
+    )
     .option('--figures <dir>', 'also write each figure into this folder as an SVG file', absolutePath)
     .option('--json', 'print the statistics as JSON')
+    .addHelpText(
+      'after',
+      '\n--measure changes no verdict and no saved data. For example:\n' +
+        '  skep study report FOLDER --measure dht.lookupMs.p99 --from 3s --until 13s',
+    )
     .action((path: string, flags: ReportFlags) =>
       perform(flags, async ({ output }) => {
-        const { out = join(path, studyFiles.report), figures: folder } = flags;
-        const results = readResults(path);
+        const entries = entriesOf(flags);
+        const file = entries ? `report-${entries.map(windowedName).join('+')}.html` : studyFiles.report;
+        const { out = join(path, file), figures: folder } = flags;
+        const results = entries ? readResultsFor(path, entries) : readResults(path);
         const summary = analyse(results);
         const report = save(out, renderReport(results, summary));
         const figures =
@@ -40,6 +66,21 @@ export function reportCommand(perform: Perform): Command {
         return exitCodes.ok;
       }),
     );
+}
+
+function parseMetric(text: string): MeasureEntry['metric'] {
+  if (splitWindow(text).window) throw new InvalidArgumentError('Give the window with --from and --until.');
+  if (!isRunMetric(text)) throw new InvalidArgumentError('Name a metric such as reach or app.delayMs.p95.');
+  return text as MeasureEntry['metric'];
+}
+
+/** The question that the options ask, or undefined for the scenario's own. */
+function entriesOf({ measure, from: fromMs, until: untilMs }: ReportFlags): MeasureEntry[] | undefined {
+  if (measure === undefined && (fromMs ?? untilMs) !== undefined)
+    throw usageError('A window belongs to a metric. Add one, as in --measure app.delayMs.p95.');
+  if (untilMs !== undefined && untilMs <= (fromMs ?? 0))
+    throw usageError('The window is empty. Make --until later than --from.');
+  return measure?.map((metric) => ({ metric, fromMs, untilMs }));
 }
 
 /** Writes a file and returns its path. Throws `CliError`. */

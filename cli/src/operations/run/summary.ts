@@ -6,8 +6,11 @@ import {
   formatMetric,
   groupFigure,
   MERGED_LOG,
+  metricNamed,
   parseGroupMetric,
+  type RunMetricName,
   type RunRecord,
+  splitWindow,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { coverageOf, describeChanges, describeFirstFailure, runWarnings } from '@skep/experiments';
@@ -27,6 +30,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...workloadLines(record),
     ...messageLines(record),
     ...groupLines(record),
+    ...measureLines(record),
     ...(changes === '' ? [] : [`  nodes         ${changes}`]),
     ...healingLines(record),
     ...checkLines(record),
@@ -116,6 +120,19 @@ function groupLines(record: RunRecord): string[] {
     return figures.length === 0 ? [] : wrapParts([`  group         ${name}:`, ...parts], indent);
   });
   return [...lines, ...notes.lines.map((line) => indent + line)];
+}
+
+/** The metrics with a window or a label. */
+function measureLines(record: RunRecord): string[] {
+  const { metrics, labels = {} } = record;
+  const names = Object.keys(metrics).filter((name) => splitWindow(name).window ?? labels[name]);
+  return (names as RunMetricName[]).map((name) => {
+    const { label, unit } = metricNamed(name, labels);
+    const coverage = coverageOf(record, name);
+    return printable(
+      `  measure       ${label}: ${formatMetric(metrics[name]!, unit)}${coverage ? ` (${coverage})` : ''}`,
+    );
+  });
 }
 
 function healingLines({ healing }: RunRecord): string[] {

@@ -27,6 +27,7 @@ export function concludeStudy(
   const isWhole = runs.length === study.runs.length;
   const by = Object.groupBy(runs, (run) => folder.recordOf(run)?.verdict ?? 'missing');
   const hasGaps = (by.inconclusive ?? by.missing) !== undefined;
+  const canComplete = hasGaps && runs.some((run) => !folder.isDecided(run));
   const ownVerdict: Verdict = by.failed ? 'failed' : hasGaps ? 'inconclusive' : 'passed';
   const verdict = isWhole ? summary.verdict : ownVerdict;
   const report = join(path, studyFiles.report);
@@ -37,8 +38,8 @@ export function concludeStudy(
   const lines = [
     ...studySummaryLines(summary),
     ...(['failed', 'inconclusive', 'missing'] as const).flatMap((kind) => listRuns(kind, by[kind] ?? [])),
-    ...(hasGaps ? [`To complete the study, run: ${runCommandFor(path, flags)}`] : []),
-    ...(by.inconclusive
+    ...(canComplete ? [`To complete the study, run: ${runCommandFor(path, flags)}`] : []),
+    ...(canComplete && by.inconclusive
       ? ['That uses saved copies. If you change a file, run the scenario again instead.']
       : []),
     isWhole ? verdict : part,

@@ -23,7 +23,7 @@ export function studySummaryLines(summary: StudySummary, table?: string[]): stri
     ),
     ...warnings.flatMap((warning) => withEvidence(`! ${warning}`)),
     '',
-    `${headline} ${sentence}`.trim(),
+    ...`${headline} ${sentence}`.trim().split('\n'),
   ].map(printable);
 }
 
@@ -56,7 +56,7 @@ function groupTable({ variants, overview, keyMetrics }: StudySummary, notes: Foo
   ];
 }
 
-function variantTable({ variants, keyMetrics, overview }: StudySummary, notes: Footnotes): string[] {
+function variantTable({ variants, keyMetrics, labels, overview }: StudySummary, notes: Footnotes): string[] {
   if (overview !== undefined) {
     // The intervals would not fit on a line.
     const [headings, ...rows] = overviewText(overview, (median, quantity) =>
@@ -65,7 +65,7 @@ function variantTable({ variants, keyMetrics, overview }: StudySummary, notes: F
     return formatWideTable(headings!, rows, 2);
   }
   const columns = keyMetrics.flatMap((metric, index) => {
-    const { label, ...quantity } = metricNamed(metric);
+    const { label, ...quantity } = metricNamed(metric, labels);
     const all = variants.map(({ metrics }) => metrics[metric]);
     const medians = { label, cells: all.map((one) => notes.format(one?.median, quantity)) };
     if (index > 0 || variants.length === 1) return [medians];

@@ -1,11 +1,11 @@
 import { completionCurve } from '../../statistics/completion.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
-import { conclusiveRuns } from '../../statistics/values.ts';
+import { countedRuns } from '../../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
 import { estimateCell, type Figure, nearLimits } from '../figure.ts';
 import { type Scale, scaleOf } from '../plots/axis.ts';
 import type { TimePlotProps } from '../plots/time-plot.ts';
-import { MAX_COLOURS, variantColour } from '../styles.ts';
+import { MAX_COLOURS, variantColour, variantDash } from '../styles.ts';
 import { faultPeriods } from './faults.ts';
 
 type Series = NonNullable<ReturnType<typeof seriesOf>>;
@@ -15,7 +15,8 @@ export function completionFigures({ variants, repeats }: StudyResults, { overvie
   // The cases of an overview have different workloads, so their curves cannot be compared.
   if (overview !== undefined) return [];
   const all = variants.flatMap(
-    (variant, index) => seriesOf(variant, variantColour(index, variants.length)) ?? [],
+    (variant, index) =>
+      seriesOf(variant, variantColour(index, variants.length), variantDash(index, variants.length)) ?? [],
   );
   const [first] = all;
   if (first === undefined) return [];
@@ -70,14 +71,15 @@ export function completionFigures({ variants, repeats }: StudyResults, { overvie
   ];
 }
 
-function seriesOf(variant: VariantResults, colour: string) {
-  const runs = conclusiveRuns(variant);
+function seriesOf(variant: VariantResults, colour: string, dash: string | undefined) {
+  const runs = countedRuns(variant);
   const points = completionCurve(runs);
   if (points.length === 0) return undefined;
   const { downloads } = runs[0]!;
   return {
     name: variant.name,
     colour,
+    dash,
     runs,
     points,
     limit: variant.plan.expect.downloads?.withinMs,

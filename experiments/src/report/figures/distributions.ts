@@ -1,19 +1,19 @@
 import { metricNamed, type OwnMetric } from '@skep/contract';
 import { quantile } from '../../statistics/bootstrap.ts';
-import { conclusiveRuns, lackOf } from '../../statistics/values.ts';
+import { countedRuns, lackOf } from '../../statistics/values.ts';
 import type { StudyResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
 import { distributionScaleOf, type Scale } from '../plots/axis.ts';
 import type { TimePlotProps } from '../plots/time-plot.ts';
-import { MAX_COLOURS, variantColour } from '../styles.ts';
+import { MAX_COLOURS, variantColour, variantDash } from '../styles.ts';
 
 /** A figure for each name that the programs observe, with a curve for each variant. */
 export function distributionFigures({ variants }: StudyResults): Figure[] {
-  const runs = variants.flatMap(conclusiveRuns);
+  const runs = variants.flatMap(countedRuns);
   const names = new Set(runs.flatMap(({ distributions = {} }) => Object.keys(distributions) as OwnMetric[]));
   return [...names].map((metric) => {
     const curves = variants.map((variant, index) => {
-      const all = conclusiveRuns(variant).flatMap(({ distributions }) => distributions?.[metric] ?? []);
+      const all = countedRuns(variant).flatMap(({ distributions }) => distributions?.[metric] ?? []);
       const columns = all[0]?.percentiles.map((_, at) => all.map(({ percentiles }) => percentiles[at]!));
       const stretches = columns ? [columns.map((values, at) => [quantile(values, 0.5), at] as const)] : [];
       const { note } = lackOf(variant, `${metric}.p50`);
@@ -36,10 +36,14 @@ export function distributionFigures({ variants }: StudyResults): Figure[] {
 
 /** The curves of the variants in one plot, or a small plot for each if the colours are too few. */
 export function shareCurves(
-  curves: TimePlotProps['curves'],
+  ofVariants: TimePlotProps['curves'],
   scale: Scale,
   note: string,
 ): Pick<Figure, 'note' | 'legend' | 'panels'> {
+  const curves = ofVariants.map((curve, index) => ({
+    ...curve,
+    dash: variantDash(index, ofVariants.length),
+  }));
   const plot = { scale, limits: [], faultLanes: [] };
   const isSplit = curves.length > MAX_COLOURS;
   return {

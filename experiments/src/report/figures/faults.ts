@@ -1,7 +1,7 @@
 import { clusterKindOf, formatMetric, type RunRecord } from '@skep/contract';
 import { h } from 'preact';
 import { faultTitle } from '../../statistics/first-failure.ts';
-import { conclusiveRuns } from '../../statistics/values.ts';
+import { countedRuns } from '../../statistics/values.ts';
 import type { StudyResults } from '../../study/results.ts';
 import { type Figure, valueCell } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
@@ -25,7 +25,7 @@ export function faultPeriods(run: RunRecord, originMs = 0): Period[] {
 /** The faults and replacements in the first run of each variant. */
 export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
   const examples = variants.flatMap((variant) =>
-    conclusiveRuns(variant)
+    countedRuns(variant)
       .slice(0, 1)
       .map((run) => ({ name: variant.name, run, faults: faultPeriods(run) })),
   );

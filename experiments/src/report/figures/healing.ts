@@ -2,7 +2,7 @@ import { h } from 'preact';
 import type { Estimate } from '../../statistics/bootstrap.ts';
 import { formatValue } from '../../statistics/format.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
-import { conclusiveRuns } from '../../statistics/values.ts';
+import { countedRuns } from '../../statistics/values.ts';
 import type { StudyResults } from '../../study/results.ts';
 import { estimateCell, type Figure } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
@@ -20,7 +20,7 @@ const MAX_ROWS = 16;
 
 /** The time of each healing step: per variant for a study, and per replaced machine for a single run. */
 export function healingFigures({ variants }: StudyResults, summary: StudySummary): Figure[] {
-  const redeployments = variants.flatMap(conclusiveRuns).flatMap((run) => run.redeployments);
+  const redeployments = variants.flatMap(countedRuns).flatMap((run) => run.redeployments);
   if (redeployments.length === 0) return [];
   const isPerMachine = summary.runs.planned === 1 && redeployments.length <= MAX_ROWS;
   const bars = isPerMachine

@@ -1,3 +1,4 @@
+import { isMessageMetric } from '@skep/contract';
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
@@ -27,5 +28,9 @@ const makers = [
 
 /** All figures of a study. */
 export function figuresOf(results: StudyResults, summary: StudySummary): Figure[] {
-  return makers.flatMap((make) => make(results, summary));
+  // The curves of messages cover the whole run. They do not answer a question about a window or another metric.
+  const [first = 'reach'] = summary.keyMetrics;
+  const leadsWithMetrics = results.variants[0]!.plan.messages !== undefined && !isMessageMetric(first);
+  const order = new Set(leadsWithMetrics ? [overviewFigures, metricFigures, ...makers] : makers);
+  return [...order].flatMap((make) => make(results, summary));
 }

@@ -3,7 +3,7 @@ import { formatMetric, type MessageSummary, messageMetrics } from '@skep/contrac
 import { h } from 'preact';
 import { estimate, quantile } from '../../statistics/bootstrap.ts';
 import { formatValue } from '../../statistics/format.ts';
-import { conclusiveRuns } from '../../statistics/values.ts';
+import { countedRuns } from '../../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
 import { estimateCell, type Figure, valueCell } from '../figure.ts';
 import { distributionScaleOf, position, runScaleOf, scaleOf } from '../plots/axis.ts';
@@ -23,7 +23,7 @@ export function messageFigures({ variants }: StudyResults): Figure[] {
 }
 
 function seriesOf(variant: VariantResults, colour: string) {
-  const runs = conclusiveRuns(variant).flatMap((run) =>
+  const runs = countedRuns(variant).flatMap((run) =>
     run.messages?.measured ? { run, ...run.messages } : [],
   );
   const example = runs.find(({ run }) => run === variant.example?.run) ?? runs[0];

@@ -1,9 +1,16 @@
-import { boundSchemas, metricNamed, type RunMetricName, type ScenarioPlan } from '@skep/contract';
+import {
+  boundSchemas,
+  measuredNames,
+  metricNamed,
+  type RunMetricName,
+  type ScenarioPlan,
+  windowOf,
+} from '@skep/contract';
 import { h } from 'preact';
 import { withoutExtreme } from '../../named-metrics.ts';
 import { formatSigned, formatValue } from '../../statistics/format.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
-import { conclusiveRuns, metricOf, valuesOf } from '../../statistics/values.ts';
+import { countedRuns, metricOf, valuesOf } from '../../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
 import { estimateCell, type Figure, nearLimits, valueCell } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
@@ -22,7 +29,7 @@ export function metricFigures({ variants }: StudyResults, summary: StudySummary)
   const plotted = summary.keyMetrics.filter(isTelling).filter(hasDots);
   return plotted.map((metric) => {
     const isShown = (_: unknown, index: number) =>
-      !summary.overview || variants[index]!.plan.measure?.includes(metric);
+      !summary.overview || measuredNames(variants[index]!.plan).includes(metric);
     return metricFigure(
       variants.filter(isShown),
       { ...summary, variants: summary.variants.filter(isShown) },
@@ -36,7 +43,7 @@ function metricFigure(
   summary: StudySummary,
   metric: RunMetricName,
 ): Figure {
-  const { label, description, ...quantity } = metricNamed(metric);
+  const { label, description, ...quantity } = metricNamed(metric, summary.labels);
   const values = variants.flatMap((variant) => valuesOf(variant, metric));
   const limits = variants.map(({ plan }) => limitsOf(plan, metric));
   const shownLimits = nearLimits(limits.flat(), values);
@@ -100,9 +107,9 @@ function metricFigure(
   };
 }
 
-/** A dot for each conclusive run that has the metric. */
+/** A dot for each counted run that has the metric. */
 export function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
-  return conclusiveRuns(variant).flatMap((run) => {
+  return countedRuns(variant).flatMap((run) => {
     const value = metricOf(run, metric);
     const title = `Seed ${run.seed}: ${formatValue(value, metricNamed(metric))}`;
     return value === undefined ? [] : [{ value, title, isHollow: run.verdict === 'failed' }];
@@ -118,7 +125,9 @@ export function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): numbe
   };
   const names = [metric, withoutExtreme(metric)];
   const bounds = (expect.metrics ?? [])
-    .flatMap((entry) => (names.includes(entry.metric) ? [entry.atLeast, entry.atMost] : []))
+    .flatMap((entry) =>
+      names.includes(windowOf(entry) ?? entry.metric) ? [entry.atLeast, entry.atMost] : [],
+    )
     .map((bound) => boundSchemas[metricNamed(metric).unit].optional().parse(bound));
   return [builtIn[metric], ...bounds].filter((limit) => limit !== undefined);
 }

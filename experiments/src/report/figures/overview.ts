@@ -1,4 +1,4 @@
-import { metricNamed } from '@skep/contract';
+import { metricNamed, windowedName } from '@skep/contract';
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults } from '../../study/results.ts';
 import { estimateCell, type Figure } from '../figure.ts';
@@ -21,11 +21,11 @@ export function overviewFigures(
     ...entry,
     ...expectations[index],
   }));
-  const rows = overview.rows.map(({ name, metric, cells }) => ({
+  const rows = overview.rows.map(({ name, metric, label, cells }) => ({
     name,
-    detail: metricNamed(metric).label,
+    detail: label,
     cells: cells.map(({ variant, median }) => {
-      const own = judged.filter((entry) => entry.of === variant && entry.metric === metric);
+      const own = judged.filter((entry) => entry.of === variant && windowedName(entry) === metric);
       const [worst, mark = ''] =
         marks.find(([wanted]) => own.some(({ outcome }) => outcome === wanted)) ?? [];
       const cell = estimateCell(median, metricNamed(metric));

@@ -4,18 +4,31 @@ import type { CompletionPoint } from '../../statistics/completion.ts';
 import { Axis, at, position, Rule, type Scale } from './axis.ts';
 import { FaultMarks, type Period } from './strips.ts';
 
-export interface Curve {
+export interface LineStyle {
   readonly name: string;
   readonly colour: string;
+  /** SVG's `stroke-dasharray`. By default, the line is solid. */
+  readonly dash?: string | undefined;
+}
+
+/** A short piece of a line, 28 pixels wide, for a legend. */
+export function LineSample({ colour, dash, x = 0, y }: Omit<LineStyle, 'name'> & { x?: number; y: number }) {
+  return h('path', {
+    d: `M${x} ${y}h28`,
+    'stroke-width': 3,
+    'stroke-dasharray': dash,
+    style: { stroke: colour },
+  });
+}
+
+export interface Curve extends LineStyle {
   readonly points: readonly CompletionPoint[];
 }
 
 export type Point = readonly [atMs: number, value: number];
 
 /** A line of values. Each stretch is drawn without a break. */
-export interface Trace {
-  readonly name: string;
-  readonly colour: string;
+export interface Trace extends LineStyle {
   readonly stretches: readonly (readonly Point[])[];
   /** The outlines of a band around the line. */
   readonly band?: Trace['stretches'];
@@ -87,7 +100,13 @@ export function TimePlot(props: TimePlotProps): ComponentChild {
   ];
 }
 
-function Line({ scale, curve: { name, colour, points } }: { scale: Scale; curve: Curve }): ComponentChild {
+function Line({
+  scale,
+  curve: { name, colour, dash, points },
+}: {
+  scale: Scale;
+  curve: Curve;
+}): ComponentChild {
   const x = (value: number) => position(scale, value);
   const y = (share: number) => Math.round(1_000 - share * 1_000) / 10;
   const line = points
@@ -101,7 +120,7 @@ function Line({ scale, curve: { name, colour, points } }: { scale: Scale; curve:
     { style: { color: colour } },
     h('title', null, name),
     bands.length > 0 && h('path', { class: 'band', d: `M0 100${up.join('')}${down.join('')}V100Z` }),
-    h('path', { class: 'curve', d: `M0 100${line.join('')}H100` }),
+    h('path', { class: 'curve', 'stroke-dasharray': dash, d: `M0 100${line.join('')}H100` }),
   );
 }
 
@@ -110,6 +129,7 @@ function TraceLine({
   levels,
   name,
   colour,
+  dash,
   stretches,
   band,
 }: Trace & Record<'scale' | 'levels', Scale>) {
@@ -123,6 +143,10 @@ function TraceLine({
   const style = { color: colour };
   return [
     band && h('path', { class: 'band', d: band.map(pathOf).join(''), style }),
-    h('path', { class: 'curve trace', d: stretches.map(pathOf).join(''), style }, h('title', null, name)),
+    h(
+      'path',
+      { class: 'curve trace', 'stroke-dasharray': dash, d: stretches.map(pathOf).join(''), style },
+      h('title', null, name),
+    ),
   ];
 }

@@ -2,8 +2,8 @@
 import {
   type ApiClient,
   ApiError,
+  BundleTable,
   hasEnded,
-  MessageTable,
   type NewStudy,
   type Page,
   type RunRecord,
@@ -137,7 +137,8 @@ export class RemoteStudy {
     const history = await this.#call(async (api) => (await api.getRunHistory({ params })).text());
     const lines = history.split('\n').filter(Boolean);
     if (lines.length > 0) listener.onHistory(lines.map((line) => JSON.parse(line)));
-    for (const table of record.messages ? MessageTable.options : []) {
+    for (const table of BundleTable.options) {
+      if (!(table === 'observations.csv' ? record.observations : record.messages)) continue;
       const request = { params: { run: id, table } };
       listener.onTable(table, await this.#call(async (api) => (await api.getRunTable(request)).text()));
     }
