@@ -57,8 +57,13 @@ it.each([
   ['a burst of whole lines', '{"received":"a"}\n'.repeat(300), false],
   ['a block of the log', 'a line of the log\n'.repeat(300).slice(0, 4_096), false],
 ])('tells whether %s comes from a buffer', (_, chunk, isBuffered) => {
-  const { print, onBuffered } = open();
-  print(chunk);
+  let nowMs = 0;
+  const { print, onBuffered } = open(() => nowMs);
+  // The reader passes on a chunk in parts.
+  print(chunk.slice(0, 2_048));
+  print(chunk.slice(2_048));
+  nowMs = 3_000;
+  print('}\n');
   expect(onBuffered).toHaveBeenCalledTimes(Number(isBuffered));
 });
 

@@ -28,8 +28,8 @@ const fields = ['metrics', 'observe', 'event', 'tags'];
 const messageInsideLog = /[^\s=:]\{\s*"(sent|received)"\s*:\s*"[^{}]*\}$/;
 /** A JSON line with one of these fields comes from a logging library. */
 const logFields = ['level', 'severity', 'msg', 'message', 'logger', 'time', 'timestamp', 'ts'];
-/** C's stdio and Go's bufio write whole blocks. A read of `maxBytes` may instead have been cut by its own limit. */
-const buffering = { blockBytes: 4_096, maxBytes: 65_536, quietMs: 250 };
+/** C's stdio and Go's bufio write whole blocks. A line that a block has cut then waits for the next block. */
+const buffering = { blockBytes: 4_096, minWaitMs: 250, totalWaitMs: 1_000 };
 const logEnd = { lines: 15, characters: 1_400 };
 
 type StreamName = 'stdout' | 'stderr';
@@ -67,12 +67,13 @@ export class ProgramOutput {
   readonly #records: TokenBucket;
   readonly #events: TokenBucket;
   readonly #streams = {
-    stdout: { decoder: new TextDecoder(), rest: '', readAtMs: -Infinity },
-    stderr: { decoder: new TextDecoder(), rest: '', readAtMs: -Infinity },
+    stdout: { decoder: new TextDecoder(), rest: '', readAtMs: -Infinity, bytes: 0 },
+    stderr: { decoder: new TextDecoder(), rest: '', readAtMs: -Infinity, bytes: 0 },
   };
   readonly #crash = new CrashReason();
   #hasProblem = false;
-  #recordCount = 0;
+  /** How long JSON lines have waited for their ends, at the ends of blocks. */
+  #waitedMs = 0;
 
   constructor(clock: Clock, listener: OutputListener) {
     this.#clock = clock;
@@ -85,18 +86,17 @@ export class ProgramOutput {
   take(chunk: Uint8Array, name: StreamName): void {
     const stream = this.#streams[name];
     if (this.#hasProblem) return;
+    const waitMs = this.#clock.now() - stream.readAtMs;
+    const wasCut = stream.bytes % buffering.blockBytes === 0 && isStartOfRecord(stream.rest);
+    if (wasCut && waitMs > buffering.minWaitMs) this.#waitedMs += waitMs;
+    if (this.#waitedMs > buffering.totalWaitMs) this.#listener.onBuffered?.();
+    stream.readAtMs = this.#clock.now();
+    stream.bytes = (waitMs > buffering.minWaitMs ? 0 : stream.bytes) + chunk.length;
     const lines = (stream.rest + stream.decoder.decode(chunk, { stream: true })).split(/\r?\n/);
     // The last line is not complete yet. It waits for its end, unless it is already too long.
     const mayWait = lines.at(-1)!.length <= MAX_LINE_LENGTH;
     stream.rest = mayWait ? lines.pop()! : '';
-    const recordsBefore = this.#recordCount;
     for (const line of lines) this.#read(line, name);
-    // A program that flushes each line never pauses, and then writes a whole block that ends inside a line.
-    const isBlock = chunk.length % buffering.blockBytes === 0 && chunk.length < buffering.maxBytes;
-    const wasQuiet = this.#clock.now() - stream.readAtMs > buffering.quietMs;
-    if (isBlock && wasQuiet && stream.rest !== '' && this.#recordCount > recordsBefore)
-      this.#listener.onBuffered?.();
-    stream.readAtMs = this.#clock.now();
   }
 
   /** Reads the last lines of a program that has ended, even if no line break follows them. */
@@ -162,7 +162,6 @@ export class ProgramOutput {
       if (!isMeantAsValues(line, record)) return this.#log(line);
       return junk(record ? `Use only the fields ${fields.join(', ')}` : 'That is not valid JSON');
     }
-    this.#recordCount += 1;
     if (!this.#records.trySpend(1, this.#clock.now()))
       return `printed more than ${recordLimit.perSecond} JSON objects per second. Print only a sample of the values`;
     if (isMessage) {
@@ -256,6 +255,12 @@ function isMeantAsMessage(line: string, record: unknown, stream: StreamName): bo
   const otherFields = Object.keys(others);
   if (otherFields.length === 0) return id !== undefined;
   return typeof id === 'string' && stream === 'stdout' && !otherFields.some((key) => logFields.includes(key));
+}
+
+/** Whether this unfinished line can become a message or an observation. Their times matter, unlike those of a log. */
+function isStartOfRecord(text: string): boolean {
+  const start = text.replaceAll(' ', '').slice(0, 5);
+  return start !== '' && ['{"sent', '{"received', '{"timeMs', '{"observe'].some((each) => each.startsWith(start));
 }
 
 const isDictionary = (value: unknown) => value instanceof Object && !Array.isArray(value);
