@@ -6,7 +6,6 @@ cluster:
   groups:
     seed: &node
       count: 1
-      build: .
       files: [node.py, lib]
       command: [python3, node.py]
       env: { PYTHONPATH: lib, K: 8 }

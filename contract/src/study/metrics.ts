@@ -337,7 +337,10 @@ export function metricNamed(name: MetricName, labels: Readonly<Record<string, st
     const plain = metricNamed(plainName as MetricName);
     const times = describeWindow(window);
     const events = isMessageMetric(plainName) ? 'messages that were sent' : 'observations that were printed';
-    const description = `${plain.description} It covers the ${events} ${times}.`;
+    const whole = plainName.endsWith('.mean')
+      ? 'The mean of the observations of all nodes.'
+      : plain.description;
+    const description = `${whole} It covers the ${events} ${times}.`;
     return { ...plain, label: `${plain.label} ${times}`, description };
   }
   const ofGroup = parseGroupMetric(name);

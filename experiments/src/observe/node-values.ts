@@ -12,6 +12,7 @@ import {
   runsProgram,
   type ScenarioPlan,
   strategyLimits,
+  unitOf,
 } from '@skep/contract';
 import {
   type Change,
@@ -137,8 +138,11 @@ export class NodeValues {
       for (const name of firstNames(valueNames)) recorded.add(`${group}.${name}`);
       for (const name of firstNames(observedNames)) observed.add(`${group}.${name}`);
     }
-    const percentiles = [...observed].flatMap((name) => [50, 90, 99].map((percent) => `${name}.p${percent}`));
-    const summaries = [...new Set([...recorded, ...percentiles, ...wanted])]
+    // A share is usually observed as 1 or 0. Its median would be 100 % even if almost half of the operations failed.
+    const ofObserved = [...observed].flatMap((name) =>
+      unitOf(name) === 'share' ? `${name}.mean` : [50, 90, 99].map((percent) => `${name}.p${percent}`),
+    );
+    const summaries = [...new Set([...recorded, ...ofObserved, ...wanted])]
       .filter(isOwnMetric)
       .map((metric) => ({ metric, ...summaryOf(metric, this.of(metric)) }));
     const gaps = summaries.filter(({ withValue, nodes }) => withValue < nodes);

@@ -33,10 +33,11 @@ export function effectsOf(variants: readonly VariantResults[], metric: RunMetric
 
 const fieldWords: Record<string, string> = { for: 'duration', at: 'start' };
 
-/** A variant's name has only the end of a path, such as `for`. This gives "the pause fault's duration", or the whole path. */
+/** A variant's name has only the end of a path, such as `for`. This gives "the pause fault's duration", a variable's name, or the whole path. */
 function parameterInWords(name: string, { values, steps, plan }: VariantResults): string {
   if (steps?.[name] !== undefined) return name;
   const path = Object.keys(values).find((each) => `.${each}`.endsWith(`.${name}`)) ?? name;
+  if (/^cluster\.groups\.\w+\.env\./.test(path)) return name;
   const [, entry, field = ''] = /^timeline\.(\d+)\.(?:fault\.)?(\w+)$/.exec(path) ?? [];
   const kind = plan.timeline[Number(entry)]?.fault?.kind;
   const isOnlyOne = kind && plan.timeline.filter(({ fault }) => fault?.kind === kind).length === 1;

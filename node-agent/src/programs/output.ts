@@ -260,7 +260,9 @@ function isMeantAsMessage(line: string, record: unknown, stream: StreamName): bo
 /** Whether this unfinished line can become a message or an observation. Their times matter, unlike those of a log. */
 function isStartOfRecord(text: string): boolean {
   const start = text.replaceAll(' ', '').slice(0, 5);
-  return start !== '' && ['{"sent', '{"received', '{"timeMs', '{"observe'].some((each) => each.startsWith(start));
+  return (
+    start !== '' && ['{"sent', '{"received', '{"timeMs', '{"observe'].some((each) => each.startsWith(start))
+  );
 }
 
 const isDictionary = (value: unknown) => value instanceof Object && !Array.isArray(value);

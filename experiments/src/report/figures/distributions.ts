@@ -11,7 +11,12 @@ import { MAX_COLOURS, variantColour, variantDash } from '../styles.ts';
 export function distributionFigures({ variants }: StudyResults): Figure[] {
   const runs = variants.flatMap(countedRuns);
   const names = new Set(runs.flatMap(({ distributions = {} }) => Object.keys(distributions) as OwnMetric[]));
-  return [...names].map((metric) => {
+  // The mean says everything about a rate of success.
+  const hasCurve = (metric: OwnMetric) =>
+    runs.some(({ distributions }) =>
+      distributions?.[metric]?.percentiles.some((value) => value !== 0 && value !== 1),
+    );
+  return [...names].filter(hasCurve).map((metric) => {
     const curves = variants.map((variant, index) => {
       const all = countedRuns(variant).flatMap(({ distributions }) => distributions?.[metric] ?? []);
       const columns = all[0]?.percentiles.map((_, at) => all.map(({ percentiles }) => percentiles[at]!));
