@@ -56,7 +56,7 @@ export class LatenessWatch {
   }
 }
 
-/** At most one warning of overload and one of late packets, each with the figures of the worst run. */
+/** At most one warning of overload and one of late packets, each with the worst figures of the runs. */
 export function loadWarnings(runs: readonly Run[]): string[] {
   return [...overloadWarning(runs), ...latenessWarning(runs)];
 }
@@ -69,8 +69,9 @@ function overloadWarning(runs: readonly Run[]): string[] {
   const [worst] = loads.toSorted((one, other) => other.busyShare - one.busyShare);
   if (worst === undefined) return [];
   const percent = (share: number) => `${Math.round(share * 100)}%`;
+  const waits = loads.flatMap(({ waitShare }) => waitShare ?? []);
   const waiting =
-    worst.waitShare === undefined ? '' : `, and processes waited for one for ${percent(worst.waitShare)}`;
+    waits.length === 0 ? '' : `, and processes waited for one for ${percent(Math.max(...waits))}`;
   return [
     `The computer was overloaded${inRuns(loads.length, runs)} the cores that Skep may use were busy for ` +
       `${percent(worst.busyShare)} of the time${waiting}. Measured times may be too long. ` +

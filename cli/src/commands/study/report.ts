@@ -70,7 +70,10 @@ export function reportCommand(perform: Perform): Command {
 
 function parseMetric(text: string): MeasureEntry['metric'] {
   if (splitWindow(text).window) throw new InvalidArgumentError('Give the window with --from and --until.');
-  if (!isRunMetric(text)) throw new InvalidArgumentError('Name a metric such as reach or app.delayMs.p95.');
+  if (!isRunMetric(text))
+    throw new InvalidArgumentError(
+      'Name a metric such as reach or app.delayMs.p95. Percentiles go from .p1 to .p99.',
+    );
   return text as MeasureEntry['metric'];
 }
 

@@ -1,5 +1,12 @@
 /** Formats the statistics of a study for the terminal. */
-import { groupFigure, metricNamed, parseGroupMetric, type RunMetricName } from '@skep/contract';
+import {
+  describeWindow,
+  groupFigure,
+  metricNamed,
+  parseGroupMetric,
+  type RunMetricName,
+  splitWindow,
+} from '@skep/contract';
 import { comparedGroups, formatSigned, overviewText, type StudySummary } from '@skep/experiments';
 import { formatWideTable, printable, wrapParts } from '../../basics/terminal/format.ts';
 import { Footnotes } from '../run/footnotes.ts';
@@ -16,6 +23,7 @@ export function studySummaryLines(summary: StudySummary, table?: string[]): stri
     ...(table ?? variantTable(summary, notes)),
     '',
     ...groupTable(summary, notes),
+    ...windowLines(summary),
     ...notes.lines,
     ...(changes === '' ? [] : [changes]),
     ...expectations.flatMap(({ expectation, outcome, detail }) =>
@@ -30,11 +38,22 @@ export function studySummaryLines(summary: StudySummary, table?: string[]): stri
 /** The lines after the first one quote a log or a command. */
 const withEvidence = (text: string) => text.split('\n').map((line, at) => (at === 0 ? line : `  | ${line}`));
 
+/** A label hides the window of its metric, so these lines name it. */
+function windowLines({ keyMetrics, labels }: StudySummary): string[] {
+  const labelled = keyMetrics.filter((metric) => Object.hasOwn(labels, metric) && splitWindow(metric).window);
+  const byWindow = Map.groupBy(labelled, (metric) => describeWindow(splitWindow(metric).window!));
+  return [...byWindow].map(
+    ([times, metrics]) => `Measured ${times}: ${metrics.map((each) => labels[each]).join('; ')}.`,
+  );
+}
+
 const MAX_GROUP_COLUMNS = 4;
 
 /** A row for each group of each variant, and an empty line. The report has the figures that do not fit. */
 function groupTable({ variants, overview, keyMetrics }: StudySummary, notes: Footnotes): string[] {
-  const { groups, figures: all } = comparedGroups(overview ? [] : variants);
+  // Beside the figures of a window, those of the whole run would be easy to mistake for them.
+  const hasWindow = keyMetrics.some((metric) => splitWindow(metric).window);
+  const { groups, figures: all } = comparedGroups(overview || hasWindow ? [] : variants);
   const wanted = all.filter((figure) =>
     keyMetrics.some((metric) => parseGroupMetric(metric)?.figure === figure),
   );

@@ -60,7 +60,7 @@ function byGroup({ variants }: StudyResults, summary: StudySummary, isRecorded: 
     return {
       id: `group-${figure.replace('.', 'own-').toLowerCase()}`,
       title: `${label} by group`,
-      note: [description, 'Each dot is a run.', ...(isRecorded ? [] : shapings)].join(' '),
+      note: [description, 'Each dot is a whole run.', ...(isRecorded ? [] : shapings)].join(' '),
       table: {
         headings: [
           'Group',
