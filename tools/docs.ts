@@ -198,6 +198,11 @@ function runnerTable(): string {
     simulates: ['The policy `eigentrust`, and power cuts for BitTorrent nodes'],
     cutsPower: ['[Power cuts](programs.md#power-cuts) for programs'],
     spareNetwork: ['[New addresses](programs.md#new-addresses) for programs'],
+    hasLan: [
+      '[Multicast and broadcast](programs.md#the-local-network) between programs',
+      ({ hasLan, runsPrograms }) => (runsPrograms && !hasLan ? 'as its network allows' : yesIf(hasLan)),
+    ],
+    captures: ['[Packet captures](../how-to/look-inside-a-node.md#capture-packets)'],
     switchesUsers: ['Another user for a program'],
     placesMachines: ['Instance types and zones'],
   };

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectLossToBeFound } from '../cli/planted-store.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
+import { describeMachine } from '../cli/program-machine.ts';
 import { describeTopology } from '../cli/program-topology.ts';
 import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
@@ -40,6 +41,7 @@ const onDocker = (args: string[]) => [...args, '--runner', 'docker', '--image', 
 const run = (args: string[]) => runCli(onDocker(args), at('state'));
 
 describeTopology('Docker', { run });
+describeMachine('Docker', { flags: () => onDocker([]) });
 describeProgramLife('commands on Docker', { run });
 describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
 const prepare = async () => ({ flags: onDocker([]) });

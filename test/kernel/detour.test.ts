@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { vethDetour } from '../../linux/src/network/rules.ts';
 
 it('sets up the detour for download limits in a user namespace', () => {
-  const { ip, tc, nft } = vethDetour('eth0', '02:00:00:00:00:01');
+  const { ip, tc, nft } = vethDetour('eth0', '02:00:00:00:00:01', true);
   const script = `PATH=$PATH:/usr/sbin:/sbin
     ip link add eth0 type veth
     echo "$0" | ip -batch -

@@ -17,11 +17,12 @@ const LINUX = join(import.meta.dirname, '.linux');
 /** In the order in which they depend on each other. */
 const MODULES = [
   'libcrc32c nfnetlink nf_tables nf_dup_netdev nft_fwd_netdev',
-  'veth ifb sch_htb sch_tbf sch_netem sch_ingress cls_u32 act_mirred',
+  'llc stp bridge veth ifb sch_htb sch_tbf sch_netem sch_ingress cls_u32 act_mirred',
   'nfnetlink_queue x_tables nft_compat xt_mark xt_NFQUEUE nf_defrag_ipv4 nf_defrag_ipv6 nf_conntrack nft_ct',
 ].join(' ');
 /** BusyBox lacks these programs, or some of the options that Skep gives them. */
-const TOOLS = 'sh env grep mount chrt nice setsid python3 ip tc nft iptables-restore unshare nsenter setpriv';
+const TOOLS =
+  'sh timeout env grep mount chrt nice setsid python3 ip tc nft iptables-restore unshare nsenter setpriv';
 
 const shell = (script: string, cwd?: string) =>
   execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
@@ -82,6 +83,7 @@ export function runInGuest(script: string, limitS = 590, addFiles?: (root: strin
       `#!/tools/busybox sh
       /tools/busybox mkdir -p /proc /sys /dev /run
       /tools/busybox mount -t proc proc /proc
+      mount -t sysfs sysfs /sys
       mount -t devtmpfs dev /dev
       for name in ${MODULES}; do insmod /$name.ko; done
       sh -e /script 2>&1 && echo finished

@@ -35,7 +35,12 @@ const openNode = (node: string) =>
         return { sent: {}, received: {}, output: `mtu 1500 link/ether ${HARDWARE_ADDRESS}` };
       },
     },
-    { system: { release: '', congestionControl: '' }, address: '', device: 'eth0', exemptHosts: [API] },
+    {
+      system: { release: '6.1', congestionControl: '' },
+      address: node === 'one' ? ONE : OTHER,
+      device: 'eth0',
+      exemptHosts: [API],
+    },
   );
 
 const ping = (count: number, intervalS: number, host = OTHER) =>

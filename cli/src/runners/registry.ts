@@ -81,5 +81,6 @@ export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerF
   }
   if (flags.keepData && !chosen.abilities.keepsData)
     throw usageError('--keep-data requires --runner process.');
+  if (flags.capture && !chosen.abilities.captures) throw usageError('--capture requires --runner process.');
   return chosen;
 }

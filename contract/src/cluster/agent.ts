@@ -71,6 +71,8 @@ export const AgentConfig = z
     baseStrategy: z.literal('textbook').optional(),
     watches: Watches.optional(),
     entryLog: EntryLogSettings.optional(),
+    /** The pcap file to which the node's packets are appended. */
+    captureFile: z.string().min(1).optional(),
     /** The NAT in front of this peer. */
     nat: NatKind.optional(),
     /** The image of this peer's group. The launcher runs it beside the agent. */

@@ -9,7 +9,7 @@ import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { EntryLogSettings, Packs, ProgramStatus } from './programs.ts';
+import { CaptureSettings, EntryLogSettings, Packs, ProgramStatus } from './programs.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { Tags } from './tags.ts';
@@ -110,6 +110,9 @@ export const ClusterSpec = z
       .describe(
         'Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.',
       ),
+    capture: CaptureSettings.optional().describe(
+      'Saves the packets of programs. `skep run --capture` fills this in.',
+    ),
     entryLog: EntryLogSettings.optional().describe(
       'Makes programs report each observation and message with its time. A run fills this in.',
     ),

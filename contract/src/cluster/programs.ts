@@ -219,6 +219,14 @@ export const ProgramState = z
   );
 export type ProgramState = z.infer<typeof ProgramState>;
 
+/** The most bytes in the pcap file of one node. */
+export const MAX_CAPTURE_BYTES = 100 * 2 ** 20;
+
+export const CaptureSettings = z.strictObject({
+  nodes: z.array(z.string().max(60)).min(1).max(1_000).describe('The names of programs, or of their groups.'),
+  folder: z.string().startsWith('/').max(4_096).describe('The folder that gets a file NODE.pcap for each.'),
+});
+
 export const EntryLogSettings = z.strictObject({
   clock: z
     .enum(['shared', 'estimated'])

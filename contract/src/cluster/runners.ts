@@ -46,6 +46,10 @@ export interface Abilities {
   readonly cutsPower?: boolean;
   /** Whether the command line accepts --keep-data. */
   readonly keepsData?: boolean;
+  /** Whether programs can save their packets, for --capture. */
+  readonly captures?: boolean;
+  /** Whether Skep passes multicast and broadcast between programs. Elsewhere, the platform's network decides. */
+  readonly hasLan?: boolean;
   /** Whether a group can choose the user that runs its program. */
   readonly switchesUsers?: boolean;
   /** The first two numbers of the addresses to which nodes can move. Each cluster has this /16 for itself. */
@@ -92,6 +96,8 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     loopback: true,
     cutsPower: true,
     keepsData: true,
+    captures: true,
+    hasLan: true,
     switchesUsers: true,
     spareNetwork: '10.78',
   },
@@ -134,7 +140,7 @@ export function jobsRefusal(runner: string, variants: readonly { plan: ScenarioP
   return `BitTorrent runs on ${runner} would disturb each other's timing.`;
 }
 
-type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts'>;
+type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts' | 'capture'>;
 
 /** Whether some peers run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
@@ -165,7 +171,7 @@ function usageMetricsOf(plan: ScenarioPlan): string[] {
 
 /** The scenario's cluster. It asks for kernel shaping and for disks if its faults or its metrics need them. */
 export function plannedCluster(plan: ScenarioPlan) {
-  const { cluster, network, timeline, sources } = plan;
+  const { cluster, network, timeline, sources, capture } = plan;
   const hasNetworkFaults = timeline.some(({ fault }) => fault && isNetworkFault(fault));
   const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
   const needsDisks = hasPrograms(cluster) && timeline.some(({ fault }) => cutsPower(fault));
@@ -176,6 +182,7 @@ export function plannedCluster(plan: ScenarioPlan) {
     ...(needsDisks && { powerCuts: true }),
     ...(network && { network }),
     ...(sources && { sources }),
+    ...(capture && { capture }),
     ...(needsKernel && { shaping: cluster.shaping ?? ('kernel' as const) }),
   };
 }
@@ -200,6 +207,7 @@ export function withRunnerDefaults(spec: ClusterSpec, runner: Abilities = {}): C
 export function kernelNeed(spec: Spec, { loopback }: Abilities): string | undefined {
   const { network } = spec;
   if (spec.shaping === 'kernel') return 'This cluster needs kernel shaping.';
+  if (spec.capture) return 'A capture needs kernel shaping.';
   if (spec.powerCuts) return 'A power cut needs kernel shaping.';
   if (hasGroupWith(spec, 'nat')) return 'NAT needs kernel shaping.';
   if (network && hasPrograms(spec)) return 'A `network` for programs needs kernel shaping.';

@@ -196,6 +196,7 @@ export const ScenarioForm = z.strictObject({
     start: true,
     watches: true,
     entryLog: true,
+    capture: true,
     joined: true,
   })
     .prefault({})
@@ -250,4 +251,5 @@ export const ScenarioForm = z.strictObject({
   sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
   sources: ClusterSpec.shape.sources,
 });
-export type ScenarioPlan = z.infer<typeof ScenarioForm> & Pick<ClusterSpec, 'directory' | 'packs' | 'builds'>;
+export type ScenarioPlan = z.infer<typeof ScenarioForm> &
+  Pick<ClusterSpec, 'directory' | 'packs' | 'builds' | 'capture'>;

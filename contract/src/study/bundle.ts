@@ -44,6 +44,8 @@ export const BUNDLE_LOGS = 'logs';
 export const bundleLog = (slot: string): string => `${BUNDLE_LOGS}/${slot}.log`;
 /** The folder with a copy of each node's SKEP_DATA. See `RunRecord.keptData`. */
 export const BUNDLE_DATA = 'data';
+/** The folder with a pcap file for each captured node. See `RunRecord.captures`. */
+export const BUNDLE_CAPTURES = 'captures';
 /** The logs, the faults and the failures of a run, in order of time. */
 export const MERGED_LOG = 'merged.log';
 
@@ -327,6 +329,8 @@ export const RunRecord = z
     logs: z.array(SlotName).optional(),
     /** With `--keep-data`: the nodes whose data folders are in the bundle. */
     keptData: z.array(SlotName).optional(),
+    /** With `--capture`: the nodes whose packets are in the bundle. */
+    captures: z.array(SlotName).optional(),
     /** On AWS: how far the counters of each machine rose during the run, by a name such as `peer-2@1`. */
     instances: z.record(z.string(), InstanceCounters).optional(),
     faults: z.array(FaultRecord),

@@ -1,8 +1,8 @@
 /** Checks that no program fails, and that none of their Antithesis assertions does. */
-import type { ExpectationOutcome, JournalEvent, RunRecord } from '@skep/contract';
+import { type ExpectationOutcome, formatMetric, type JournalEvent, type RunRecord } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { type Check, stillUndecided } from '../verdicts/checks.ts';
-import { failedOutcome } from '../verdicts/reasons.ts';
+import { failedOutcome, named } from '../verdicts/reasons.ts';
 
 function passed(expectation: string, detail: string): ExpectationOutcome {
   return { expectation, outcome: 'passed', detail };
@@ -13,6 +13,7 @@ export class ProgramCheck implements Check {
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */
   readonly #unusualExits = new Map<number, Set<string>>();
+  readonly #execs: string[] = [];
   #failedProgram: ExpectationOutcome | undefined;
   #failedAssertion: ExpectationOutcome | undefined;
 
@@ -24,11 +25,20 @@ export class ProgramCheck implements Check {
       this.#failedAssertion ??= failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);
+    if (kind === 'exec-started')
+      this.#execs.push(`${data.program} on ${slot} at ${formatMetric(atMs, 'ms')}`);
     if (kind === 'program-stopped' && data.exitCode !== undefined) {
       const slots = this.#unusualExits.get(data.exitCode) ?? new Set();
       slots.add(slot);
       this.#unusualExits.set(data.exitCode, slots);
     }
+  }
+
+  warnings(): string[] {
+    if (this.#execs.length === 0) return [];
+    return [
+      `Someone used skep exec during the run, which may have changed its result: ${named(this.#execs)}.`,
+    ];
   }
 
   endsRun(): boolean {

@@ -13,7 +13,7 @@ import {
 import { SYSTEM_PATH, UNSHARE } from './tools.ts';
 
 const TOOLS_PATH = `PATH=${SYSTEM_PATH}:$PATH`;
-const MODULES = 'veth sch_tbf nf_tables';
+const MODULES = 'veth bridge sch_tbf nf_tables';
 /** The bit of the capability to create namespaces and to mount. See capabilities(7). */
 const CAP_SYS_ADMIN = 21n;
 
@@ -51,7 +51,7 @@ export const namespaceNeeds: readonly { name: string; script: string; remedy(): 
   },
   {
     name: 'the kernel modules for shaping',
-    script: `${TOOLS_PATH}; ${UNSHARE} sh -ec 'ip link add type veth; nft add table ip t
+    script: `${TOOLS_PATH}; ${UNSHARE} sh -ec 'ip link add type veth; ip link add type bridge; nft add table ip t
       tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 1ms'`,
     remedy: () => loading(MODULES),
   },

@@ -22,6 +22,11 @@ export function commandIn(pid: number, { needsRoot }: { needsRoot: boolean }): s
   return [...enter, '--user', ...inChild, ...becomeUser];
 }
 
+/** Returns the start of a command line that runs a command in a holder's network, but in no other of its namespaces. */
+export function inNetworkOf(pid: number, { needsRoot }: { needsRoot: boolean }): string[] {
+  return ['nsenter', `--target=${pid}`, '--preserve-credentials', '--net', ...(needsRoot ? [] : ['--user'])];
+}
+
 /** Returns the path at which this process sees `folder` with the mounts of the process `pid`. */
 export function pathIn(pid: number, folder: string): string {
   // A link with an absolute target would lead out of those mounts.

@@ -9,8 +9,8 @@ import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { listenAtFile } from '@skep/host/socket-file';
 import { assertionFiles } from '../files/assertion-files.ts';
 import { connectHelper, type HelperConnection, systemFacts } from '../network/helper.ts';
-import { openKernelNetwork } from '../network/kernel-network.ts';
-import type { KernelTarget, Nat } from '../network/target.ts';
+import { type KernelOptions, openKernelNetwork } from '../network/kernel-network.ts';
+import type { KernelTarget } from '../network/target.ts';
 import type { NodeAccess } from '../programs/programs.ts';
 import { acceptHolder, accessTo, type Holder } from './holder.ts';
 import { NameServer } from './name-server.ts';
@@ -22,7 +22,7 @@ export interface HeldNode extends Holder {
   /** `dataDirectory` is the node's own folder. `needsRoot` must have the value that `Namespaces.prepare` got. */
   access(options: { dataDirectory: string; needsRoot: boolean }): NodeAccess;
   /** Sets up the node's network. Call it once, before a program starts. */
-  openNetwork(address: string, nat: Nat | undefined): Promise<KernelTarget>;
+  openNetwork(options: Pick<KernelOptions, 'address' | 'nat' | 'capture'>): Promise<KernelTarget>;
   /** Relays each connection from one address to another. A text is a socket file, and an `Address` is in the node. */
   forward(from: Address | string, to: Address | string): Promise<unknown>;
   /** Whether a TCP port in the node accepts connections. */
@@ -86,13 +86,12 @@ function heldNode(
   return {
     ...holder,
     access: (options) => accessTo(holder, options, countNodes),
-    openNetwork: (address, nat) =>
+    openNetwork: (options) =>
       openKernelNetwork(helper, {
+        ...options,
         system: systemFacts(),
-        address,
         device: 'eth0',
         exemptHosts: ['127.0.0.1', names.address],
-        nat,
       }),
     forward: (from, to) => helper.ask({ forward: [from, to] }),
     accepts: (address) => acceptsIn(holder, address),

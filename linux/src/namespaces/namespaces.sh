@@ -7,6 +7,7 @@ user_path=$PATH
 PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 network=10.77
 router=$network.0.1
+router_hardware=02:00:00:00:00:01
 helper_exit_code=69
 
 # Runs a command in one more user namespace, in which it has the user's own IDs and no rights over the network.
@@ -16,11 +17,20 @@ become_user() {
   PATH=$user_path exec unshare --map-user="$uid" --map-group="$gid" "$@" 3>&-
 }
 
+# Switches IPv6 off for new devices. The faults know only IPv4, so link-local IPv6 would pass through a partition.
+disable_ipv6() {
+  [ ! -d /proc/sys/net/ipv6 ] || echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6
+}
+
 # Forwards packets between the nodes until stdin closes.
 run_router() {
   ip link set lo up
   ip address add $router/30 dev lo
   echo 1 >/proc/sys/net/ipv4/ip_forward
+  # A packet comes in through a bridge, but the way back to its sender is a port of that bridge.
+  for devices in all default; do echo 0 >/proc/sys/net/ipv4/conf/$devices/rp_filter; done
+  disable_ipv6
+  ip link add lan1 address $router_hardware up type bridge mcast_snooping 0
   echo ready
   exec cat >/dev/null 2>&1
 }
@@ -50,21 +60,46 @@ run_agents() {
   PATH=$user_path exec "$@"
 }
 
-# Usage: connect ROUTER_PID ADDRESS FUNCTION ARGUMENT...
+# Usage: connect ROUTER_PID ADDRESS lan|routed FUNCTION ARGUMENT...
 # Connects this new network namespace to the router, and then calls the function.
+# The router forwards all unicast. With `lan`, a bridge also floods the node's multicast and broadcast.
 connect() {
-  in_router="nsenter --target $1 --net" address=$2
-  shift 2
-  link=to${address#*.*.}
+  in_router="nsenter --target $1 --net" address=$2 kind=$3
+  shift 3
+  link=to${address#*.*.} subnet=${address%.*}
+  subnet=${subnet##*.}
+  hardware=$(printf '02:00:0a:4d:%02x:%02x' "$subnet" "${address##*.}")
+  disable_ipv6
+  # A move adds the new address before it deletes the old one.
+  echo 1 >/proc/sys/net/ipv4/conf/default/promote_secondaries
   # The link of the previous node with this address can outlive it, while the kernel still closes its connections.
   $in_router ip link del "$link" 2>/dev/null || true
-  # Both ends of the link have the same hardware address, so they need no ARP.
-  hardware='address 02:00:00:00:00:01'
-  printf '%s\n' "link add $link $hardware arp off up type veth peer name eth0 $hardware netns $$" \
-    "route replace $address dev $link" | $in_router ip -batch -
+  # Both ends of the link have the same hardware address, so the router needs no ARP.
+  pair="link add $link address $hardware arp off up type veth peer name eth0 address $hardware netns $$"
+  if [ "$kind" = lan ]; then connect_to_lan; else connect_routed; fi
+  "$@"
+}
+
+connect_routed() {
+  printf '%s\n' "$pair" "route replace $address dev $link" | $in_router ip -batch -
   printf '%s\n' 'link set lo up' 'link set eth0 arp off up' "address add $address/32 dev eth0" \
     "route add default via $router dev eth0 onlink" | ip -batch -
-  "$@"
+}
+
+connect_to_lan() {
+  bridge=lan$subnet
+  # A bridge can have only 1,023 ports. So each further /24 has its own, which its first node joins to the first bridge.
+  if [ "$subnet" != 1 ] &&
+    $in_router ip link add "$bridge" address $router_hardware up type bridge mcast_snooping 0 2>/dev/null; then
+    printf '%s\n' "link add up$subnet up master $bridge type veth peer name down$subnet" \
+      "link set down$subnet up master lan1" | $in_router ip -batch -
+  fi
+  printf '%s\n' "$pair" "link set $link master $bridge" "link set $link type bridge_slave learning off" \
+    "route replace $address dev $link" | $in_router ip -batch -
+  # Programs take the prefix for their local network. A route for it would need an ARP entry for each peer.
+  printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $address/16 broadcast + noprefixroute dev eth0" \
+    "neighbour add $router lladdr $router_hardware dev eth0 nud permanent" \
+    "route add default via $router dev eth0 onlink" | ip -batch -
 }
 
 # Usage: run_agent UID GID COMMAND...
@@ -79,6 +114,9 @@ run_agent() {
 # its agent. holder.ts is the other end.
 run_holder() {
   echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
+  # This permits ping without a raw socket. A user namespace has only one group.
+  { echo 0 2147483647 >/proc/sys/net/ipv4/ping_group_range; } 2>/dev/null || echo 0 0 >/proc/sys/net/ipv4/ping_group_range
+  show_own_devices
   # Not every system has the command `hostname`.
   hostname "$1" 2>/dev/null || python3 -IS -c 'import socket, sys; socket.sethostname(sys.argv[1])' "$1"
   echo "nameserver $2" >resolv.conf
@@ -87,6 +125,16 @@ run_holder() {
   cat /etc/hosts >hosts
   mount --no-mtab --bind hosts /etc/hosts
   exec unshare --pid sh "$0" wait_for_init "$$ $link $PWD" "$@"
+}
+
+# A sysfs shows the devices of the network in which it was mounted. This replaces only the two folders of those devices,
+# so /sys/fs/cgroup stays. The second bind hides the new sysfs. One `mount` for all three saves time.
+show_own_devices() {
+  net=/sys/class/net
+  [ -d $net ] || return 0
+  printf '%s\n' "sysfs $net sysfs ro,nosuid,nodev,noexec" "$net/devices/virtual/net /sys/devices/virtual/net none bind" \
+    "$net/class/net $net none bind" >fstab
+  mount --no-mtab --all --fstab fstab || echo "This node's $net may show the devices of the computer." >&2
 }
 
 wait_for_init() {

@@ -1,8 +1,8 @@
 /**
  * Gives each node its own network namespace, without root. ../../README.md draws the result.
  *
- * A network has one user namespace, with a router that connects its nodes. A bridge would need an ARP entry for each
- * pair of nodes, and Linux allows only 1,024 in all namespaces together.
+ * A network has one user namespace, with a router that connects its nodes. A bridge carries only multicast and
+ * broadcast. For unicast, it would need an ARP entry for each pair of nodes, and Linux allows only 1,024 in all.
  *
  * A node either has its own agent and network helper, or is only a *holder*: a small process that keeps the node's
  * namespaces. One shared process runs the agents of all holders.
@@ -57,6 +57,8 @@ export interface HolderRequest {
   readonly hostName: string;
   /** Whether the node switches to another user, or mounts a disk. */
   readonly needsRoot: boolean;
+  /** Whether it exchanges multicast and broadcast with the other such nodes. */
+  readonly isOnLan: boolean;
   /** Counts the nodes that have had this address. */
   readonly generation: number;
 }
@@ -102,7 +104,7 @@ export class Namespaces {
       const enter = ['nsenter', `--target=${router}`, '--net'];
       if (!holder?.needsRoot) enter.push('--user', '--preserve-credentials');
       const unshare = [...enter, 'unshare', '--net'];
-      const connect = [...script, 'connect', String(router), address];
+      const connect = [...script, 'connect', String(router), address, holder?.isOnLan ? 'lan' : 'routed'];
       if (holder === undefined)
         return { line: [...unshare, ...connect, 'run_agent', ...userIds(), ...this.#agentLine], lifeline };
 

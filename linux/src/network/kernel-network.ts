@@ -1,6 +1,7 @@
 /** Applies network conditions to every program in the node's network namespace. */
 import type { Conditions, LinkConditions, PathConditions } from '@skep/host';
 import {
+  captureRules,
   counterRules,
   natRules,
   netemClass,
@@ -14,6 +15,7 @@ import {
   vethDetour,
 } from './rules.ts';
 import type {
+  Capture,
   Counters,
   DelayClass,
   KernelFacts,
@@ -33,6 +35,7 @@ export interface KernelOptions {
   /** The kernel neither shapes nor counts the traffic with these addresses. */
   readonly exemptHosts: readonly string[];
   readonly nat?: Nat | undefined;
+  readonly capture?: Capture | undefined;
 }
 
 /** The Internet's MTU. With larger packets, such as the 9,001 bytes of EC2, TCP suffers far less from loss. */
@@ -47,7 +50,13 @@ export async function openKernelNetwork(
   if (Number(/\bmtu (\d+)/.exec(output)![1]) > MAX_MTU)
     await helper.ask({ tool: 'ip', input: `link set dev ${options.device} mtu ${MAX_MTU}\n` });
   if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.device, options.nat)}\n` });
-  await helper.ask({ tool: 'nft', input: `${counterRules(options.device, options.exemptHosts)}\n` });
+  // A node gets its own multicast and broadcast back through its device.
+  const skipped = [...options.exemptHosts, options.address];
+  await helper.ask({ tool: 'nft', input: `${counterRules(options.device, skipped)}\n` });
+  if (options.capture) {
+    await helper.ask({ capture: options.capture });
+    await helper.ask({ tool: 'nft', input: `${captureRules(options.device, skipped)}\n` });
+  }
   return new KernelNetwork(helper, options, await canUseNetem(helper));
 }
 
@@ -142,8 +151,9 @@ class KernelNetwork implements KernelTarget {
         // The new address comes first, because a device without any address loses its routes.
         await this.#run(
           'ip',
-          `address add ${address}/32 dev ${this.#device}\naddress del ${old}/32 dev ${this.#device}`,
+          `address add ${address}/16 broadcast + noprefixroute dev ${this.#device}\naddress del ${old}/16 dev ${this.#device}`,
         );
+        await this.#setPaths(this.#paths);
       } else {
         await this.#run(
           'nft',
@@ -178,7 +188,7 @@ class KernelNetwork implements KernelTarget {
     const known = this.#classes.length;
     const tables = pathRules(
       this.#device,
-      [{ with: this.#exemptHosts }, ...paths],
+      [{ with: [...this.#exemptHosts, this.#nat?.ownAddress ?? this.#address] }, ...paths],
       this.facts.delay === 'netem',
       (delay) => this.#idOf(delay),
     );
@@ -226,7 +236,8 @@ class KernelNetwork implements KernelTarget {
       return;
     }
     const { output } = await this.#run('ip', `link show dev ${this.#device}`);
-    const detour = vethDetour(this.#device, /link\/ether (\S+)/.exec(output)![1]!);
+    const keepsMarks = this.facts.release.localeCompare('5.14', 'en', { numeric: true }) >= 0;
+    const detour = vethDetour(this.#device, /link\/ether (\S+)/.exec(output)![1]!, keepsMarks);
     for (const tool of ['ip', 'tc', 'nft'] as const) await this.#run(tool, detour[tool]);
   }
 

@@ -9,6 +9,9 @@ const MIN_REORDER_DELAY_MS = 5;
 /** The class `1:0` of `tc` as a number. Some versions of `nft` cannot read the colon in a chain. */
 const FIRST_CLASS = 0x1_0000;
 
+/** This lies far above the marks of the delay classes. */
+const DETOUR_MARK = 0x4000_0000;
+
 /** Uses `meta random`, because some kernels lack `numgen`. */
 const withChance = (rate: number) => (rate < 1 ? `meta random < ${Math.floor(rate * 2 ** 32)}` : '');
 
@@ -29,14 +32,19 @@ export const redirect = (from: string, to: string, direction: 'ingress' | 'egres
  * Sends incoming packets through the veth pair `ingress` and `limited`, and back to `link`. They return with the
  * type `other`, because `limited` has another hardware address. That keeps them from taking the detour twice. The
  * rules must not rewrite a packet, because new kernels forbid that in a user namespace.
+ *
+ * Multicast and broadcast keep their type, so they get a mark instead. Linux before 5.14 erases it on the way, and such
+ * a packet would then circle forever. So they take the detour only if the kernel `keepsMarks`.
  */
-export const vethDetour = (link: string, hardwareAddress: string) => ({
+export const vethDetour = (link: string, hardwareAddress: string, keepsMarks: boolean) => ({
   ip: 'link add limited up type veth peer name ingress\nlink set ingress up',
   tc: redirect('limited', link, 'ingress'),
   nft: `table netdev skep_detour {
     ${chain('incoming', [
       ...deviceHook(link, -10),
       'meta pkttype host fwd to "ingress"',
+      `meta mark ${DETOUR_MARK} meta mark set 0 accept`,
+      keepsMarks && `meta pkttype { multicast, broadcast } meta mark set ${DETOUR_MARK} fwd to "ingress"`,
       `ether daddr ${hardwareAddress} meta pkttype set host`,
     ])}
   }`,
@@ -133,6 +141,19 @@ export function counterRules(link: string, skipped: readonly string[]): string {
   return `table ip skep_traffic {
     ${count('sent', 'output', 'oifname', 'daddr')}
     ${count('received', 'input', 'iifname', 'saddr')}
+  }`;
+}
+
+/** Logs the same packets that `counterRules` count. skep-network-helper/capture.py receives them. */
+export function captureRules(link: string, skipped: readonly string[]): string {
+  const log = (name: string, hook: string, device: string, field: string) =>
+    chain(name, [
+      `type filter hook ${hook} priority 300`,
+      `${device} "${link}" ip ${field} != { ${skipped.join()} } log group 1`,
+    ]);
+  return `table ip skep_capture {
+    ${log('sent', 'output', 'oifname', 'daddr')}
+    ${log('received', 'input', 'iifname', 'saddr')}
   }`;
 }
 

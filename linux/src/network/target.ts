@@ -12,6 +12,12 @@ export interface Nat {
   readonly openPort: number;
 }
 
+/** A pcap file for the packets of a node. skep-network-helper/capture.py says how it reports missing ones. */
+export interface Capture {
+  readonly path: string;
+  readonly maxBytes: number;
+}
+
 export interface KernelFacts {
   readonly release: string;
   /** The algorithm for TCP. */
@@ -61,6 +67,8 @@ export type HelperRequest =
   | { enter: { pid: number; link: string } }
   // Relays each connection from one address to another. A text is the path of a Unix socket.
   | { forward: readonly [from: Address | string, to: Address | string] }
+  // Appends the packets that `captureRules` log to a pcap file, until the connection closes.
+  | { capture: Capture }
   // Fails if nothing listens at this address.
   | { connect: Address };
 

@@ -16,7 +16,7 @@ export function imagePrograms(): Programs {
   process.umask(0);
   return guardedPrograms({
     isLocal: false,
-    run(script, mark, { command, args = [], env = {}, directory, startIn } = {}) {
+    run(script, mark, stdio, { command, args = [], env = {}, directory, startIn } = {}) {
       const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
       const lines = [
         ...exportsOf(env),
@@ -24,7 +24,7 @@ export function imagePrograms(): Programs {
         startIn ? `cd ${quote(startIn)} || exit` : '',
         `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
       ];
-      const options = { env: { SCRIPT: lines.join('\n') }, detached: true };
+      const options = { env: { SCRIPT: lines.join('\n') }, stdio, detached: true };
       return spawn(`${TOOLS}/busybox`, ['sh', `${TOOLS}/proxy.sh`], options);
     },
   });

@@ -2,15 +2,22 @@
  * Starts programs as child processes. Each has a guard, which signals all of its processes and kills them when the
  * agent dies. skep-guard.sh explains how it finds them. Needs a POSIX shell.
  */
-import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import {
+  type ChildProcess,
+  type ChildProcessWithoutNullStreams,
+  type StdioOptions,
+  spawn,
+} from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { closeSync, existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
+import { Socket } from 'node:net';
 import { delimiter, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { setImmediate, setTimeout } from 'node:timers/promises';
+import { closePipe, newPipe } from './pipes.ts';
 import {
   MAX_OUTPUT_BYTES,
   type NodeAccess,
@@ -21,7 +28,7 @@ import {
   type ProgramSpec,
   type Programs,
 } from './programs.ts';
-import { asUser, splitAtOwnName } from './shell.ts';
+import { asUser, HIDDEN, splitAtOwnName, withVariables } from './shell.ts';
 
 /** Maximum wait for the last output. A process that escaped the guard could keep the pipes open forever. */
 const DRAIN_MS = 1_000;
@@ -45,14 +52,32 @@ export interface Shell {
   run(
     script: 'start.sh' | 'skep-guard.sh',
     mark: number,
+    stdio: StdioOptions,
     spec?: Partial<ProgramSpec>,
-  ): ChildProcessWithoutNullStreams;
+  ): ChildProcess;
 }
+
+type Output = Record<'stdout' | 'stderr', Readable>;
 
 export function guardedPrograms(shell: Shell): Programs {
   async function newGuard(): Promise<Guard> {
     const mark = newMarkValue();
-    return new Guard(await spawned(shell.run('skep-guard.sh', mark)), mark);
+    const child = await spawned(shell.run('skep-guard.sh', mark, 'pipe'));
+    return new Guard(child as ChildProcessWithoutNullStreams, mark);
+  }
+
+  async function launch(mark: number, spec: ProgramSpec): Promise<{ child: ChildProcess; output: Output }> {
+    const pipes = [await newPipe(), await newPipe()];
+    try {
+      const stdio: StdioOptions = [spec.hasInput ? 'pipe' : 'ignore', ...pipes.map(({ write }) => write)];
+      const child = await spawned(shell.run('start.sh', mark, stdio, spec));
+      for (const { write } of pipes) closeSync(write);
+      const [stdout, stderr] = pipes.map(({ read }) => new Socket({ fd: read, writable: false }));
+      return { child, output: { stdout: stdout!, stderr: stderr! } };
+    } catch (error) {
+      for (const pipe of pipes) closePipe(pipe);
+      throw error;
+    }
   }
 
   const guards = new WeakMap<Program, Guard>();
@@ -71,10 +96,9 @@ export function guardedPrograms(shell: Shell): Programs {
       await shell.makeDirectory?.(spec.directory);
       const guard = await newGuard();
       try {
-        const child = await spawned(shell.run('start.sh', guard.mark, spec));
-        if (!spec.hasInput) child.stdin.end();
+        const { child, output } = await launch(guard.mark, spec);
         guard.watch(shell.isLocal ? child.pid! : '');
-        const program = supervise(child, guard, spec);
+        const program = supervise(child, output, guard, spec);
         guards.set(program, guard);
         // Behind a proxy, the program starts a moment later. Wait for it, or an early signal would miss it.
         while (!shell.isLocal && (child.exitCode ?? child.signalCode) === null && !(await guard.send('0')))
@@ -92,13 +116,13 @@ export function guardedPrograms(shell: Shell): Programs {
 export function localPrograms(user?: string, access?: NodeAccess): Programs {
   const pathOf = (path: string) => access?.pathOf(path) ?? path;
   const exists = (path: string) => existsSync(pathOf(path));
-  // Inside a node, `access` decides which session and which process group a command gets.
-  const startLine = ([command, ...args]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
-    spawn(command!, args, { cwd, env, detached: access === undefined });
   const programs = guardedPrograms({
     isLocal: access === undefined,
     makeDirectory: (path) => mkdir(pathOf(path), { recursive: true }),
-    run(script, mark, { command, args = [], directory, startIn, env: given = {} } = {}) {
+    run(script, mark, stdio, { command, args = [], directory, startIn, env: given = {} } = {}) {
+      // Inside a node, `access` decides which session and which process group a command gets.
+      const startLine = ([tool, ...words]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
+        spawn(tool!, words, { cwd, env, stdio, detached: access === undefined });
       const line = ['/bin/sh', join(import.meta.dirname, script), String(mark)];
       if (command === undefined)
         return startLine([...(access?.asAdmin() ?? []), ...line], '/', { PATH: process.env.PATH });
@@ -106,14 +130,16 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
       const cwd = startIn !== undefined && exists(startIn) ? startIn : home;
       const env: NodeJS.ProcessEnv = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' };
       for (const [name, value] of Object.entries(given))
-        env[name] = splitAtOwnName(name, value).join(env[name] ?? '');
+        env[HIDDEN + name] = splitAtOwnName(name, value).join(env[name] ?? '');
+      const path = env[`${HIDDEN}PATH`] ?? env.PATH;
       const file = command === 'node' ? process.execPath : command;
-      const folders = file.includes('/') ? [''] : (env.PATH ?? '/usr/bin').split(delimiter);
+      const folders = file.includes('/') ? [''] : (path ?? '/usr/bin').split(delimiter);
       if (!folders.some((folder) => exists(resolve(cwd, folder, file))))
-        throw new ProgramNotFound(command, env.PATH === given.PATH ? given.PATH : undefined);
+        throw new ProgramNotFound(command, path === given.PATH ? given.PATH : undefined);
       const { enter = [], lowerPriority = [] } = access?.asProgram(cwd) ?? {};
       // The script sets the mark first. With a low priority, it would be starved by the guards that search for that mark.
-      line.push(...lowerPriority, ...(user === undefined ? [] : asUser(user)), file, ...args);
+      line.push(...lowerPriority, ...(user === undefined ? [] : asUser(user)));
+      line.push(...withVariables(Object.keys(given)), file, ...args);
       return startLine([...enter, ...line], access ? '/' : cwd, env);
     },
   });
@@ -126,10 +152,10 @@ const newMarkValue = () => randomInt(LOWEST_MARK, 2 * LOWEST_MARK);
 
 export const nodePrograms = localPrograms();
 
-async function spawned(child: ChildProcessWithoutNullStreams): Promise<ChildProcessWithoutNullStreams> {
+async function spawned(child: ChildProcess): Promise<ChildProcess> {
   await once(child, 'spawn');
   // A write fails if the process has ended. That must not crash the agent.
-  child.stdin.on('error', () => undefined);
+  child.stdin?.on('error', () => undefined);
   return child;
 }
 
@@ -192,12 +218,12 @@ class Guard {
   }
 }
 
-function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: ProgramSpec): Program {
+function supervise(child: ChildProcess, output: Output, guard: Guard, spec: ProgramSpec): Program {
   let tail = Buffer.alloc(0);
   let hasEnded = false;
   async function read(name: 'stdout' | 'stderr'): Promise<void> {
     let busyMs = 0;
-    for await (const chunk of chunksOf(child[name])) {
+    for await (const chunk of chunksOf(output[name])) {
       tail = Buffer.concat([tail, chunk]).subarray(-MAX_OUTPUT_BYTES);
       for (let at = 0; at < chunk.length; at += OUTPUT_PART_BYTES) {
         const sinceMs = performance.now();
@@ -220,13 +246,13 @@ function supervise(child: ChildProcessWithoutNullStreams, guard: Guard, spec: Pr
     await guard.killAll();
     hasEnded = true;
     await waitAtMost(DRAIN_MS, drained);
-    for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+    for (const pipe of [output.stdout, output.stderr]) pipe.destroy();
     return exit;
   });
   return {
     group: child.pid!,
     exited,
-    write: (text) => void child.stdin.write(text),
+    write: (text) => void child.stdin?.write(text),
     output: () => tail.toString(),
     pause: () => guard.send('STOP'),
     resume: () => guard.send('CONT'),

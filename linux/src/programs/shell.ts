@@ -7,9 +7,21 @@ export const quote = (word: string) => `'${word.replaceAll("'", `'\\''`)}'`;
 export const splitAtOwnName = (name: string, value: string): string[] =>
   value.split(new RegExp(`\\$(?:${name}\\b|\\{${name}\\})`));
 
-export const exportsOf = (env: ProgramSpec['env'] = {}): string[] =>
+/**
+ * On the way to a user's command, each of its variables has this before its name. Otherwise LD_PRELOAD or PATH would
+ * also change the tools that start the command. Arguments cannot carry the values, because other users can read them.
+ */
+export const HIDDEN = 'SKEP_HIDDEN_';
+
+/** The start of a command line that gives these hidden variables their names back, and then runs a command. */
+export function withVariables(names: readonly string[]): string[] {
+  const steps = names.map((name) => `export ${name}="$${HIDDEN}${name}"; unset ${HIDDEN}${name}; `);
+  return ['/bin/sh', '-c', `${steps.join('')}exec "$@"`, 'sh'];
+}
+
+export const exportsOf = (env: ProgramSpec['env'] = {}, prefix = ''): string[] =>
   Object.entries(env).map(
-    ([name, value]) => `export ${name}=${splitAtOwnName(name, value).map(quote).join(`"$${name}"`)}`,
+    ([name, value]) => `export ${prefix}${name}=${splitAtOwnName(name, value).map(quote).join(`"$${name}"`)}`,
   );
 
 /** The start of a command line that gives HOME to `user`, and then runs a command as that user. */
@@ -31,10 +43,12 @@ export function execScript(
   mark: number,
 ): string {
   const isImage = image !== undefined;
-  const prefix = user === undefined ? [] : asUser(user).map(quote);
+  const prefix = [...(user === undefined ? [] : asUser(user)), ...withVariables(Object.keys(env ?? {}))].map(
+    quote,
+  );
   return [
     ...(isImage ? [] : exportsOf({ HOME: directory, TMPDIR: directory, LANG: 'C.UTF-8' })),
-    ...exportsOf(env),
+    ...exportsOf(env, isImage ? '' : HIDDEN),
     isImage ? '' : `ulimit -S -m ${mark} 2>/dev/null`,
     isImage ? '' : `cd ${quote(directory)}`,
     startIn ? `cd ${quote(startIn)} 2>/dev/null` : '',

@@ -9,6 +9,7 @@ import { flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import type { AgentConfig } from '@skep/contract';
 import { needsRoot } from '@skep/contract/cluster/agent';
+import { MAX_CAPTURE_BYTES } from '@skep/contract/cluster/programs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost, type NodeHost } from '@skep/host/node';
 import { fileSharer } from '@skep/linux/files';
@@ -63,7 +64,11 @@ async function runMachine(node: HeldNode): Promise<void> {
 }
 
 async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log: Log): Promise<AgentEnd> {
-  const kernel = await node.openNetwork(config.listen.host, natOf(config)).catch(brokenNetwork);
+  const { captureFile, listen } = config;
+  const capture = captureFile === undefined ? undefined : { path: captureFile, maxBytes: MAX_CAPTURE_BYTES };
+  const kernel = await node
+    .openNetwork({ address: listen.host, nat: natOf(config), capture })
+    .catch(brokenNetwork);
   const access = node.access({ dataDirectory: config.dataDirectory, needsRoot: needsRoot(config) });
   const onCopy = (reason: unknown) =>
     log.info('copying the files, because this file system allows no overlay', { error: messageOf(reason) });

@@ -31,8 +31,9 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
   const endpoint = target.command.scrape;
   if (tcp !== undefined && !(await accepts(target, tcp)))
     return `nothing listens at ${host}:${tcp}. Make it listen at $SKEP_ADDRESS`;
-  if (http !== undefined && (await get(target, http)) === undefined)
-    return `${host}${http} did not answer with 2xx`;
+  const answer = http === undefined ? undefined : await get(target, http);
+  if (answer !== undefined && answer.body === undefined)
+    return `${host}${http} ${answer.status === undefined ? 'did not answer' : `answered with the status ${answer.status}`}, and Skep waits for 2xx`;
   if (endpoint !== undefined && !(await scrape(target)))
     return `${scrapeHosts(target)
       .map((each) => each + endpoint)
@@ -48,7 +49,7 @@ const scrapeHosts = ({ address }: ProbeTarget) =>
 export async function scrape(target: ProbeTarget): Promise<boolean> {
   let text: string | undefined;
   for (const address of scrapeHosts(target))
-    text ??= await get({ ...target, address }, target.command.scrape!);
+    text ??= (await get({ ...target, address }, target.command.scrape!)).body;
   const pause = () => sleep(target.context.host.clock, 0);
   const values: Record<string, number> = {};
   for (const [name, series] of Object.entries(target.command.metrics ?? {})) {
@@ -87,17 +88,20 @@ function accepts({ context, address }: ProbeTarget, port: number): Promise<boole
   });
 }
 
-/** Returns the body at a port and path of this machine, or undefined after any error. */
+/** Requests a port and path of this machine. `body` is absent after any error, and `status` if nothing answered. */
 async function get(
   { context, address, signal }: ProbeTarget,
   portAndPath: string,
-): Promise<string | undefined> {
+): Promise<{ status?: number; body?: string | undefined }> {
   try {
     const url = `http://${address}${portAndPath}`;
     const response = await context.host.http.fetch(url, { signal, timeoutMs: HTTP_TIMEOUT_MS });
     const body = await readAtMost(response.body, MAX_SCRAPE_BYTES);
-    return response.ok ? body && new TextDecoder().decode(body) : undefined;
+    return {
+      status: response.status,
+      body: response.ok ? body && new TextDecoder().decode(body) : undefined,
+    };
   } catch {
-    return undefined;
+    return {};
   }
 }

@@ -227,6 +227,24 @@ class ClusterSpecWatch(TypedDict):
 ClusterSpecUsageMetric: TypeAlias = str
 
 
+ClusterSpecCaptureNode: TypeAlias = str
+
+
+class ClusterSpecCapture(TypedDict):
+    """
+    Saves the packets of programs. `skep run --capture` fills this in.
+    """
+
+    nodes: list[ClusterSpecCaptureNode]
+    """
+    The names of programs, or of their groups.
+    """
+    folder: str
+    """
+    The folder that gets a file NODE.pcap for each.
+    """
+
+
 class ClusterSpecEntryLog(TypedDict):
     """
     Makes programs report each observation and message with its time. A run fills this in.
@@ -1958,6 +1976,7 @@ class RunRecord(TypedDict):
     overflowed: NotRequired[list[SlotName]]
     logs: NotRequired[list[SlotName]]
     keptData: NotRequired[list[SlotName]]
+    captures: NotRequired[list[SlotName]]
     instances: NotRequired[dict[str, InstanceCounters]]
     faults: list[RunRecordFault]
     redeployments: list[RunRecordRedeployment]
@@ -2028,6 +2047,10 @@ class ClusterSpec(TypedDict):
     usageMetrics: NotRequired[list[ClusterSpecUsageMetric]]
     """
     Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.
+    """
+    capture: NotRequired[ClusterSpecCapture]
+    """
+    Saves the packets of programs. `skep run --capture` fills this in.
     """
     entryLog: NotRequired[ClusterSpecEntryLog]
     """

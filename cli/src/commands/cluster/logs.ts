@@ -6,7 +6,8 @@ import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
+import { findCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
 import { nodeNamed, selectNodes } from './selection.ts';
 
 interface LogsFlags extends ClusterFlags {
@@ -37,12 +38,14 @@ export function logsCommand(perform: Perform): Command {
     .action((name: string | undefined, flags: LogsFlags) =>
       perform(flags, async (context) => {
         const { output, host, interrupts } = context;
-        const { api, cluster } = await connectToCluster(context, flags);
+        const found = await findCluster(context, flags);
+        const { api } = found;
+        const cluster = found.cluster.name;
         const { swarm, slots } = await selectNodes(context, { api, cluster }, name || []);
         // Refuses a name that matches no node. Nodes that join later may match it too.
         for (const each of slots) nodeNamed(swarm, each);
         const follower = new LogFollower({ api, clock: host.clock }, cluster);
-        for (let view = swarm; ; view = { ...swarm, ...(await api.getCluster({ params: { cluster } })) }) {
+        const printNewLines = async (view: typeof swarm) => {
           const nodes = view.nodes.filter(({ slot }) => !name || isNamed(name, slot, view));
           const logs = await Promise.all(
             nodes.map(async ({ slot, generation }) => {
@@ -59,8 +62,17 @@ export function logsCommand(perform: Perform): Command {
             output.result(line);
             output.line(`${time}${line.node.padEnd(width)} | ${plain(line.text)}`);
           }
-          if (!flags.follow) return;
-          await sleep(host.clock, FOLLOW_MS, interrupts.signal);
+        };
+        await printNewLines(swarm);
+        try {
+          while (flags.follow) {
+            await sleep(host.clock, FOLLOW_MS, interrupts.signal);
+            await printNewLines({ ...swarm, ...(await api.getCluster({ params: { cluster } })) });
+          }
+        } catch (error) {
+          // A run deletes its cluster, and then stops its control API.
+          if (interrupts.signal.aborted || !found.isRun || (await stillExists(found))) throw error;
+          output.note('The run has ended. Its bundle has the whole logs.');
         }
       }),
     );

@@ -3,12 +3,8 @@ import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
-import {
-  type ClusterFlags,
-  chooseCluster,
-  clusterCommand,
-  connect,
-} from '../../operations/daemon/connect.ts';
+import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
+import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { activeFaults, describeMetrics, timeLeft } from './live-state.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';
@@ -29,10 +25,9 @@ export function nodesCommand(perform: Perform): Command {
       .addCommand(testCommand(perform))
       .action((flags: ClusterFlags) =>
         perform(flags, async (context) => {
-          const connection = await connect(context, flags);
-          const cluster = await chooseCluster(connection, flags.cluster);
+          const { api, cluster } = await findCluster(context, flags);
           context.output.result(cluster.nodes);
-          const faults = await activeFaults(connection.api, cluster.name);
+          const faults = await activeFaults(api, cluster.name);
           const faultsOf = ({ slot }: NodeView) =>
             faults
               .filter(({ fault }) => fault.nodes.includes(slot))

@@ -1,6 +1,6 @@
 /** Performs a single run in this process, and shows its events as they happen. */
 import { join } from 'node:path';
-import { BUNDLE_DATA, MERGED_LOG, type RunRecord, studyFiles } from '@skep/contract';
+import { BUNDLE_CAPTURES, BUNDLE_DATA, MERGED_LOG, type RunRecord, studyFiles } from '@skep/contract';
 import { BundleWriter, LineFile, performRun, type RunListener } from '@skep/experiments/node';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -79,6 +79,7 @@ async function performSingle(
       output.line(`  report        ${join(place, studyFiles.report)}`);
       if (record.logs) output.line(`  log           ${join(place, MERGED_LOG)}`);
       if (record.keptData) output.line(`  data          ${join(place, BUNDLE_DATA)}`);
+      if (record.captures) output.line(`  captures      ${join(place, BUNDLE_CAPTURES)}`);
     }
     for (const line of advice) output.note(line);
     output.result({ ...record, bundle: place });

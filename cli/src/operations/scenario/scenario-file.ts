@@ -2,12 +2,17 @@
 
 import { dirname, join, resolve } from 'node:path';
 import {
+  chooseShaping,
   describeMissingImage,
   hasGroupWith,
   hasPrograms,
   IDLE_COMMAND,
   imagesOf,
+  peerNames,
+  plannedCluster,
+  prefixOf,
   runnerLimits,
+  runsProgram,
   type ScenarioIssue,
   type ScenarioPlan,
   scriptFields,
@@ -140,6 +145,21 @@ const shortened = (command: string) =>
     .replace(/\s+/g, ' ')
     .replace(/^(.{200}).+/, '$1...');
 
+function captureProblemOf(
+  plan: ScenarioPlan,
+  names: readonly string[],
+  { abilities }: Runner,
+): string | undefined {
+  const programs = peerNames(withPlannedPeers(plan.cluster, plan.timeline)).filter(runsProgram);
+  const groups = [...new Set(programs.map(prefixOf))];
+  if (groups.length === 0) return 'Skep captures only programs, and this cluster has none. Remove --capture.';
+  const unknown = names.find((name) => !groups.includes(name) && !programs.includes(name));
+  if (unknown !== undefined)
+    return `--capture names "${printable(unknown)}", which is no program. Name a node such as ${programs[0]}, or a group: ${groups.join(', ')}.`;
+  if (chooseShaping(plannedCluster(plan), abilities) === 'kernel') return undefined;
+  return `--capture needs kernel shaping. ${abilities.kernelProblem?.() ?? 'Remove cluster.shaping.'}`;
+}
+
 /** The reasons why a runner cannot run a plan. */
 export function runnerIssues(
   runner: Runner,
@@ -153,6 +173,8 @@ export function runnerIssues(
         message: 'The cluster has no programs, so it has no data to keep. Remove --keep-data.',
       },
     ];
+  const captureProblem = flags.capture && captureProblemOf(plan, flags.capture, runner);
+  if (captureProblem) return [{ path: ['cluster'], message: captureProblem }];
   const limits = runnerLimits(plan, runner.name, runner.abilities);
   if (limits.length > 0) return limits;
   if (runner.abilities.usesChart && flags.registry === undefined && hasGroupWith(plan.cluster, 'build'))

@@ -159,7 +159,8 @@ function runOnWorker(
   parallel.add(run);
   const { plan, scenario } = run.variant;
   const bundle = folder.begin(run);
-  const options = { seed: run.seed, scenario, flags, note, bundle: bundle.draft };
+  const variant = folder.study.variants.length > 1 ? run.variant.name : undefined;
+  const options = { seed: run.seed, variant, scenario, flags, note, bundle: bundle.draft };
   return performRun({
     study: folder.study,
     run,

@@ -62,6 +62,10 @@ export const dockerRunner = localRunner({
     const docker = ['docker', '--host', dockerHost, 'exec', node.isTerminal ? '-it' : '-i'];
     return { line: [...docker, container, ...execInContainer(node.hasImage)] };
   },
+  // The agent's container has Node, and shares its network with that of an image.
+  forward: async (node, { dockerHost = usableEngine() }) => ({
+    node: ['docker', '--host', dockerHost, 'exec', '-i', containerName(node), 'node'],
+  }),
   ownMachines: () => new OwnContainers(),
 });
 

@@ -11,6 +11,8 @@ export interface RunnerFlags {
   /** The registry through which images reach Kubernetes, with an optional path. */
   readonly registry?: string;
   readonly keepData?: boolean;
+  /** The names of programs, or of their groups. */
+  readonly capture?: readonly string[];
 }
 
 /** The options that a suggested command must repeat, or it would act on another namespace or stack. */

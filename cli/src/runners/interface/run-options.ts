@@ -18,6 +18,8 @@ export interface RunnerOptions {
 /** The options of one run. */
 export interface RunOptions extends RunnerOptions {
   readonly seed: string;
+  /** The name of the run's variant, in a study that has several. */
+  readonly variant?: string | undefined;
   /** The text of a scenario file that gives the plan. */
   readonly scenario: string;
   readonly listener: RunListener;

@@ -56,7 +56,21 @@ export interface LastingClusters {
   settings(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
   /** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
   exec(node: ExecTarget, choice: RunnerChoice): Promise<{ line: string[]; env?: NodeJS.ProcessEnv }>;
+  /** Says how `skep port-forward` reaches a node's port. */
+  forward(node: ExecTarget, choice: RunnerChoice, ports: ForwardedPorts): Promise<WayToPort>;
 }
+
+/** A `local` port of 0 means any free one. */
+export interface ForwardedPorts {
+  readonly local: number;
+  readonly remote: number;
+}
+
+export type WayToPort =
+  // A command line that starts Node in the node's network. `hosts` replaces the addresses that it finds there.
+  | { readonly node: readonly string[]; readonly hosts?: readonly string[] | undefined }
+  // The platform's own command, which the user must run.
+  | { readonly command: readonly string[] };
 
 /** Inspects the software of the nodes before a run. */
 export interface NodeSoftware {

@@ -50,6 +50,10 @@ export const kubernetesRunner: Runner = {
       const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', hasImage ? 'program' : 'agent', '--'];
       return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
     },
+    async forward({ machine }, { kubernetes }, { local, remote }) {
+      const { args } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
+      return { command: ['kubectl', ...args, 'port-forward', machine, `${local || ''}:${remote}`] };
+    },
   },
   runs: remoteRuns(
     KUBERNETES_OVERHEAD_MS,

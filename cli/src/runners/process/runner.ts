@@ -1,5 +1,5 @@
 import { chooseShaping, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
-import { execInProcess } from '@skep/control-api/process-access';
+import { execInProcess, networkOfProcess } from '@skep/control-api/process-access';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { sleep } from '@skep/host/timing';
@@ -64,6 +64,12 @@ export const processRunner = localRunner({
     line: execInProcess(machine),
     env: { PATH: process.env.PATH, TERM: process.env.TERM },
   }),
+  async forward({ machine }, _, { local, remote }) {
+    const { enter, host } = networkOfProcess(machine);
+    // Without its own network, a node shares 127.0.0.1 with the forwarded port, which must not lead to itself.
+    const hosts = host === undefined ? undefined : [host, local === remote ? '::1' : '127.0.0.1'];
+    return { node: [...enter, process.execPath], hosts };
+  },
   ownMachines: (clock) => new OwnProcesses(clock),
 });
 

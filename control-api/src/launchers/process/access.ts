@@ -1,8 +1,8 @@
-/** Reaches the program of a running machine by the machine's process ID, for `skep exec` and `--keep-data`. */
+/** Reaches the program of a running machine by the machine's process ID, for `skep exec`, `skep port-forward` and `--keep-data`. */
 import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AgentConfig, EXEC_SCRIPT, needsRoot } from '@skep/contract';
-import { commandIn, pathIn } from '@skep/linux/namespaces';
+import { commandIn, inNetworkOf, pathIn } from '@skep/linux/namespaces';
 
 /** A machine works in its own directory. See directories.ts. */
 const configOf = (pid: string): AgentConfig =>
@@ -13,6 +13,16 @@ export function execInProcess(pid: string): string[] {
   const config = configOf(pid);
   const enter = config.shapesInKernel ? commandIn(Number(pid), { needsRoot: needsRoot(config) }) : [];
   return [...enter, 'sh', join(config.dataDirectory, EXEC_SCRIPT)];
+}
+
+/**
+ * Returns the start of a command line that runs a command in the machine's network. A machine without its own network
+ * has only an address on this computer, which is then `host`.
+ */
+export function networkOfProcess(pid: string): { enter: string[]; host?: string } {
+  const config = configOf(pid);
+  if (!config.shapesInKernel) return { enter: [], host: config.listen.host };
+  return { enter: inNetworkOf(Number(pid), { needsRoot: needsRoot(config) }) };
 }
 
 /** Returns the path at which this process can read the machine's SKEP_DATA. */

@@ -228,7 +228,12 @@ export class ProcessLauncher implements Launcher {
     const holder =
       config.programGroup === undefined
         ? undefined
-        : { hostName: config.slot, needsRoot: needsRoot(config), generation: config.generation };
+        : {
+            hostName: config.slot,
+            needsRoot: needsRoot(config),
+            isOnLan: config.nat === undefined,
+            generation: config.generation,
+          };
     const folder = this.#directories.network(machine.clusterUid);
     try {
       return await this.#namespaces.prepare(folder, { address: config.listen.host!, holder });

@@ -45,7 +45,6 @@ NFQNL_COPY_META = 1
 
 NF_ACCEPT = 1
 SO_TIMESTAMP = 29
-SO_RCVBUFFORCE = 33
 SYS_SCHED_SETATTR = {"x86_64": 314, "aarch64": 274}
 
 # The fields are the command and the protocol family.
@@ -81,10 +80,7 @@ ACCEPT_WITHOUT_ID = netlink.build_request(
 def bind_queue() -> socket.socket:
     """Returns a socket that receives the queued packets of the current thread's network namespace."""
     link = netlink.open_socket()
-    try:
-        link.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER_BYTES)
-    except PermissionError:
-        link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
+    netlink.enlarge_buffer(link, RECEIVE_BUFFER_BYTES)
     link.setsockopt(netlink.SOL_NETLINK, netlink.NETLINK_NO_ENOBUFS, 1)
     bind = {NFQA_CFG_CMD: nfqnl_msg_config_cmd.pack(NFQNL_CFG_CMD_BIND, socket.AF_UNSPEC)}
     settings = {

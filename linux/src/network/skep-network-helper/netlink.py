@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 NETLINK_NETFILTER = 12
 SOL_NETLINK = 270
 NETLINK_NO_ENOBUFS = 5
+SO_RCVBUFFORCE = 33
 
 NLMSG_ERROR = 2
 NLMSG_DONE = 3
@@ -30,6 +31,7 @@ NLA_TYPE_MASK = 0x3FFF
 NFNETLINK_V0 = 0
 NFNL_SUBSYS_CTNETLINK = 1
 NFNL_SUBSYS_QUEUE = 3
+NFNL_SUBSYS_ULOG = 4
 NFNL_SUBSYS_NFTABLES = 10
 
 # The fields are the length, the type, the flags, the sequence number and the sender's port.
@@ -43,6 +45,14 @@ nlattr = struct.Struct("=HH")
 def open_socket() -> socket.socket:
     """Opens a socket to netfilter, in the network namespace of the current thread."""
     return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
+
+
+def enlarge_buffer(link: socket.socket, size: int) -> None:
+    """Sets the size of the receive buffer in bytes. Without root, net.core.rmem_max limits it."""
+    try:
+        link.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, size)
+    except PermissionError:
+        link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, size)
 
 
 def message_type(subsystem: int, command: int) -> int:

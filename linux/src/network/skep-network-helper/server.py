@@ -19,6 +19,7 @@ from typing import Any
 import netfilter
 import netlink
 import relay
+from capture import Capture
 from delay_queue import Delayer, QueueHandle
 
 Json = dict[str, Any]
@@ -71,6 +72,8 @@ class Session:
         elif "forward" in request:
             source, target = map(parse_address, request["forward"])
             self._resources.callback(relay.Relay(source, target).close)
+        elif "capture" in request:
+            self._resources.callback(Capture(request["capture"]["path"], request["capture"]["maxBytes"]).close)
         elif "connect" in request:
             relay.connect(parse_address(request["connect"])).close()
         elif "forgetConnections" in request:

@@ -9,15 +9,30 @@ import { obstacleNotes } from '../../../api/refusals.ts';
 import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
 import { requireSpace } from '../../../basics/disk.ts';
+import { stateDirectory } from '../../../basics/state-directory.ts';
 import type { RunOptions } from '../../interface/run-options.ts';
+import { withCapture, withCaptureResults } from './captures.ts';
 import { type KeptData, keepData } from './keep-data.ts';
 import { PrivateSession, type SessionOptions } from './private-session.ts';
 
+type LocalRunOptions = RunOptions & Pick<SessionOptions, 'runner' | 'machines'>;
+
 /** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */
 export async function runOnMachines(
-  { host, interrupts }: Context,
+  context: Context,
   plan: ScenarioPlan,
-  options: RunOptions & Pick<SessionOptions, 'runner' | 'machines'>,
+  options: LocalRunOptions,
+): Promise<RunRecord> {
+  const { flags, bundle } = options;
+  if (flags.capture === undefined) return runInSession(context, plan, options);
+  const record = await runInSession(context, withCapture(plan, flags.capture, bundle!), options);
+  return withCaptureResults(record, bundle!);
+}
+
+async function runInSession(
+  { host, interrupts, env }: Context,
+  plan: ScenarioPlan,
+  options: LocalRunOptions,
 ): Promise<RunRecord> {
   const { seed, runner, machines, listener, note, flags, bundle } = options;
   const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, machines, note });
@@ -27,6 +42,10 @@ export async function runOnMachines(
     await session.start();
     await sendPacks(session.api, plan.packs, signal);
     session.expectCluster();
+    session.announce(
+      stateDirectory(env),
+      [plan.name, options.variant, `seed ${seed}`].filter(Boolean).join(', '),
+    );
     options.onLive?.({ server: session, cluster: 'run' });
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {

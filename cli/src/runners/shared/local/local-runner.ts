@@ -9,7 +9,9 @@ import type { OwnMachines } from './own-machines.ts';
 const localMs = { base: 3_000, perNode: 400 };
 const localMiB = { base: 200, perOwnAgent: 80, sharedProcesses: 100, perSharedAgent: 2 };
 
-interface LocalRunner extends Omit<Runner, 'runs' | 'clusters' | 'demo'>, Pick<LastingClusters, 'exec'> {
+interface LocalRunner
+  extends Omit<Runner, 'runs' | 'clusters' | 'demo'>,
+    Pick<LastingClusters, 'exec' | 'forward'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
   /** How many nodes have their agents in one shared process. By default, each has its own. */
@@ -21,6 +23,7 @@ export function localRunner({
   ownMachines,
   choice,
   exec,
+  forward,
   countSharedAgents,
   ...shared
 }: LocalRunner): Runner {
@@ -32,7 +35,7 @@ export function localRunner({
   };
   return {
     ...shared,
-    clusters: { settings: async (_, flags, content) => choice(flags, content), exec },
+    clusters: { settings: async (_, flags, content) => choice(flags, content), exec, forward },
     runs: {
       estimate: (size) => estimate(size, countSharedAgents?.(size)),
       run,

@@ -6,12 +6,14 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ApiClient, NodeView } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import { identifyProcess } from '@skep/host/process-identity';
 import { apiClient } from '../../../api/client.ts';
 import { saveClusterLogs, saveTo } from '../../../api/cluster-logs.ts';
 import { type ControlApiProcess, startControlApi, stopControlApi } from '../../../api/control-api-process.ts';
 import { deleteCluster } from '../../../api/delete-cluster.ts';
+import { announceRun } from '../../../api/live-runs.ts';
 import { type RunnerChoice, runnerEnvironment } from '../../../api/runner-choice.ts';
 import { shareApi, unshareApi } from '../../../api/shared-apis.ts';
 import { supervise } from '../../../api/supervise.ts';
@@ -47,6 +49,7 @@ export class PrivateSession {
   #restarts = 0;
   readonly #ending = new AbortController();
   #clusterRequested = false;
+  #withdraw: (() => void) | undefined;
 
   constructor(host: Host, options: SessionOptions) {
     this.#host = host;
@@ -103,6 +106,22 @@ export class PrivateSession {
     this.#clusterRequested = true;
   }
 
+  /** Lets the user's other commands look into the nodes of a run, until the session ends. */
+  announce(stateDirectory: string, title: string): void {
+    const { cluster, runner, note } = this.#options;
+    try {
+      this.#withdraw = announceRun(stateDirectory, {
+        title,
+        cluster,
+        runner,
+        url: this.url,
+        token: this.#adminToken,
+      });
+    } catch (error) {
+      note(`skep exec and skep logs cannot reach this run: ${messageOf(error)}`);
+    }
+  }
+
   /** Lists the nodes, and records their machines for cleanup. */
   async nodes(): Promise<NodeView[]> {
     const nodes = await this.api.listNodes({ params: { cluster: this.#options.cluster } });
@@ -127,6 +146,7 @@ export class PrivateSession {
    */
   async end(hurry: AbortSignal): Promise<void> {
     this.#ending.abort();
+    this.#withdraw?.();
     const { clock } = this.#host;
     const { shareIn } = this.#options;
     if (shareIn !== undefined && this.#process !== undefined) unshareApi(shareIn, 'demo', this.url);

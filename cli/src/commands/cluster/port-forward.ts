@@ -1,0 +1,142 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { messageOf } from '@skep/contract/unknown-values';
+import { shellCommand } from '@skep/experiments/shell-command';
+import { sleep } from '@skep/host/timing';
+import { Command, InvalidArgumentError } from 'commander';
+import { parseInteger } from '../../basics/arguments.ts';
+import type { Context, Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { type FoundCluster, findCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
+import type { ForwardedPorts } from '../../runners/interface/runner.ts';
+import { chosenRunner } from '../../runners/registry.ts';
+import { instanceOf, notAProgram, programTarget } from './program-node.ts';
+
+const HELP = `
+It listens only on 127.0.0.1, and runs until Ctrl-C or until the cluster ends. It also reaches a program that listens
+only on its own 127.0.0.1. Faults of the network do not apply to these connections.
+On Kubernetes and AWS, it prints the command of that platform instead.
+
+  skep port-forward web-1 8080:80    # http://127.0.0.1:8080 is port 80 of web-1
+  skep port-forward web-1 :80        # the same, with a free port`;
+
+const LOOPBACK = '127.0.0.1';
+const CHECK_MS = 1_000;
+
+/**
+ * Runs in the node's network, and connects its stdin and stdout to a port there. Its arguments are the port and the hosts
+ * to try. Without hosts, it tries all addresses of the node.
+ */
+const RELAY = `
+const [port, ...given] = process.argv.slice(1);
+const own = Object.values(require('os').networkInterfaces()).flat().filter((each) => !each.scopeid);
+const hosts = given.length > 0 ? given : own.map((each) => each.address).reverse();
+function tryNextHost() {
+  const socket = require('net').connect({ host: hosts.shift(), port: Number(port), allowHalfOpen: true });
+  socket.once('error', () => {
+    if (hosts.length > 0) return tryNextHost();
+    console.error('nothing listens at port ' + port);
+    process.exit(1);
+  });
+  socket.once('connect', () => {
+    socket.removeAllListeners('error').on('error', () => process.exit());
+    socket.on('end', () => process.stdout.write('', () => process.exit()));
+    process.stdin.pipe(socket).pipe(process.stdout);
+  });
+}
+tryNextHost();`;
+
+export function portForwardCommand(perform: Perform): Command {
+  return new Command('port-forward')
+    .description("Open a TCP port of a node's program on this computer")
+    .argument('<node>', 'node name, such as web-1')
+    .argument('<[local:]port>', "the port on this computer, and the node's port", parsePorts)
+    .option('-c, --cluster <name>', 'cluster or run; optional if there is only one')
+    .option('--json', 'print the local address as JSON')
+    .addHelpText('after', HELP)
+    .action((slot: string, ports: ForwardedPorts, flags: { cluster?: string; json?: boolean }) =>
+      perform(flags, async (context) => forward(context, await findCluster(context, flags), slot, ports)),
+    );
+}
+
+function parsePorts(text: string): ForwardedPorts {
+  const [, local, remote] = /^(?:(\d*):)?(\d+)$/.exec(text) ?? [];
+  if (remote === undefined) throw new InvalidArgumentError('Write a port such as 80, or two as in 8080:80.');
+  const port = parseInteger(1, 65_535)(remote);
+  return { local: local === undefined ? port : parseInteger(0, 65_535)(local || '0'), remote: port };
+}
+
+async function forward(context: Context, found: FoundCluster, slot: string, ports: ForwardedPorts) {
+  const { output, host, interrupts } = context;
+  const { api, runner } = found;
+  const params = { cluster: found.cluster.name };
+  const printCommand = (words: readonly string[]) => {
+    output.note(`Skep does not forward ports on this platform. Run this command for ${slot}:`);
+    output.line(shellCommand(words));
+    // A script must not take this for an open port.
+    return exitCodes.refused;
+  };
+  const instance = instanceOf(found.cluster, slot);
+  if (instance !== undefined) return printCommand(sessionManagerCommand(instance, ports));
+  if (runner === undefined) throw notAProgram(slot);
+  const { clusters } = chosenRunner('up', { runner: runner.name });
+  const first = await clusters.forward(programTarget(found.cluster, slot), runner, ports);
+  if ('command' in first) return printCommand(first.command);
+
+  /** Looks the node up for each client, because its machine may have been replaced. */
+  async function relay(client: Socket): Promise<void> {
+    const way = await clusters.forward(programTarget(await api.getCluster({ params }), slot), runner!, ports);
+    if ('command' in way || client.destroyed) return;
+    const [command, ...args] = [...way.node, '-e', RELAY, String(ports.remote), ...(way.hosts ?? [])];
+    const child = spawn(command!, args);
+    child.stdin.on('error', () => undefined);
+    client.pipe(child.stdin);
+    child.stdout.pipe(client);
+    client.once('close', () => child.kill());
+    const [problem, [code]] = await Promise.all([child.stderr.toArray(), once(child, 'close')]);
+    if (code) throw new Error(Buffer.concat(problem).toString().trim());
+  }
+
+  const clients = new Set<Socket>();
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    clients.add(client);
+    client.on('error', () => undefined).once('close', () => clients.delete(client));
+    // The program may come back, so a failed connection does not end the command.
+    relay(client).catch((error) => {
+      output.note(`A connection to ${slot} failed: ${printable(messageOf(error))}`);
+      client.destroy();
+    });
+  });
+  await once(server.listen(ports.local, LOOPBACK), 'listening').catch((error) => {
+    const advice = `Choose another port, as in \`skep port-forward ${slot} :${ports.remote}\`.`;
+    const problem = error.code === 'EADDRINUSE' ? 'is in use' : 'needs more rights';
+    throw new CliError(
+      'port',
+      exitCodes.machine,
+      `Port ${ports.local} of this computer ${problem}. ${advice}`,
+    );
+  });
+  try {
+    const { port } = server.address() as AddressInfo;
+    output.line(
+      `Forwarding from ${LOOPBACK}:${port} to port ${ports.remote} of ${slot}. Press Ctrl-C to stop.`,
+    );
+    output.result({ host: LOOPBACK, port });
+    while (await stillExists(found)) await sleep(host.clock, CHECK_MS, interrupts.signal);
+    interrupts.signal.throwIfAborted();
+    output.note(`The ${found.isRun ? 'run' : 'cluster'} has ended.`);
+    return exitCodes.ok;
+  } finally {
+    server.close();
+    for (const client of clients) client.destroy();
+  }
+}
+
+function sessionManagerCommand(instance: string, { local, remote }: ForwardedPorts): string[] {
+  const parameters = `portNumber=${remote},localPortNumber=${local}`;
+  const document = ['--document-name', 'AWS-StartPortForwardingSession'];
+  return ['aws', 'ssm', 'start-session', '--target', instance, ...document, '--parameters', parameters];
+}

@@ -1,0 +1,36 @@
+/** Finds the node that `skep exec` or `skep port-forward` enters. */
+import { type ClusterView, memberOf, runsProgram } from '@skep/contract';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import type { ExecTarget } from '../../runners/interface/runner.ts';
+import { nodeNamed } from './selection.ts';
+
+/** Returns the ID of the node's EC2 instance, or undefined if it runs elsewhere. Throws `CliError` for a wrong name. */
+export function instanceOf(cluster: ClusterView, slot: string): string | undefined {
+  const member = cluster.nodes.find(({ group }) => group === slot);
+  if (member) throw usageError(`${slot} is a group. Name one of its nodes, such as ${member.slot}.`);
+  const { machine } = nodeNamed(cluster, slot);
+  return machine?.startsWith('i-') ? machine : undefined;
+}
+
+export const notAProgram = (slot: string): CliError =>
+  usageError(`${slot} runs no program of yours. To run a script on it, use \`skep nodes test\`.`);
+
+/** Throws `CliError` unless the node has started a user's program. */
+export function programTarget(cluster: ClusterView, slot: string): ExecTarget {
+  const node = nodeNamed(cluster, slot);
+  if (!runsProgram(slot)) throw notAProgram(slot);
+  if (!node.program?.starts || node.machine === undefined || node.state === 'dead')
+    throw new CliError(
+      'not-running',
+      exitCodes.refused,
+      `${slot} has not started its program. See \`skep nodes\`.`,
+    );
+  return {
+    ...node,
+    machine: node.machine,
+    clusterUid: cluster.uid,
+    hasImage: memberOf(cluster.spec, slot)?.image !== undefined,
+    isTerminal: Boolean(process.stdin.isTTY && process.stdout.isTTY),
+  };
+}
